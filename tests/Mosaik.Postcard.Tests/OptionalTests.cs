@@ -1,5 +1,3 @@
-using Xunit;
-
 namespace Mosaik.Postcard.Tests;
 
 public sealed class OptionalTests

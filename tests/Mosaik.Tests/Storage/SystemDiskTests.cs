@@ -1,4 +1,3 @@
-using Mosaik.Storage;
 using Mosaik.Storage.Driver;
 
 namespace Mosaik.Tests.Storage;
