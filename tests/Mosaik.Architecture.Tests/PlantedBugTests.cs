@@ -23,6 +23,19 @@ public sealed class PlantedBugTests
         where places != 1
         select $"{bug.Name} ({catalogue}): {(text is null ? "there is no file" : $"its original is {places} times, not once, in")} {changed.Key}");
 
+    /// <summary>One build has all bugs, each behind a switch: a place may lie within another one, but not across its end.</summary>
+    [Fact]
+    public void No_two_places_overlap_in_part() => SourceText.AssertNone(
+        from bug in MutationSource.Catalogues(Folder).SelectMany(MutationSource.ReadAll)
+        group bug by Repository.PathOf(bug.SourcePath) into changed
+        where File.Exists(changed.Key)
+        let text = File.ReadAllText(changed.Key)
+        let places = changed.SelectMany(bug => bug.FindIn(text).Select(place => (bug.Name, place.Start, place.End))).ToList()
+        from first in places
+        from second in places
+        where first.Start < second.Start && second.Start < first.End && first.End < second.End
+        select $"{first.Name} and {second.Name}");
+
     [Fact]
     public void No_two_planted_bugs_share_a_name() => SourceText.AssertNone(
         from catalogue in MutationSource.Catalogues(Folder)
