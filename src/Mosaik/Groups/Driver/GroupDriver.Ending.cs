@@ -10,9 +10,22 @@ internal sealed partial class GroupDriver
 
     private static readonly TimeSpan HandOverTime = TimeSpan.FromMilliseconds(250);
 
+    private static readonly TimeSpan StepDownTime = TimeSpan.FromSeconds(1);
+
     /// <summary>Leaves; the group's id has been withdrawn before. Waits again if it is called again.</summary>
     /// <param name="isGraceful">Whether to say goodbye.</param>
     public Task StopAsync(bool isGraceful) => _ending.Begin(() => LeaveAsync(isGraceful));
+
+    /// <summary>Gives the lead away, and stays. Whether this node is without it afterwards.</summary>
+    public async Task<bool> StepDownAsync()
+    {
+        await HandOverAsync(StepDownTime).ConfigureAwait(false);
+        return !await _loop.AskAsync(() =>
+        {
+            _core.KeepLead();
+            return _core.Status.IsLeader;
+        }).ConfigureAwait(false);
+    }
 
     private async Task LeaveAsync(bool isGraceful)
     {
@@ -37,11 +50,13 @@ internal sealed partial class GroupDriver
     }
 
     /// <summary>Waits until another member leads, if this one does: the successor may need its vote.</summary>
-    private async Task HandOverAsync()
+    private Task HandOverAsync() => HandOverAsync(HandOverTime);
+
+    private async Task HandOverAsync(TimeSpan patience)
     {
         if (!await _loop.AskAsync(() => _core.HandOver(_context.Now, _batches.Filling)).ConfigureAwait(false))
             return;
-        using var deadline = new Deadline(_context.TimeProvider, HandOverTime, "Handing over a group");
+        using var deadline = new Deadline(_context.TimeProvider, patience, "Handing over a group");
         try
         {
             await Status.WaitAsync(static s => s is { IsLeader: false, Leader: not null }, deadline.Token).ConfigureAwait(false);

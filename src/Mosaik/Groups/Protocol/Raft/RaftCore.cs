@@ -279,6 +279,9 @@ internal sealed partial class RaftCore
         return isAnybodyThere;
     }
 
+    /// <summary>Ends a <see cref="HandOver"/> that has found no successor, for a node that stays.</summary>
+    public void KeepLead() => _leading?.KeepLead();
+
     /// <summary>Does what is due.</summary>
     public void Advance(TimeSpan now, RaftEffects effects)
     {

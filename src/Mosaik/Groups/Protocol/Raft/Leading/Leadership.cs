@@ -141,6 +141,9 @@ internal sealed class Leadership
     /// </summary>
     public bool HandOver() => _isLeaving = _bonds.Count > 0;
 
+    /// <summary>Nobody has taken over, and this node stays: it appends again. A successor that campaigns late is a candidate like others.</summary>
+    public void KeepLead() => (_isLeaving, _hasSuccessor) = (false, false);
+
     /// <summary>The lead is over: nobody can say how the calls end that wait here.</summary>
     public void End()
     {
