@@ -79,6 +79,7 @@ public sealed class SimulatedWorld : IDisposable
                 TransportFactory = CreateTransport,
 
                 // Ways out of the world, which settings of the real program may name.
+                Peers = [],
                 Mdns = false,
                 DhtNodes = [],
                 Relay = RelayMode.Disabled,

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -24,6 +25,9 @@ namespace Mosaik;
 /// <content>What a node is made of.</content>
 public sealed partial class Network
 {
+    private IEnumerable<(EndpointAddress Known, IReadOnlyList<DnsEndPoint> Hosts)> NamedPeers =>
+        _options.Peers.Select(EndpointAddress.Split).Where(p => p.Known.Id != Local.Id);
+
     private static ITransport Bind(NetworkOptions options, SecretKey secretKey, ILoggerFactory? loggers)
     {
         var transport = new TransportOptions
@@ -76,7 +80,11 @@ public sealed partial class Network
     {
         var logger = LoggerOf("Discovery");
         var meter = MosaikDiagnostics.MeterOf(_options.MeterFactory);
-        var driver = new DiscoveryDriver(Local, _options.Discovery, _options.Random, meter, logger, gossip);
+        var options = _options.Discovery with
+        {
+            BootstrapPeers = [.. _options.Discovery.BootstrapPeers, .. NamedPeers.Select(static p => p.Known)],
+        };
+        var driver = new DiscoveryDriver(Local, options, _options.Random, meter, logger, gossip);
         _discovery = new NetworkDiscovery(driver);
         return driver;
     }
@@ -84,6 +92,10 @@ public sealed partial class Network
     /// <summary>The ways to find a first peer that were asked for.</summary>
     private IEnumerable<ISubsystem> AddSearches()
     {
+        (PeerId, DnsEndPoint)[] hosts = [.. NamedPeers.SelectMany(static p => p.Hosts.Select(host => (p.Known.Id, host))).Distinct()];
+        if (hosts.Length > 0)
+            yield return new HostNameSearch(Local, Discovery, hosts, _options.HostLookup, LoggerOf("Discovery"));
+
         var interfaces = _options.MdnsInterfaces.Count == 0 ? null : _options.MdnsInterfaces;
         if (_options.Mdns)
         {

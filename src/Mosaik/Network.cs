@@ -102,7 +102,7 @@ public sealed partial class Network : IAsyncDisposable
     /// <summary>
     /// Starts a node and waits until it is online, at most <see cref="NetworkOptions.OnlineTimeout"/>.
     /// </summary>
-    /// <param name="networkId">The network: its id, or any text (the from-string rule).</param>
+    /// <param name="networkId">The network: its id, or any text, which is hashed into one.</param>
     /// <param name="options">Settings; null = the defaults.</param>
     /// <param name="cancellationToken">Stops what was started and ends the call.</param>
     /// <returns>The running node.</returns>
@@ -249,7 +249,11 @@ public sealed partial class Network : IAsyncDisposable
         }
         catch (OperationCanceledException) when (deadline.IsExpired)
         {
-            if (Local.StopWaitingForRelay())
+            // A relay that was given no time is not late. It tells by itself when it cannot be used.
+            var awaitedRelay = Local.StopWaitingForRelay();
+            if (awaitedRelay && _options.OnlineTimeout == TimeSpan.Zero)
+                return;
+            if (awaitedRelay)
                 NetworkLog.NoRelay(_logger, _options.OnlineTimeout, string.Join(", ", _options.Relay.Urls));
             if (!Local.IsOnline)
                 NetworkLog.NotOnline(_logger, _options.OnlineTimeout);

@@ -40,6 +40,13 @@ public sealed record NetworkOptions
     /// <summary>Addresses to bind, each of them; empty = all interfaces and a port chosen by the system.</summary>
     public IReadOnlyList<IPEndPoint> BindAddresses { get; init; } = [];
 
+    /// <summary>
+    /// Members for the first contact as settings name them, <c>ID@HOST:PORT</c> each; they count as <see cref="DiscoveryOptions.BootstrapPeers"/>.
+    /// The start never waits for the name of a host, and a name is looked up again as long as the node runs: its host may come
+    /// later, or move. The node itself may be among them, so that all replicas can have the same list.
+    /// </summary>
+    public IReadOnlyList<string> Peers { get; init; } = [];
+
     /// <summary>How the node finds its peers.</summary>
     public DiscoveryOptions Discovery { get; init; } = new();
 
@@ -69,7 +76,8 @@ public sealed record NetworkOptions
         ["router.bittorrent.com:6881", "dht.transmissionbt.com:6881", "dht.libtorrent.org:25401", "relay.pkarr.org:6881"];
 
     /// <summary>
-    /// How long <see cref="Network.StartAsync(NetworkId, NetworkOptions?, CancellationToken)"/> waits to be online.
+    /// How long <see cref="Network.StartAsync(NetworkId, NetworkOptions?, CancellationToken)"/> waits to be online. Zero: it
+    /// waits for nobody, and peers are told of a relay when one has answered.
     /// </summary>
     public TimeSpan OnlineTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
@@ -139,6 +147,9 @@ public sealed record NetworkOptions
     /// <summary>How relays are reached; null = over WebSockets. Tests have relays in memory.</summary>
     internal IRelayNetwork? RelayNetwork { get; init; }
 
+    /// <summary>How names of hosts are looked up. Tests have names of their own.</summary>
+    internal Func<string, CancellationToken, Task<IPAddress[]>> HostLookup { get; init; } = Dns.GetHostAddressesAsync;
+
     /// <summary>Makes the transport; null = QUIC (<see cref="QuicTransport"/>).</summary>
     public Func<TransportOptions, ITransport>? TransportFactory { get; init; }
 
@@ -165,6 +176,14 @@ public sealed record NetworkOptions
         NotNull(Relay, nameof(Relay));
         NotNull(BindAddresses, nameof(BindAddresses));
         NotNull(Discovery, nameof(Discovery));
+        NotNull(Peers, nameof(Peers));
+        foreach (var peer in Peers)
+        {
+            NotNull(peer, nameof(Peers));
+            if (!EndpointAddress.IsResolvable(peer, out var problem))
+                throw Invalid(nameof(Peers), $"takes ID@HOST:PORT: {problem}");
+        }
+
         NotNull(MdnsInterfaces, nameof(MdnsInterfaces));
         foreach (var name in MdnsInterfaces)
             NotNull(name, nameof(MdnsInterfaces));
@@ -198,6 +217,8 @@ public sealed record NetworkOptions
             }
         }
 
+        if (RelayToken?.Trim().All(static c => c is >= ' ' and < '\x7f') == false)
+            throw Invalid(nameof(RelayToken), "has characters that no header of HTTP can carry: use letters without accents, digits and signs");
         if (RelayOnly && Relay.Urls.Count == 0)
             throw Invalid(nameof(RelayOnly), $"is set, but {nameof(Relay)} names no relay");
         if (RelayOnly && BindAddresses.Count > 0)

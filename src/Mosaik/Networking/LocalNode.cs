@@ -289,9 +289,14 @@ public sealed partial class LocalNode
             return all;
         if (_lookups.Count == 0)
             throw OpenFailed(address.Id, "no address is known");
-        var answers = await Task.WhenAll(_lookups.Select(l => AskAsync(l, address.Id, token))).ConfigureAwait(false);
-        all = [.. answers.SelectMany(static a => a).Distinct().Take(AddressBook.MaxResolved)];
-        return all.Length > 0 ? all : throw OpenFailed(address.Id, "no address is known and none was found");
+        foreach (var lookup in _lookups) // the quick ones were added first: a search for somebody who is not there takes seconds
+        {
+            all = [.. (await AskAsync(lookup, address.Id, token).ConfigureAwait(false)).Distinct().Take(AddressBook.MaxResolved)];
+            if (all.Length > 0)
+                return all;
+        }
+
+        throw OpenFailed(address.Id, "no address is known and none was found");
     }
 
     /// <summary>The addresses the book knows by now, and others.</summary>

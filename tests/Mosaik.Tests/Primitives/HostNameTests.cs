@@ -22,6 +22,8 @@ public sealed class HostNameTests
     [InlineData("ID@localhost", "'localhost' is not HOST:PORT")]
     [InlineData("ID@localhost:0", "'localhost:0' is not HOST:PORT")]
     [InlineData("ID@:4433", "':4433' is not HOST:PORT")]
+    [InlineData("ID@0.0.0.0:7001", "is every address of a machine, not one to contact")]
+    [InlineData("ID@[::]:7001", "is every address of a machine, not one to contact")]
     [InlineData("ID@", "'' is not HOST:PORT")]
     public async Task What_is_wrong_is_said_before_anything_is_looked_up(string text, string problem)
     {
@@ -31,6 +33,11 @@ public sealed class HostNameTests
         var error = await Assert.ThrowsAsync<FormatException>(async () => await EndpointAddress.ResolveAsync(text));
         Assert.Equal(said, error.Message);
     }
+
+    [Fact]
+    public async Task White_space_and_capitals_change_nothing() => Assert.Equal(
+        EndpointAddress.Parse($"{Id}@10.0.0.1:7,10.0.0.2:7"),
+        await EndpointAddress.ResolveAsync($"\uFEFF{Id.ToString().ToUpperInvariant()}@10.0.0.1:7, 10.0.0.2:7\r"));
 
     [Fact]
     public void An_id_alone_will_do() => Assert.True(EndpointAddress.IsResolvable(Id.ToString(), out _));

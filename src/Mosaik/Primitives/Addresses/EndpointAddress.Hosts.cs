@@ -11,7 +11,7 @@ public sealed partial class EndpointAddress
 {
     /// <summary>
     /// Reads <c>ID@HOST:PORT</c> and looks names of hosts up: <c>3b6a…da29@bootstrap.example.org:4433</c>. IP addresses
-    /// are taken as they are.
+    /// are taken as they are. <c>NetworkOptions.Peers</c> takes the same texts, and looks their names up for as long as the node runs.
     /// </summary>
     /// <param name="text">The id, and the hosts separated by commas.</param>
     /// <param name="cancellationToken">Ends the lookup.</param>
@@ -52,6 +52,13 @@ public sealed partial class EndpointAddress
         return TrySplit(text, out _, out _, out _, out problem);
     }
 
+    /// <summary>The part of a resolvable text that needs no lookup, and the hosts that do.</summary>
+    internal static (EndpointAddress Known, IReadOnlyList<DnsEndPoint> Hosts) Split(string text) =>
+        TrySplit(text, out var id, out var addresses, out var hosts, out var problem)
+            ? (new EndpointAddress(id, addresses), hosts)
+            : throw new FormatException(problem);
+
+    /// <summary>People write this form: white space around its parts means nothing, and neither do capitals in the id.</summary>
     private static bool TrySplit(
         string text,
         out PeerId id,
@@ -61,12 +68,18 @@ public sealed partial class EndpointAddress
     {
         (addresses, hosts, problem) = ([], [], null);
         var at = text.IndexOf('@', StringComparison.Ordinal);
-        if (!TryParseId(at < 0 ? text : text[..at], out id, out problem))
+        if (!TryParseId(SettingText.Trim(at < 0 ? text : text[..at]).ToLowerInvariant(), out id, out problem))
             return false;
-        foreach (var part in at < 0 ? [] : text[(at + 1)..].Split(','))
+        foreach (var part in at < 0 ? [] : text[(at + 1)..].Split(',').Select(SettingText.Trim))
         {
             if (TransportAddress.TryParse(part, out var address))
             {
+                if (address is TransportAddress.Ip { Address: var ip } && (ip.Equals(IPAddress.Any) || ip.Equals(IPAddress.IPv6Any)))
+                {
+                    problem = $"'{part}' is every address of a machine, not one to contact: give the address or the name of that machine";
+                    return false;
+                }
+
                 addresses.Add(address);
             }
             else if (TryParseHost(part) is { } host)

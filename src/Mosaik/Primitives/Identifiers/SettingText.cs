@@ -32,7 +32,7 @@ public static class SettingText
     public static string Read(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
-        var meant = Trim(text);
+        var meant = Meant(text);
         if (meant.IsEmpty)
             throw new FormatException("The text is empty.");
         if (meant.Length > 1 && Quotes.Contains(meant[0], StringComparison.Ordinal) && Quotes.Contains(meant[^1], StringComparison.Ordinal))
@@ -52,7 +52,19 @@ public static class SettingText
         return meant.Length == text.Length ? text : meant.ToString();
     }
 
-    private static ReadOnlySpan<char> Trim(ReadOnlySpan<char> text)
+    /// <summary>
+    /// The text without white space, line ends, byte order marks and other invisible characters around it, for what is no name or
+    /// secret: numbers, addresses, items of a list.
+    /// </summary>
+    /// <param name="text">As it was found.</param>
+    /// <returns>The text; it may be empty.</returns>
+    public static string Trim(string text)
+    {
+        ArgumentNullException.ThrowIfNull(text);
+        return Meant(text).ToString();
+    }
+
+    private static ReadOnlySpan<char> Meant(ReadOnlySpan<char> text)
     {
         while (!text.IsEmpty && IsInvisible(text[0]))
             text = text[1..];

@@ -1,0 +1,119 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Discovery.Driver;
+
+/// <summary>
+/// Looks up the hosts of bootstrap peers for as long as the node runs: of containers that start together some have no address yet, and
+/// one that was replaced has another. To contact the peers is left to discovery.
+/// </summary>
+internal sealed partial class HostNameSearch(
+    LocalNode node,
+    NetworkDiscovery discovery,
+    IEnumerable<(PeerId Peer, DnsEndPoint At)> hosts,
+    Func<string, CancellationToken, Task<IPAddress[]>> lookUp,
+    ILogger logger) : ISubsystem, IAddressLookup
+{
+    private static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(1), LongestPauseWhileMissing = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan PauseWhileKnown = TimeSpan.FromSeconds(30);
+
+    private readonly Lock _lock = new();
+    private readonly Host[] _hosts = [.. hosts.Select(static h => new Host(h.Peer, h.At))];
+    private readonly TaskSet _tasks = new(node.Links.Scheduler);
+
+    /// <inheritdoc/>
+    public string Name => "the lookup of hosts";
+
+    /// <inheritdoc/>
+    public ValueTask StartAsync(CancellationToken cancellationToken)
+    {
+        node.AddLookup(this);
+        return default;
+    }
+
+    /// <inheritdoc/>
+    public void OnOnline()
+    {
+        foreach (var host in _hosts) // each by itself: a name that does not exist may take a long time to fail
+            _tasks.Start(() => FollowAsync(host, node.Termination));
+    }
+
+    /// <inheritdoc/>
+    public ValueTask LeaveAsync(CancellationToken cancellationToken) => default;
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync() => await _tasks.WhenEmptyAsync().ConfigureAwait(false);
+
+    /// <inheritdoc/>
+    public async ValueTask<IReadOnlyList<TransportAddress>> LookupAsync(PeerId peer, CancellationToken cancellationToken)
+    {
+        await Task.WhenAll(_hosts.Where(h => h.Peer == peer).Select(h => RenewAsync(h, cancellationToken))).ConfigureAwait(false);
+        return node.ResolveKnown(peer);
+    }
+
+    private async Task FollowAsync(Host host, CancellationToken end)
+    {
+        var clock = new Signal(node.Links.Scheduler, node.Links.TimeProvider);
+        var pause = FirstPause;
+        try
+        {
+            while (true)
+            {
+                if (await RenewAsync(host, end).ConfigureAwait(false))
+                    await discovery.DialAsync([new EndpointAddress(host.Peer)], end).ConfigureAwait(false);
+
+                // One that was replaced stays in the catalog for minutes, so those that are known are looked up as well.
+                var isKnown = discovery.Catalog.Get(host.Peer) is not null;
+                await clock.WaitAsync(isKnown ? PauseWhileKnown : pause, end).ConfigureAwait(false);
+                pause = isKnown ? FirstPause : pause < LongestPauseWhileMissing ? pause * 2 : pause;
+            }
+        }
+        catch (Exception error) when (error is OperationCanceledException or NetworkClosedException)
+        {
+            // The node stops.
+        }
+    }
+
+    /// <summary>Notes the addresses that the host has now. True if one of them is new.</summary>
+    private async Task<bool> RenewAsync(Host host, CancellationToken cancellationToken)
+    {
+        IPAddress[] found = [];
+        var problem = "it has no address";
+        try
+        {
+            found = await lookUp(host.At.Host, cancellationToken).OrLeaveAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (SocketException error)
+        {
+            problem = error.Message;
+        }
+
+        node.UpdateAddresses((book, now) =>
+            book.Add(host.Peer, AddressSource.Explicit, found.Select(a => new TransportAddress.Ip(a, host.At.Port)), now));
+        IPAddress[]? before;
+        lock (_lock)
+            (before, host.Addresses) = (host.Addresses, found);
+        if (found.Length == 0 && before is not [])
+            LogNotFound(logger, host.At.Host, host.Peer, problem);
+        return found.Except(before ?? []).Any();
+    }
+
+    [LoggerMessage(2040, LogLevel.Warning, "The host '{Host}' of {Peer:S} is not found: {Problem}. It is looked up again and again")]
+    private static partial void LogNotFound(ILogger logger, string host, PeerId peer, string problem);
+
+    private sealed class Host(PeerId peer, DnsEndPoint at)
+    {
+        public PeerId Peer => peer;
+
+        public DnsEndPoint At => at;
+
+        /// <summary>What the last lookup found; null before the first.</summary>
+        public IPAddress[]? Addresses { get; set; }
+    }
+}
