@@ -1,4 +1,5 @@
 using System.Reflection;
+using System.Text.RegularExpressions;
 
 namespace Mosaik.Architecture.Tests;
 
@@ -22,6 +23,17 @@ public sealed class NamingTests
             .Select(folder => $"{folder.Key}: {folder.Count()} files");
         Assert.Empty(heaps);
     }
+
+    /// <summary>The one rule of <c>dotnet format</c> that neither its quick run for white space nor the build checks.</summary>
+    [Fact]
+    public void Usings_are_sorted_with_System_first() => SourceText.AssertNone(
+        from file in SourceText.Files
+        where file.EndsWith(".cs", StringComparison.Ordinal) && !file.StartsWith("tests/compat/", StringComparison.Ordinal)
+        let names = SourceText.Lines(file).Select(static each => Regex.Match(each.Line, @"^using ([\w.]+);"))
+            .Where(static match => match.Success).Select(static match => match.Groups[1].Value).ToList()
+        let sorted = names.OrderBy(static name => name.Split('.')[0] != "System").ThenBy(static name => name, StringComparer.OrdinalIgnoreCase)
+        where !names.SequenceEqual(sorted)
+        select $"{file}: {string.Join(", ", sorted)}");
 
     [Theory, MemberData(nameof(Projects))]
     public void Namespace_is_folder(string project)

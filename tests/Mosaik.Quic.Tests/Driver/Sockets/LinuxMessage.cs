@@ -48,7 +48,12 @@ internal sealed unsafe class LinuxMessage
             var message = default(LinuxCalls.ReceivedMessage);
             message.Header = new LinuxCalls.MessageHeader
             {
-                Name = name, NameLength = 28, Vectors = &vector, VectorCount = 1, Control = control, ControlLength = 256,
+                Name = name,
+                NameLength = 28,
+                Vectors = &vector,
+                VectorCount = 1,
+                Control = control,
+                ControlLength = 256,
             };
             var received = LinuxCalls.ReceiveMessages(socket.SafeHandle, &message, 1, flags, null);
             errno = received < 0 ? Marshal.GetLastPInvokeError() : 0;
@@ -65,8 +70,12 @@ internal sealed unsafe class LinuxMessage
             var vector = new LinuxCalls.IoVector { Base = buffer, Length = length };
             var message = new LinuxCalls.MessageHeader
             {
-                Name = name, NameLength = (uint)NameLength, Vectors = &vector, VectorCount = 1,
-                Control = ControlLength == 0 ? null : control, ControlLength = (nuint)ControlLength,
+                Name = name,
+                NameLength = (uint)NameLength,
+                Vectors = &vector,
+                VectorCount = 1,
+                Control = ControlLength == 0 ? null : control,
+                ControlLength = (nuint)ControlLength,
             };
             return LinuxCalls.SendMessage(socket.SafeHandle, &message, 0) < 0 ? Marshal.GetLastPInvokeError() : 0;
         }
