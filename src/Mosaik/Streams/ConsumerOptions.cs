@@ -67,7 +67,7 @@ public sealed record ConsumerOptions<T>
     /// <summary>How datums are decoded; by default postcard through the shape of <typeparamref name="T"/>.</summary>
     public IDatumCodec<T>? Codec { get; init; }
 
-    /// <summary>Makes the backoff of one receiver; by default <see cref="StreamsOptions.Backoff"/>.</summary>
+    /// <summary>Makes the backoff of one subscription; by default <see cref="StreamsOptions.Backoff"/>.</summary>
     public Func<IBackoff>? Backoff { get; init; }
 
     /// <summary>The same settings with one more condition on producers, besides those there are.</summary>

@@ -10,14 +10,14 @@ namespace Mosaik.Streams;
 /// <summary>The streams of a network: produce and consume typed data.</summary>
 /// <remarks>
 /// <para>Thread-safe. A node never consumes from itself.</para>
-/// <para>What the node's entry lists follows the table of sinks: both change under one lock, so that a stream that is
-/// closed and made again at the same moment stays listed. Lock order: this lock, then a sink's.</para>
+/// <para>What the node's entry lists follows the table of producers: both change under one lock, so that a stream that is
+/// closed and made again at the same moment stays listed. Lock order: this lock, then a producer's.</para>
 /// </remarks>
 public sealed class NetworkStreams
 {
     private readonly Lock _lock = new();
     private readonly StreamContext _context;
-    private readonly Dictionary<StreamId, StreamSink> _sinks = [];
+    private readonly Dictionary<StreamId, ProducerDriver> _producers = [];
     private readonly List<IConsumerWorker> _consumers = [];
     private readonly List<Task> _closing = [];
 
@@ -90,9 +90,9 @@ public sealed class NetworkStreams
         {
             if (_context.IsStopping)
                 throw new NetworkClosedException();
-            if (_sinks.TryGetValue(id, out var existing))
+            if (_producers.TryGetValue(id, out var existing))
             {
-                if (existing is not StreamSink<T> same)
+                if (existing is not ProducerDriver<T> same)
                     throw new StreamTypeMismatchException(id, existing.ElementType, typeof(T));
                 if (same.TryOpenHandle())
                 {
@@ -102,13 +102,13 @@ public sealed class NetworkStreams
             }
 
             // The new one takes the place of one whose last handle is being closed, which goes on draining by itself.
-            var sink = new StreamSink<T>(_context, id, AliasOf<T>(id), options);
-            if (_sinks.TryGetValue(id, out var leaving))
+            var driver = new ProducerDriver<T>(_context, id, AliasOf<T>(id), options);
+            if (_producers.TryGetValue(id, out var leaving))
                 CloseUnderLock(leaving);
-            _sinks[id] = sink;
+            _producers[id] = driver;
             _context.Metrics.ProducerOpened();
-            _context.Discovery.AddStreams(sink.Ids);
-            producer = new Producer<T>(this, sink);
+            _context.Discovery.AddStreams(driver.Ids);
+            producer = new Producer<T>(this, driver);
             return true;
         }
     }
@@ -177,11 +177,11 @@ public sealed class NetworkStreams
     public IAsyncEnumerable<T> ReadAllAsync<T>(StreamId streamId, CancellationToken cancellationToken = default) =>
         ReadAllAsync(new ConsumerOptions<T> { StreamId = streamId }, cancellationToken);
 
-    /// <summary>The sink of a stream, for the acceptor; where no stream has the id itself, one that has it as its second.</summary>
-    internal StreamSink? Find(StreamId stream)
+    /// <summary>The driver of a stream, for the acceptor; where no stream has the id itself, one that has it as its second.</summary>
+    internal ProducerDriver? Find(StreamId stream)
     {
         lock (_lock)
-            return _sinks.GetValueOrDefault(stream) ?? _sinks.Values.Where(s => s.Alias == stream).MinBy(s => (UniqueId)s.StreamId);
+            return _producers.GetValueOrDefault(stream) ?? _producers.Values.Where(s => s.Alias == stream).MinBy(s => (UniqueId)s.StreamId);
     }
 
     /// <summary>What is open now, ascending by stream; several consumers of one stream count as one.</summary>
@@ -191,7 +191,7 @@ public sealed class NetworkStreams
         {
             return
             [
-                .. _sinks.Values.Select(static s => s.Tally)
+                .. _producers.Values.Select(static s => s.Tally)
                     .Concat(_consumers.Select(static c => c.Tally).GroupBy(static t => t.Stream).Select(static g => g.Aggregate(StreamTally.Add)))
                     .OrderBy(static t => t.Stream).ThenByDescending(static t => t.IsProducer),
             ];
@@ -199,13 +199,13 @@ public sealed class NetworkStreams
     }
 
     /// <summary>A producer handle was closed; the last one takes its stream with it.</summary>
-    internal void Release<T>(StreamSink<T> sink, ProducerHandle handle)
+    internal void Release<T>(ProducerDriver<T> driver, ProducerHandle handle)
     {
-        sink.FailWaitsOf(handle);
-        if (!sink.CloseHandle())
+        driver.FailWaitsOf(handle);
+        if (!driver.CloseHandle())
             return;
         lock (_lock)
-            CloseUnderLock(sink);
+            CloseUnderLock(driver);
     }
 
     /// <summary>
@@ -219,8 +219,8 @@ public sealed class NetworkStreams
         lock (_lock)
         {
             _context.IsStopping = true;
-            foreach (var sink in _sinks.Values.ToArray())
-                CloseUnderLock(sink);
+            foreach (var driver in _producers.Values.ToArray())
+                CloseUnderLock(driver);
             closing = [.. _closing];
             consumers = [.. _consumers];
         }
@@ -251,27 +251,27 @@ public sealed class NetworkStreams
         }
     }
 
-    /// <summary>Takes a sink out of the table and lets it drain; nothing if that was done before.</summary>
-    private void CloseUnderLock(StreamSink sink)
+    /// <summary>Takes a driver out of the table and lets it drain; nothing if that was done before.</summary>
+    private void CloseUnderLock(ProducerDriver driver)
     {
-        if (!_sinks.TryGetValue(sink.StreamId, out var current) || current != sink)
+        if (!_producers.TryGetValue(driver.StreamId, out var current) || current != driver)
             return;
-        _sinks.Remove(sink.StreamId);
-        sink.MarkClosed();
+        _producers.Remove(driver.StreamId);
+        driver.MarkClosed();
         _closing.RemoveAll(static task => task.IsCompletedSuccessfully);
-        _closing.Add(_context.Scheduler.Start(() => sink.CloseAsync(() => Unlist(sink))));
+        _closing.Add(_context.Scheduler.Start(() => driver.CloseAsync(() => Unlist(driver))));
         _context.Metrics.ProducerClosed();
     }
 
     /// <summary>
     /// Takes a stream out of the node's entry, unless it was made again. A node that leaves says so at once for all streams.
     /// </summary>
-    private void Unlist(StreamSink sink)
+    private void Unlist(ProducerDriver driver)
     {
         lock (_lock)
         {
             if (!_context.IsStopping)
-                _context.Discovery.RemoveStreams([.. sink.Ids.Where(id => Find(id) is null)]);
+                _context.Discovery.RemoveStreams([.. driver.Ids.Where(id => Find(id) is null)]);
         }
     }
 

@@ -19,34 +19,34 @@ namespace Mosaik.Streams;
 public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
 {
     private readonly NetworkStreams _streams;
-    private readonly StreamSink<T> _sink;
+    private readonly ProducerDriver<T> _driver;
     private readonly ProducerHandle _handle = new();
 
-    internal Producer(NetworkStreams streams, StreamSink<T> sink)
+    internal Producer(NetworkStreams streams, ProducerDriver<T> driver)
     {
         _streams = streams;
-        _sink = sink;
-        When = sink.When;
+        _driver = driver;
+        When = driver.When;
     }
 
     /// <summary>The stream.</summary>
-    public StreamId StreamId => _sink.StreamId;
+    public StreamId StreamId => _driver.StreamId;
 
     /// <summary>The settings with which the stream was created; all handles share them.</summary>
-    public ProducerOptions<T> Options => _sink.Options;
+    public ProducerOptions<T> Options => _driver.Options;
 
     /// <summary>Whether datums are accepted: the online condition holds and the handle is open.</summary>
-    public bool IsOnline => _sink.IsOnline && !_handle.IsClosed;
+    public bool IsOnline => _driver.IsOnline && !_handle.IsClosed;
 
     /// <summary>Conditions to wait for.</summary>
     public StreamWhen When { get; }
 
     /// <summary>A snapshot of the subscriptions that have not ended.</summary>
-    public IReadOnlyList<ChannelInfo> Consumers => _sink.Channels.Snapshot;
+    public IReadOnlyList<ChannelInfo> Consumers => _driver.Channels.Snapshot;
 
     /// <summary>Accepts the datum now or says why not. Never waits.</summary>
     /// <param name="datum">The value; encoded during the call.</param>
-    public SendResult TrySend(T datum) => Tracing.IsOn ? TrySendTraced(datum) : _sink.TrySend(datum, _handle);
+    public SendResult TrySend(T datum) => Tracing.IsOn ? TrySendTraced(datum) : _driver.TrySend(datum, _handle);
 
     /// <inheritdoc/>
     /// <remarks>True only for <see cref="SendResult.Accepted"/>; <see cref="TrySend"/> tells the reason.</remarks>
@@ -54,27 +54,27 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
 
     /// <summary>The same as <see cref="WriteAsync"/>.</summary>
     /// <inheritdoc cref="WriteAsync"/>
-    /// <param name="datum">The value; encoded during the call, or when it is served if no consumer was subscribed.</param>
+    /// <param name="datum">The value; encoded during the call.</param>
     /// <param name="cancellationToken">Withdraws a send that still waits; it then has no effect.</param>
     public ValueTask SendAsync(T datum, CancellationToken cancellationToken = default) => WriteAsync(datum, cancellationToken);
 
     /// <summary>
     /// Waits until the producer is online and has room, behind earlier writers, and accepts the datum.
     /// </summary>
-    /// <param name="item">The value; encoded during the call, or when it is served if no consumer was subscribed.</param>
+    /// <param name="item">The value; encoded during the call.</param>
     /// <param name="cancellationToken">Withdraws a write that still waits; it then has no effect.</param>
     /// <exception cref="ChannelClosedException">The handle, the stream or the network was closed.</exception>
     /// <exception cref="DatumEncodingException">The codec failed.</exception>
     /// <exception cref="DatumTooLargeException">The encoded datum is above the stream's limit.</exception>
     public override ValueTask WriteAsync(T item, CancellationToken cancellationToken = default) =>
-        Tracing.IsOn ? SendTracedAsync(item, cancellationToken) : _sink.SendAsync(item, _handle, cancellationToken);
+        Tracing.IsOn ? SendTracedAsync(item, cancellationToken) : _driver.SendAsync(item, _handle, cancellationToken);
 
     /// <inheritdoc/>
     public override async ValueTask<bool> WaitToWriteAsync(CancellationToken cancellationToken = default)
     {
         try
         {
-            await _sink.WaitForRoomAsync(_handle, cancellationToken).ConfigureAwait(false);
+            await _driver.WaitForRoomAsync(_handle, cancellationToken).ConfigureAwait(false);
             return true;
         }
         catch (ChannelClosedException)
@@ -88,19 +88,19 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
     /// transports have acknowledged it. What is written later is not waited for, nor is a consumer that leaves.
     /// </summary>
     /// <param name="cancellationToken">Ends the wait.</param>
-    public ValueTask FlushAsync(CancellationToken cancellationToken = default) => _sink.FlushAsync(cancellationToken);
+    public ValueTask FlushAsync(CancellationToken cancellationToken = default) => _driver.FlushAsync(cancellationToken);
 
     /// <summary>Another handle to the same stream.</summary>
     /// <exception cref="ChannelClosedException">This handle, the stream or the network was closed.</exception>
-    public Producer<T> Clone() => !_handle.IsClosed && _sink.TryOpenHandle()
-        ? new Producer<T>(_streams, _sink)
-        : throw _sink.ClosedException();
+    public Producer<T> Clone() => !_handle.IsClosed && _driver.TryOpenHandle()
+        ? new Producer<T>(_streams, _driver)
+        : throw _driver.ClosedException();
 
     /// <summary>
     /// Judges all consumers again by <see cref="ProducerOptions{T}.AcceptIf"/> and tickets, for rules that depend on
     /// more than the peer. Does not wait.
     /// </summary>
-    public void Reevaluate() => _sink.Reevaluate();
+    public void Reevaluate() => _driver.Reevaluate();
 
     /// <summary>Closes this handle; writers that wait on it fail. The stream ends with its last handle.</summary>
     /// <param name="error">Not used: consumers are told that the stream has ended, never why.</param>
@@ -108,7 +108,7 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
     {
         if (!_handle.TryClose())
             return false;
-        _streams.Release(_sink, _handle);
+        _streams.Release(_driver, _handle);
         return true;
     }
 
@@ -118,17 +118,17 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         TryComplete();
-        if (_sink.IsClosed)
-            await _sink.WhenClosedAsync().ConfigureAwait(false);
+        if (_driver.IsClosed)
+            await _driver.WhenClosedAsync().ConfigureAwait(false);
     }
 
     private SendResult TrySendTraced(T datum)
     {
-        var span = StreamTrace.Publish(_sink);
+        var span = StreamTrace.Publish(_driver);
         Exception? error = null;
         try
         {
-            var result = _sink.TrySend(datum, _handle);
+            var result = _driver.TrySend(datum, _handle);
             span?.SetTag("mosaik.result", result.ToString());
             return result;
         }
@@ -146,11 +146,11 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
     /// <summary>What the call itself throws it goes on throwing.</summary>
     private ValueTask SendTracedAsync(T datum, CancellationToken cancellationToken)
     {
-        var span = StreamTrace.Publish(_sink);
+        var span = StreamTrace.Publish(_driver);
         ValueTask sending;
         try
         {
-            sending = _sink.SendAsync(datum, _handle, cancellationToken);
+            sending = _driver.SendAsync(datum, _handle, cancellationToken);
         }
         catch (Exception error)
         {

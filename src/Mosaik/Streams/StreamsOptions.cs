@@ -34,7 +34,7 @@ public sealed record StreamsOptions
     public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// Makes the reconnection backoff of one receiver; default <see cref="ExponentialBackoff"/> (0.5 s to 60 s, 5 min
+    /// Makes the reconnection backoff of one subscription; default <see cref="ExponentialBackoff"/> (0.5 s to 60 s, 5 min
     /// in all).
     /// </summary>
     public Func<IBackoff>? Backoff { get; init; }

@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using CsCheck;
 using Mosaik.Networking.Frames;
 using Mosaik.Streams;
@@ -434,22 +435,23 @@ public sealed class FanOutCoreTests
         frame.Seal();
         PublishEffects effects = default;
         var matched = core.Publish(frame, matches, ref effects);
-        effects.Run(inPerson: false);
+        effects.Run();
         frame.Release();
         return (matched, effects);
     }
 
     private static string Take(FanOutCore _, Backlog backlog, int maxBytes = int.MaxValue)
     {
-        var batch = new SharedFrame[64];
         var text = "";
-        var count = FanOutCore.Take(backlog, batch, maxBytes);
-        foreach (var frame in batch.AsSpan(0, count))
+        var count = backlog.Take(maxBytes);
+        for (var rest = backlog.Batch.Join().Span; count > 0; count--)
         {
-            text += System.Text.Encoding.ASCII.GetString(frame.Bytes.Span[SharedFrame.HeaderLength..]);
-            frame.Release();
+            var length = BinaryPrimitives.ReadInt32BigEndian(rest);
+            text += System.Text.Encoding.ASCII.GetString(rest.Slice(SharedFrame.HeaderLength, length));
+            rest = rest[(SharedFrame.HeaderLength + length)..];
         }
 
+        backlog.Batch.Release();
         return text;
     }
 
@@ -457,7 +459,7 @@ public sealed class FanOutCoreTests
     {
         PublishEffects effects = default;
         core.OnStallCheck(now, ref effects);
-        effects.Run(inPerson: false);
+        effects.Run();
     }
 
     private sealed class Owner : IBacklogOwner
@@ -468,7 +470,7 @@ public sealed class FanOutCoreTests
 
         public void Wake() => Wakes++;
 
-        public void WriteOrWake() => Wakes++;
+        public void WriteLent() => Assert.Fail("no sender stands in");
 
         public void DropLagging() => Dropped = true;
     }

@@ -12,7 +12,6 @@ public sealed class FanOutLendingTests
 
     private readonly FanOutCore _core = new(8, long.MaxValue / 4, LagPolicy.Disconnect, Timeout.InfiniteTimeSpan);
     private readonly Owner _owner = new();
-    private readonly SharedFrame[] _batch = new SharedFrame[64];
     private readonly Backlog _backlog;
 
     public FanOutLendingTests()
@@ -28,8 +27,7 @@ public sealed class FanOutLendingTests
         Assert.Equal(1, _owner.Calls);
         Assert.Equal(1, Lend(Later));
         Assert.Equal(1, _backlog.Count); // not accepted by the transport yet
-        _core.HandedOver(_backlog, Later);
-        Assert.True(FanOutCore.TryReturn(_backlog));
+        Assert.False(_core.HandedOver(_backlog, Later));
         Publish();
         Assert.Equal(2, _owner.Calls); // the place is free again, so somebody is called
     }
@@ -41,10 +39,9 @@ public sealed class FanOutLendingTests
         Assert.Equal(1, Lend(Later));
         Publish();
         Assert.Equal(1, _owner.Calls);
-        Assert.Equal(FanOutCore.Lent, Take());
+        Assert.Equal(Backlog.Lent, Take());
         Assert.Equal(0, Lend(Later * 2));
-        _core.HandedOver(_backlog, Later);
-        Assert.False(FanOutCore.TryReturn(_backlog)); // the sender wakes the writer
+        Assert.True(_core.HandedOver(_backlog, Later)); // the sender wakes the writer
         Assert.Equal(1, Take());
     }
 
@@ -65,6 +62,14 @@ public sealed class FanOutLendingTests
             if (!TryWrite(now))
                 return;
         Assert.Fail("a fast sender is never relieved");
+    }
+
+    [Theory]
+    [InlineData(1, 1, 0), InlineData(8 * 1024, 0, 1)]
+    public void A_sender_that_offers_to_stand_in_writes_or_wakes_the_writer(int size, int writes, int wakes)
+    {
+        Publish(size, standsInAt: Later);
+        Assert.Equal((writes, wakes), (_owner.LentWrites, _owner.Calls));
     }
 
     [Fact]
@@ -88,10 +93,9 @@ public sealed class FanOutLendingTests
     {
         Publish();
         Assert.Equal(1, Lend(Later));
-        Assert.False(FanOutCore.TryRetire(_backlog));
+        Assert.False(_backlog.TryRetire());
         _core.HandedOver(_backlog, Later);
-        FanOutCore.TryReturn(_backlog);
-        Assert.True(FanOutCore.TryRetire(_backlog));
+        Assert.True(_backlog.TryRetire());
         Publish();
         Assert.Equal(0, Lend(Later * 2));
     }
@@ -102,22 +106,20 @@ public sealed class FanOutLendingTests
         Publish();
         if (Lend(now) == 0)
             return false;
-        _core.HandedOver(_backlog, now);
-        return FanOutCore.TryReturn(_backlog);
+        return !_core.HandedOver(_backlog, now);
     }
 
-    private int Lend(TimeSpan now) => Release(FanOutCore.TryLend(_backlog, _batch, now));
+    private int Lend(TimeSpan now) => Release(_backlog.TryLend(now) ? _backlog.Batch.Count : 0);
 
-    private int Take() => Release(FanOutCore.Take(_backlog, _batch, int.MaxValue));
+    private int Take() => Release(_backlog.Take(int.MaxValue));
 
     private int Release(int count)
     {
-        foreach (var frame in _batch.AsSpan(0, Math.Max(0, count)))
-            frame.Release();
+        _backlog.Batch.Release();
         return count;
     }
 
-    private void Publish(int size = 1)
+    private void Publish(int size = 1, TimeSpan? standsInAt = null)
     {
         var frame = Frames.Rent();
         frame.GetSpan(size);
@@ -125,7 +127,9 @@ public sealed class FanOutLendingTests
         frame.Seal();
         PublishEffects effects = default;
         Assert.Equal(1, _core.Publish(frame, ref effects));
-        effects.Run(inPerson: true);
+        if (standsInAt is { } now)
+            effects.StandIn(now);
+        effects.Run();
         frame.Release();
     }
 
@@ -133,9 +137,11 @@ public sealed class FanOutLendingTests
     {
         public int Calls { get; private set; }
 
-        public void Wake() => Assert.Fail("a sender that may write is asked to");
+        public int LentWrites { get; private set; }
 
-        public void WriteOrWake() => Calls++;
+        public void Wake() => Calls++;
+
+        public void WriteLent() => LentWrites++;
 
         public void DropLagging() => Assert.Fail("nobody lags");
     }

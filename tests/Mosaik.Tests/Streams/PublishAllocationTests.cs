@@ -17,7 +17,6 @@ public sealed class PublishAllocationTests
         var frames = new FramePool(ArrayPool<byte>.Create()); // its own: tests that run beside it cannot drain it
         var core = new FanOutCore(64, 1 << 20, LagPolicy.Disconnect, Timeout.InfiniteTimeSpan);
         var backlogs = Enumerable.Range(0, subscriptions).Select(_ => core.Add(new Owner())).ToArray();
-        var batch = new SharedFrame[256];
         var payload = new byte[size];
         for (var i = 0; i < 10; i++)
             Round();
@@ -29,16 +28,15 @@ public sealed class PublishAllocationTests
         void Round()
         {
             foreach (var backlog in backlogs)
-                FanOutCore.Take(backlog, batch, 64 * 1024); // empty: every writer is idle and has to be woken
+                backlog.Take(64 * 1024); // empty: every writer is idle and has to be woken
             for (var i = 0; i < 20; i++)
                 Publish();
             foreach (var backlog in backlogs)
             {
-                for (int count; (count = FanOutCore.Take(backlog, batch, 64 * 1024)) > 0;)
+                while (backlog.Take(64 * 1024) > 0)
                 {
+                    backlog.Batch.Release();
                     core.HandedOver(backlog, TimeSpan.Zero);
-                    foreach (var frame in batch.AsSpan(0, count))
-                        frame.Release();
                 }
             }
         }
@@ -51,7 +49,7 @@ public sealed class PublishAllocationTests
             frame.Seal();
             PublishEffects effects = default;
             core.Publish(frame, ref effects);
-            effects.Run(inPerson: false);
+            effects.Run();
             frame.Release();
         }
     }
@@ -93,7 +91,7 @@ public sealed class PublishAllocationTests
         {
         }
 
-        public void WriteOrWake()
+        public void WriteLent()
         {
         }
 

@@ -9,16 +9,16 @@ namespace Mosaik.Streams.Driver;
 /// <content>
 /// Whom to subscribe to: one loop owns the table of candidates. Candidates are the peers
 /// that list the stream; discovery reports them as changes of its index, the catalog is never scanned. Each is judged
-/// when it appears and whenever the outcome may have changed; one that is eligible has a receiver, which reconnects by
+/// when it appears and whenever the outcome may have changed; one that is eligible has a subscription, which reconnects by
 /// itself.
 /// </content>
 internal sealed partial class ConsumerDriver<T>
 {
     private static readonly TimeSpan TellingInterval = TimeSpan.FromSeconds(1);
 
-    private readonly Dictionary<PeerId, Receiver<T>?> _candidates = [];
+    private readonly Dictionary<PeerId, IncomingSubscription<T>?> _candidates = [];
     private readonly ReevaluationCore<PeerId> _due = new();
-    private readonly ConcurrentQueue<Receiver<T>> _unsuitable = [];
+    private readonly ConcurrentQueue<IncomingSubscription<T>> _unsuitable = [];
     private readonly Dictionary<PeerId, Task> _leaving = [];
     private readonly Signal _signal;
     private int _reevaluateAll;
@@ -34,16 +34,16 @@ internal sealed partial class ConsumerDriver<T>
 
     /// <summary>
     /// The round-trip time of a connection, asked for by the rules and unknown until now, has shown that the producer
-    /// is not eligible. Called by its receiver, which has stopped.
+    /// is not eligible. Called by its subscription, which has stopped.
     /// </summary>
-    public void OnUnsuitable(Receiver<T> receiver)
+    public void OnUnsuitable(IncomingSubscription<T> subscription)
     {
-        _unsuitable.Enqueue(receiver);
+        _unsuitable.Enqueue(subscription);
         _signal.Set();
     }
 
     /// <summary>
-    /// A receiver has waited for the application, which has taken something: producers are told, at most once a second.
+    /// A subscription has waited for the application, which has taken something: producers are told, at most once a second.
     /// </summary>
     public void OnRoomMade()
     {
@@ -80,8 +80,8 @@ internal sealed partial class ConsumerDriver<T>
             }
         }
 
-        foreach (var receiver in _candidates.Values)
-            Leave(receiver);
+        foreach (var subscription in _candidates.Values)
+            Leave(subscription);
         await Task.WhenAll(_leaving.Values).ConfigureAwait(false);
         Close();
     }
@@ -95,8 +95,8 @@ internal sealed partial class ConsumerDriver<T>
             return _tellAt;
         _wasTaken = false;
         _tellAt = Context.Now + TellingInterval;
-        foreach (var receiver in _candidates.Values)
-            receiver?.TellTaken();
+        foreach (var subscription in _candidates.Values)
+            subscription?.TellTaken();
         return null;
     }
 
@@ -105,13 +105,13 @@ internal sealed partial class ConsumerDriver<T>
         while (rtts.TryTake(out var news))
             if (news.RttChanged)
                 _due.OnRttChanged(news.PeerId);
-        while (_unsuitable.TryDequeue(out var receiver))
+        while (_unsuitable.TryDequeue(out var subscription))
         {
             // One that was replaced meanwhile is gone already.
-            if (_candidates.TryGetValue(receiver.ProducerId, out var current) && current == receiver)
+            if (_candidates.TryGetValue(subscription.ProducerId, out var current) && current == subscription)
             {
-                _candidates[receiver.ProducerId] = null;
-                Leave(receiver);
+                _candidates[subscription.ProducerId] = null;
+                Leave(subscription);
             }
         }
 
@@ -157,45 +157,45 @@ internal sealed partial class ConsumerDriver<T>
             rtts.Unfollow(id);
         _due.Judged(id, Context.Now, watchesRtt, Context.MonotonicOf(verdict.Expiration));
 
-        var receiver = _candidates[id];
+        var subscription = _candidates[id];
         if (peer is not null && isNear && verdict.IsAllowed)
         {
             // A new run is mostly that of a new process, and the old connection is dead. But it may be the same one, whose clock
             // was set: then the entry says nothing new, and the connection answers.
-            if (receiver is not null && (!restarted || (!contentChanged && !peer.Entry.IsPlain && receiver.TryAsk())))
+            if (subscription is not null && (!restarted || (!contentChanged && !peer.Entry.IsPlain && subscription.TryAsk())))
             {
-                receiver.Update(peer.Entry, contentChanged);
+                subscription.Update(peer.Entry, contentChanged);
                 return;
             }
 
-            Leave(receiver);
+            Leave(subscription);
             var previous = _leaving.GetValueOrDefault(id, Task.CompletedTask);
             var checksRtt = verdict.AskedForRtt && peer.Rtt is null;
-            _candidates[id] = new Receiver<T>(this, peer.Entry, previous, checksRtt);
+            _candidates[id] = new IncomingSubscription<T>(this, peer.Entry, previous, checksRtt);
         }
-        else if (receiver is not null)
+        else if (subscription is not null)
         {
             _candidates[id] = null;
-            Leave(receiver);
+            Leave(subscription);
         }
     }
 
     /// <summary>
-    /// Stops a receiver without waiting: a slow end must not delay the deltas of other producers. Its successor waits
+    /// Stops a subscription without waiting: a slow end must not delay the deltas of other producers. Its successor waits
     /// for it.
     /// </summary>
-    /// <param name="receiver">The receiver; null = there is none.</param>
+    /// <param name="subscription">The subscription; null = there is none.</param>
     /// <param name="patience">
     /// How long a connected one goes on. A producer that withdraws its stream sends what it has accepted before it
     /// closes, and its entry may arrive sooner than that.
     /// </param>
-    private void Leave(Receiver<T>? receiver, TimeSpan patience = default)
+    private void Leave(IncomingSubscription<T>? subscription, TimeSpan patience = default)
     {
-        if (receiver is null)
+        if (subscription is null)
             return;
         foreach (var (id, end) in _leaving)
             if (end.IsCompletedSuccessfully)
                 _leaving.Remove(id);
-        _leaving[receiver.ProducerId] = receiver.LeaveAsync(patience, _stop.Token); // ends after its predecessor
+        _leaving[subscription.ProducerId] = subscription.LeaveAsync(patience, _stop.Token); // ends after its predecessor
     }
 }

@@ -11,10 +11,10 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>
-/// The worker of one consumer: its candidates, one receiver for each, and the queue they deliver into.
+/// The worker of one consumer: its candidates, one subscription for each, and the queue they deliver into.
 /// </summary>
 /// <remarks>
-/// <para>This half is what the application and the receivers see: the queue, the channels, the counters, the end. The
+/// <para>This half is what the application and the subscriptions see: the queue, the channels, the counters, the end. The
 /// other half is the loop that decides whom to subscribe to.</para>
 /// </remarks>
 internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposable
@@ -120,7 +120,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         }
     }
 
-    /// <summary>The backoff of a new receiver.</summary>
+    /// <summary>The backoff of a new subscription.</summary>
     public IBackoff NewBackoff()
     {
         try
@@ -129,7 +129,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            // User code: its failure must not leave the producer without a receiver.
+            // User code: its failure must not leave the producer without a subscription.
             StreamsLog.BackoffFailed(Context.Logger, StreamId, error);
             return new ExponentialBackoff();
         }
@@ -157,9 +157,9 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         return true;
     }
 
-    /// <summary>A receiver delivers a datum without waiting; false if it has to.</summary>
+    /// <summary>A subscription delivers a datum without waiting; false if it has to.</summary>
     /// <param name="delivery">The datum.</param>
-    /// <param name="isLast">Whether the receiver has little more to deliver and is about to wait.</param>
+    /// <param name="isLast">Whether the subscription has little more to deliver and is about to wait.</param>
     /// <param name="readsAhead">Whether the producer drops those who do not read.</param>
     public bool TryDeliver(Delivery<T> delivery, bool isLast, bool readsAhead)
     {
@@ -175,7 +175,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     }
 
     /// <summary>
-    /// After <see cref="TryDeliver"/>: while the queue is full the receiver waits, or the oldest datum makes room. False when
+    /// After <see cref="TryDeliver"/>: while the queue is full the subscription waits, or the oldest datum makes room. False when
     /// the consumer has ended.
     /// </summary>
     /// <param name="delivery">The datum.</param>
@@ -286,7 +286,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
             Volatile.Write(ref _connectedSince, connected ? Context.TimeProvider.GetTimestamp() : NotConnected);
     }
 
-    /// <summary>All receivers have stopped.</summary>
+    /// <summary>All subscriptions have stopped.</summary>
     private void Close()
     {
         _closed = true;

@@ -7,7 +7,7 @@ namespace Mosaik.Streams.Driver;
 /// </summary>
 /// <remarks>
 /// Waits for the same datum share one entry, so that there are no more of them than datums in the backlog, however many
-/// waits are begun and given up. Guarded by the sink's lock.
+/// waits are begun and given up. Guarded by the producer's lock.
 /// </remarks>
 internal sealed class FlushLine(TaskScheduler scheduler)
 {

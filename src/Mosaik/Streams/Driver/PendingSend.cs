@@ -4,16 +4,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>A sender that waits in line for room or for the producer to come online.</summary>
-/// <remarks>All but <see cref="Completion"/> is guarded by the sink's lock.</remarks>
+/// <remarks>All but <see cref="Completion"/> is guarded by the producer's lock.</remarks>
 internal sealed class PendingSend<T>
 {
-    /// <summary>A sender with its datum, encoded already unless nobody was subscribed.</summary>
-    public PendingSend(T datum, SharedFrame? frame, ProducerHandle handle, TaskScheduler scheduler)
+    /// <summary>A sender with its datum and its reference to the encoded one.</summary>
+    public PendingSend(T datum, SharedFrame frame, ProducerHandle handle, TaskScheduler scheduler)
         : this(handle, scheduler)
     {
         Datum = datum;
         Frame = frame;
-        IsProbe = false;
     }
 
     /// <summary>Somebody who only wants to know when there is room.</summary>
@@ -21,16 +20,12 @@ internal sealed class PendingSend<T>
     {
         Handle = handle;
         Completion = new Completion(scheduler);
-        IsProbe = true;
     }
 
-    /// <summary>Whether there is no datum to publish.</summary>
-    public bool IsProbe { get; }
-
-    /// <summary>The value; kept for a sender that started to wait while nobody was subscribed.</summary>
+    /// <summary>The value, for criteria and for the sink of undelivered datums.</summary>
     public T? Datum { get; }
 
-    /// <summary>The encoded datum, or null as above.</summary>
+    /// <summary>The encoded datum; null if there is none to publish.</summary>
     public SharedFrame? Frame { get; set; }
 
     /// <summary>The producer handle it came from.</summary>

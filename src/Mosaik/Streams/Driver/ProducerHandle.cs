@@ -1,6 +1,6 @@
 namespace Mosaik.Streams.Driver;
 
-/// <summary>One handle of a sink: whose waits end when it is disposed.</summary>
+/// <summary>One handle of a producer: whose waits end when it is disposed.</summary>
 internal sealed class ProducerHandle
 {
     private int _closed;

@@ -8,8 +8,8 @@ namespace Mosaik.Streams.Driver;
 internal static class StreamTrace
 {
     /// <summary>From the caller's request until the datum is accepted.</summary>
-    public static Activity? Publish<T>(StreamSink<T> sink) =>
-        Begin("publish", ActivityKind.Producer, sink.Context.NetworkId, sink.StreamId, typeof(T));
+    public static Activity? Publish<T>(ProducerDriver<T> producer) =>
+        Begin("publish", ActivityKind.Producer, producer.Context.NetworkId, producer.StreamId, typeof(T));
 
     /// <summary>The application takes a datum: a moment.</summary>
     public static void Consume(NetworkId network, StreamId stream, Type datum, int bytes) =>

@@ -8,7 +8,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>
-/// The producer node's side of an inbound subscription, up to the sink.
+/// The producer node's side of an inbound subscription, up to the stream's driver.
 /// </summary>
 /// <remarks>
 /// Each inbound connection is served by a task of its own with its own deadline. Before a byte is read the caller must
@@ -63,12 +63,12 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
     /// <summary>Steps 4 to 9, then the whole subscription.</summary>
     private async Task DecideAsync(InboundConnection inbound, Link link, ReadOnlyMemory<byte> payload)
     {
-        var refusal = Check(payload, out var sink, out var asked, out var criteria);
-        if (sink is not null && context.Discovery.Catalog.GetKnown(inbound.RemoteId) is { } peer)
+        var refusal = Check(payload, out var producer, out var asked, out var criteria);
+        if (producer is not null && context.Discovery.Catalog.GetKnown(inbound.RemoteId) is { } peer)
         {
             context.Metrics.ConnectionAccepted();
             peer = new PeerInfo(peer.Entry, context.Discovery.RttWith(peer.Id, inbound.Connection.Rtt));
-            await sink.ServeAsync(link, peer, asked, criteria).ConfigureAwait(false);
+            await producer.ServeAsync(link, peer, asked, criteria).ConfigureAwait(false);
         }
         else
         {
@@ -93,7 +93,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         {
             hasTurn = await _checks.PostAsync(inbound.RemoteId, deadline.Token).ConfigureAwait(false);
 
-            // A sink ends its subscriptions itself, with 204, while the node leaves: the link's owner is the last
+            // A producer ends its subscriptions itself, with 204, while the node leaves: the link's owner is the last
             // resort.
             link = await inbound.AcceptLinkAsync(deadline, termination).ConfigureAwait(false);
             return (link, await link.ReceiveAsync(deadline).ConfigureAwait(false));
@@ -132,9 +132,9 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
     }
 
     private CloseCode? Check(
-        ReadOnlyMemory<byte> payload, out StreamSink? sink, out StreamId asked, out Criteria criteria)
+        ReadOnlyMemory<byte> payload, out ProducerDriver? producer, out StreamId asked, out Criteria criteria)
     {
-        (sink, asked) = (null, default);
+        (producer, asked) = (null, default);
         criteria = Criteria.Default;
         if (!StreamHandshake.TryDecode(payload.Span, out var handshake)
             || !CriteriaCodec.TryDecode(payload.Span[StreamHandshake.Size..], out criteria))
@@ -144,7 +144,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         if (handshake.Network != context.NetworkId)
             return CloseCode.DifferentNetwork;
         asked = handshake.Stream;
-        sink = streams.Find(asked);
-        return sink is null ? CloseCode.StreamNotFound : null;
+        producer = streams.Find(asked);
+        return producer is null ? CloseCode.StreamNotFound : null;
     }
 }

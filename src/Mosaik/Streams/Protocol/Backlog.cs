@@ -1,20 +1,47 @@
+using System.Diagnostics;
 using Mosaik.Networking.Frames;
+using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
 /// What one subscription was given and its transport has not yet accepted: a ring of frames that grows up to twice
-/// the buffer size, and the batch that is being written.
+/// the buffer size, and the batch that is being written. It decides who may write.
 /// </summary>
+/// <remarks>
+/// One at a time writes for a subscription: its writer (<see cref="Take"/>), or a sender who found the writer asleep and stands in
+/// for it (<see cref="TryLend"/>), which spares the way over another thread. The writer then gets nothing to take, and sleeps until
+/// it is called. Either of them writes <see cref="Batch"/>, releases it, and says <see cref="HandedOver"/>. The caller serialises all
+/// calls; the batch belongs to who took it, and needs no lock.
+/// </remarks>
 internal sealed class Backlog
 {
     /// <summary>The <see cref="Filter"/> of a subscription without criteria.</summary>
     public const int Everything = -1;
 
+    /// <summary>What <see cref="Take"/> returns while a sender is writing.</summary>
+    public const int Lent = -1;
+
     private const int InitialRing = 64;
+    private const int MaxBatchFrames = 256;
+
+    /// <summary>A sender writes at most so many bytes for a subscription: what fits into a few packets.</summary>
+    private const int MaxLentBytes = 4 * 1024;
 
     /// <summary>The part that one datum has in <see cref="Share"/>.</summary>
     private const float Weight = 1f / 1024;
+
+    /// <summary>
+    /// How often senders write, on average. Sealing and sending a packet takes about half as long: datums that come
+    /// faster are better gathered by the writer.
+    /// </summary>
+    private static readonly TimeSpan LendingInterval = TimeSpan.FromMicroseconds(15);
+
+    /// <summary>
+    /// How far ahead of that average they may be: a sender that was held up sends what it owes by itself, as waking the
+    /// writer takes longer.
+    /// </summary>
+    private static readonly TimeSpan LendingReserve = LendingInterval * 8;
 
     private readonly int _maxRing;
     private SharedFrame?[] _ring;
@@ -23,6 +50,10 @@ internal sealed class Backlog
     private int _taken;
     private long _takenBytes;
     private long _waitingBytes;
+    private bool _isIdle; // the writer found nothing to take, and sleeps until it is woken
+    private bool _isLent; // a sender is writing in the writer's place
+    private bool _isRetired; // the writer has ended: nobody writes any more
+    private TimeSpan _lentUntil; // when senders would have written what they have, had they kept to their average
 
     public Backlog(int bufferSize, IBacklogOwner owner, int filter = Everything)
     {
@@ -42,23 +73,8 @@ internal sealed class Backlog
     /// <summary>How much of what was published lately was for this subscription: from 0 to 1, which is all.</summary>
     public float Share { get; private set; }
 
-    /// <summary>Whether the writer found nothing to take and sleeps until it is woken.</summary>
-    public bool IsIdle { get; set; }
-
-    /// <summary>Whether a sender is writing in the writer's place.</summary>
-    public bool IsLent { get; set; }
-
-    /// <summary>When senders would have written what they have, had they kept to their average.</summary>
-    public TimeSpan LentUntil { get; set; }
-
-    /// <summary>Whether the writer has ended: nobody writes any more.</summary>
-    public bool IsRetired { get; set; }
-
-    /// <summary>Bytes that no writer has taken yet, headers included.</summary>
-    public long WaitingBytes => _waitingBytes;
-
-    /// <summary>Whether a batch was taken and not handed over.</summary>
-    public bool HasTaken => _taken > 0;
+    /// <summary>What was taken last, with its references.</summary>
+    public FrameBatch Batch { get; } = new();
 
     /// <summary>Datums given and not handed over.</summary>
     public int Count => _waiting + _taken;
@@ -70,16 +86,22 @@ internal sealed class Backlog
     public long Given { get; private set; }
 
     /// <summary>When the consumer last took something, as far as is known; the beginning of time before that.</summary>
-    public TimeSpan LastProgress { get; set; }
+    public TimeSpan LastProgress { get; private set; }
 
     /// <summary>Datums this subscription missed for lag.</summary>
-    public long Dropped { get; set; }
+    public long Dropped { get; private set; }
 
     /// <summary>A datum was published, for this subscription or not.</summary>
     public void NoteOffer(bool isWanted) => Share += ((isWanted ? 1 : 0) - Share) * Weight;
 
-    /// <summary>Appends a frame, whose reference now belongs to the ring.</summary>
-    public void Push(SharedFrame frame)
+    /// <summary>A datum was meant for this subscription, which lags.</summary>
+    public void NoteMissed() => Dropped++;
+
+    /// <summary>The consumer has taken something.</summary>
+    public void NoteProgress(TimeSpan now) => LastProgress = now;
+
+    /// <summary>Appends a frame, whose reference now belongs to the ring. True if the writer sleeps: the caller has to see to it.</summary>
+    public bool Push(SharedFrame frame)
     {
         if (_waiting == _ring.Length)
             Grow();
@@ -87,33 +109,57 @@ internal sealed class Backlog
         _waiting++;
         Given++;
         _waitingBytes += frame.Length;
+        var wasIdle = _isIdle;
+        _isIdle = false;
+        Check();
+        return wasIdle;
     }
 
-    /// <summary>Moves frames out of the ring, with their references.</summary>
-    public int Take(Span<SharedFrame> batch, int maxBytes)
+    /// <summary>
+    /// The writer moves waiting frames into <see cref="Batch"/>: at least one, else at most <paramref name="maxBytes"/>. They count
+    /// until <see cref="HandedOver"/>. 0 = none waits; the owner is woken by the next publish. <see cref="Lent"/> = a sender is
+    /// writing, who will wake the owner if it is needed.
+    /// </summary>
+    public int Take(int maxBytes)
     {
-        var count = 0;
-        long bytes = 0;
-        while (_waiting > 0 && count < batch.Length)
-        {
-            var frame = _ring[_head]!; // the first _waiting slots from _head are filled
-            if (count > 0 && bytes + frame.Length > maxBytes)
-                break;
-            _ring[_head] = null;
-            _head = _head + 1 == _ring.Length ? 0 : _head + 1;
-            _waiting--;
-            batch[count++] = frame;
-            bytes += frame.Length;
-        }
-
-        _taken += count;
-        _takenBytes += bytes;
-        _waitingBytes -= bytes;
+        if (_isLent)
+            return Lent;
+        var count = Fill(maxBytes);
+        _isIdle = count == 0;
+        Check();
         return count;
     }
 
-    /// <summary>The batch that was taken has been accepted by the transport.</summary>
-    public void CompleteTaken() => (_taken, _takenBytes) = (0, 0);
+    /// <summary>
+    /// A sender who was told to wake the writer would rather write itself: moves what waits into <see cref="Batch"/> and lends the
+    /// writer's place. False if the writer is at work or has ended, more waits than a sender should have to write, or datums come so
+    /// fast that they are better written together.
+    /// </summary>
+    public bool TryLend(TimeSpan now)
+    {
+        if (_isRetired || _taken > 0 || _waitingBytes > MaxLentBytes || _lentUntil > now + LendingReserve)
+            return false;
+        _isLent = Fill(MaxLentBytes) > 0;
+        _lentUntil = (_lentUntil > now ? _lentUntil : now) + LendingInterval;
+        Check();
+        return _isLent;
+    }
+
+    /// <summary>
+    /// The transport has accepted what was taken, and a place that was lent is the writer's again. True if more waits: a sender has
+    /// to wake the writer.
+    /// </summary>
+    public bool HandedOver()
+    {
+        (_taken, _takenBytes) = (0, 0);
+        if (_isLent)
+            (_isLent, _isIdle) = (false, _waiting == 0);
+        Check();
+        return _waiting > 0;
+    }
+
+    /// <summary>The writer ends. False while a sender is writing, who will wake it.</summary>
+    public bool TryRetire() => _isRetired = !_isLent;
 
     /// <summary>Releases the frames that still wait.</summary>
     public void ReleaseWaiting()
@@ -127,6 +173,30 @@ internal sealed class Backlog
         }
 
         _waitingBytes = 0;
+        Check();
+    }
+
+    private int Fill(int maxBytes)
+    {
+        var count = 0;
+        long bytes = 0;
+        while (_waiting > 0 && count < MaxBatchFrames)
+        {
+            var frame = _ring[_head]!; // the first _waiting slots from _head are filled
+            if (count > 0 && bytes + frame.Length > maxBytes)
+                break;
+            _ring[_head] = null;
+            _head = _head + 1 == _ring.Length ? 0 : _head + 1;
+            _waiting--;
+            count++;
+            bytes += frame.Length;
+            Batch.Add(frame);
+        }
+
+        _taken += count;
+        _takenBytes += bytes;
+        _waitingBytes -= bytes;
+        return count;
     }
 
     private void Grow()
@@ -135,5 +205,14 @@ internal sealed class Backlog
         for (var i = 0; i < _waiting; i++)
             larger[i] = _ring[(_head + i) % _ring.Length];
         (_ring, _head) = (larger, 0);
+    }
+
+    [Conditional("CHECKED")]
+    private void Check()
+    {
+        Invariant.Holds(_waiting <= _ring.Length && Count <= Given);
+        Invariant.Holds(_waiting == 0 == (_waitingBytes == 0) && _taken == 0 == (_takenBytes == 0));
+        Invariant.Holds(!_isIdle || _waiting == 0, "nothing waits for a writer that nobody will wake");
+        Invariant.Holds(!_isLent || (_taken > 0 && !_isRetired), "a sender stands in for a living writer, and for one batch");
     }
 }

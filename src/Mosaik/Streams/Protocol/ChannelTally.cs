@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Mosaik.Discovery;
+using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Protocol;
 
@@ -41,6 +42,7 @@ internal sealed class ChannelTally
         if (_predicates.IsEmpty)
         {
             _matching += change;
+            Invariant.Holds(_matching >= 0);
             return;
         }
 
@@ -50,6 +52,7 @@ internal sealed class ChannelTally
             _failing += change;
         else if (matches.Value)
             _matching += change;
+        Invariant.Holds(_matching >= 0 && _failing >= 0 && _matching + _failing <= _judged.Count);
     }
 
     /// <summary>Null when a predicate fails.</summary>

@@ -3,7 +3,7 @@ namespace Mosaik.Streams.Protocol;
 /// <summary>
 /// The different criteria of a stream's consumers, each evaluated once per datum, however many consumers share it.
 /// </summary>
-/// <remarks>Guarded by the sink's lock.</remarks>
+/// <remarks>Guarded by the producer's lock.</remarks>
 internal sealed class CriteriaTable<T>
 {
     private readonly List<Slot> _slots = [];

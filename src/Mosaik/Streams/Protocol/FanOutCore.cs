@@ -1,4 +1,6 @@
+using System.Diagnostics;
 using Mosaik.Networking.Frames;
+using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Protocol;
 
@@ -8,38 +10,17 @@ namespace Mosaik.Streams.Protocol;
 /// <remarks>
 /// <para>Each subscription has a ring of frames that it was given and that its transport has not yet accepted: its
 /// backlog. A datum is published to all active subscriptions at once, by reference. Who sets the pace depends on the
-/// policy: the sink has room while at least one subscription has room (the fastest; those with criteria that seldom
+/// policy: the producer has room while at least one subscription has room (the fastest; those with criteria that seldom
 /// match do not count), or only while all have (the slowest). A subscription whose backlog has reached twice the buffer
 /// size when a datum is published for it is lagging: it is dropped, or the datum is skipped for it alone. When senders
 /// are kept waiting and those who keep them take nothing for the stall timeout, these are lagging too.</para>
 /// <para>Order of calls per subscription: <see cref="Add"/>, then any number of
-/// <see cref="Publish(SharedFrame, ref PublishEffects)"/>, <see cref="Take"/> and <see cref="HandedOver"/> (each taken
+/// <see cref="Publish(SharedFrame, ref PublishEffects)"/>, <see cref="Backlog.Take"/> and <see cref="HandedOver"/> (each taken
 /// batch is handed over before the next is taken) and <see cref="NoteTaken"/>, then <see cref="Remove"/>. The caller
 /// serialises all calls; time is passed in. Encoding, waiting senders, links and conditions are not its business.</para>
-/// <para>One at a time writes for a subscription: its writer, or a sender who found the writer asleep and stands in for
-/// it (<see cref="TryLend"/> to <see cref="TryReturn"/>), which spares the way over another thread. The writer then
-/// gets nothing to take, and sleeps until the sender returns the place or calls it.</para>
 /// </remarks>
 internal sealed class FanOutCore
 {
-    /// <summary>What <see cref="Take"/> returns while a sender is writing.</summary>
-    public const int Lent = -1;
-
-    /// <summary>A sender writes at most so many bytes for a subscription: what fits into a few packets.</summary>
-    private const int MaxLentBytes = 4 * 1024;
-
-    /// <summary>
-    /// How often senders write, on average. Sealing and sending a packet takes about half as long: datums that come
-    /// faster are better gathered by the writer.
-    /// </summary>
-    private static readonly TimeSpan LendingInterval = TimeSpan.FromMicroseconds(15);
-
-    /// <summary>
-    /// How far ahead of that average they may be: a sender that was held up sends what it owes by itself, as waking the
-    /// writer takes longer.
-    /// </summary>
-    private static readonly TimeSpan LendingReserve = LendingInterval * 8;
-
     /// <summary>Longer stall times are infinite, so that a moment and one of them can be added.</summary>
     private static readonly TimeSpan LongestStall = TimeSpan.MaxValue / 2;
 
@@ -128,6 +109,7 @@ internal sealed class FanOutCore
         var backlog = new Backlog(_bufferSize, owner, filter);
         _active.Add(backlog);
         NoteRoom();
+        Check();
         return backlog;
     }
 
@@ -142,6 +124,7 @@ internal sealed class FanOutCore
         NoteRoom();
         var pending = backlog.Count;
         backlog.ReleaseWaiting();
+        Check();
         return pending;
     }
 
@@ -170,7 +153,7 @@ internal sealed class FanOutCore
             matched++;
             if (IsLagging(backlog) || (_stalled && !RoomFor(backlog)))
             {
-                backlog.Dropped++;
+                backlog.NoteMissed();
                 if (_policy == LagPolicy.Disconnect)
                 {
                     _active.RemoveAt(i);
@@ -185,69 +168,23 @@ internal sealed class FanOutCore
             }
 
             frame.AddReference();
-            backlog.Push(frame);
-            if (backlog.IsIdle)
-            {
-                backlog.IsIdle = false;
-                effects.Wake(backlog.Owner);
-            }
+            if (backlog.Push(frame))
+                effects.Wake(backlog);
         }
 
+        Check();
         return matched;
     }
 
-    /// <summary>
-    /// Moves waiting frames into <paramref name="batch"/>: at least one, at most its length, at most
-    /// <paramref name="maxBytes"/>. They stay in the backlog until <see cref="HandedOver"/>. 0 = none waits; the owner
-    /// is woken by the next publish. <see cref="Lent"/> = a sender is writing, who will wake the owner if it is needed.
-    /// </summary>
-    public static int Take(Backlog backlog, Span<SharedFrame> batch, int maxBytes)
+    /// <summary>The transport has accepted everything that was taken; the caller has released the batch.</summary>
+    /// <returns>Whether more waits.</returns>
+    public bool HandedOver(Backlog backlog, TimeSpan now)
     {
-        if (backlog.IsLent)
-            return Lent;
-        var count = backlog.Take(batch, maxBytes);
-        backlog.IsIdle = count == 0;
-        return count;
-    }
-
-    /// <summary>
-    /// A sender who was told to wake the writer would rather write itself: moves what waits into
-    /// <paramref name="batch"/> and lends the writer's place. 0 = no: the writer is at work or has ended, more waits
-    /// than a sender should have to write, or datums come so fast that they are better written together.
-    /// </summary>
-    public static int TryLend(Backlog backlog, Span<SharedFrame> batch, TimeSpan now)
-    {
-        if (backlog.IsLent || backlog.IsRetired || backlog.HasTaken || backlog.WaitingBytes > MaxLentBytes
-            || backlog.LentUntil > now + LendingReserve)
-            return 0;
-        var count = backlog.Take(batch, MaxLentBytes);
-        backlog.IsLent = count > 0;
-        backlog.LentUntil = (backlog.LentUntil > now ? backlog.LentUntil : now) + LendingInterval;
-        return count;
-    }
-
-    /// <summary>
-    /// The sender has handed over what it took, or failed to. True if nothing has come meanwhile and the next publish
-    /// finds the place free; false if the writer is to be woken.
-    /// </summary>
-    public static bool TryReturn(Backlog backlog)
-    {
-        backlog.IsLent = false;
-        backlog.IsIdle = backlog.WaitingBytes == 0;
-        return backlog.IsIdle;
-    }
-
-    /// <summary>The writer ends. False while a sender is writing, who will wake it.</summary>
-    public static bool TryRetire(Backlog backlog) => backlog.IsRetired = !backlog.IsLent;
-
-    /// <summary>
-    /// The transport has accepted everything that was taken; the references are released by the caller.
-    /// </summary>
-    public void HandedOver(Backlog backlog, TimeSpan now)
-    {
-        backlog.CompleteTaken();
+        var hasMore = backlog.HandedOver();
         NoteTaken(backlog, now);
         NoteRoom();
+        Check();
+        return hasMore;
     }
 
     /// <summary>
@@ -256,9 +193,10 @@ internal sealed class FanOutCore
     /// </summary>
     public void NoteTaken(Backlog backlog, TimeSpan now)
     {
-        backlog.LastProgress = now;
+        backlog.NoteProgress(now);
         if (_stalled && SetsPace(backlog))
             _stalled = false;
+        Check();
     }
 
     /// <summary>A sender waits, or was told that there is no room: the stall clock runs.</summary>
@@ -266,6 +204,7 @@ internal sealed class FanOutCore
     {
         if (!HasRoom)
             _blockedSince ??= now;
+        Check();
     }
 
     /// <summary>
@@ -293,6 +232,7 @@ internal sealed class FanOutCore
         }
 
         NoteRoom();
+        Check();
     }
 
     private TimeSpan StalledAt(Backlog backlog, TimeSpan blockedSince) =>
@@ -333,4 +273,12 @@ internal sealed class FanOutCore
     /// </summary>
     private bool IsLagging(Backlog backlog) =>
         backlog.Count >= 2L * _bufferSize || (backlog.Count > 1 && backlog.Bytes >= 2 * _maxBufferedBytes);
+
+    [Conditional("CHECKED")]
+    private void Check()
+    {
+        Invariant.Holds(!_stalled || _policy == LagPolicy.Skip, "senders pass a stall only where datums may be skipped");
+        foreach (var backlog in _active)
+            Invariant.Holds(backlog.Count <= 2L * _bufferSize && backlog.Share is >= 0 and <= 1);
+    }
 }

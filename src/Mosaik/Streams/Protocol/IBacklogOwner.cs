@@ -6,8 +6,8 @@ internal interface IBacklogOwner
     /// <summary>There is something to take again.</summary>
     void Wake();
 
-    /// <summary>The same; the caller's thread may write what there is to write itself.</summary>
-    void WriteOrWake();
+    /// <summary>The writer's place was lent to the caller: its thread writes the batch.</summary>
+    void WriteLent();
 
     /// <summary>The subscription has left the active set because it lags.</summary>
     void DropLagging();

@@ -10,7 +10,8 @@ internal struct PublishEffects
 {
     private const int FirstOverflow = 16;
 
-    private IBacklogOwner? _wake;
+    private Backlog? _first;
+    private bool _isLent;
     private IBacklogOwner[]? _wakeMore;
     private int _wakeMoreCount;
     private List<IBacklogOwner>? _drop;
@@ -21,12 +22,15 @@ internal struct PublishEffects
     /// <summary>Whether nobody was meant to get the datum.</summary>
     public bool IsUndelivered { get; set; }
 
+    /// <summary>Whether a writer is to be woken.</summary>
+    public readonly bool Wakes => _first is not null;
+
     /// <summary>Notes a writer to wake.</summary>
-    public void Wake(IBacklogOwner owner)
+    public void Wake(Backlog backlog)
     {
-        if (_wake is null)
+        if (_first is null)
         {
-            _wake = owner;
+            _first = backlog;
             return;
         }
 
@@ -39,15 +43,17 @@ internal struct PublishEffects
             _wakeMore = larger;
         }
 
-        _wakeMore[_wakeMoreCount++] = owner;
+        _wakeMore[_wakeMoreCount++] = backlog.Owner;
     }
+
+    /// <summary>The sender offers to write in the place of one of these writers. Call under the lock of the publish.</summary>
+    public void StandIn(TimeSpan now) => _isLent = _first?.TryLend(now) == true;
 
     /// <summary>Notes a subscription to drop.</summary>
     public void Drop(IBacklogOwner owner) => (_drop ??= []).Add(owner);
 
     /// <summary>Does it. Call outside the lock.</summary>
-    /// <param name="inPerson">Whether the caller may write in the place of one of the writers.</param>
-    public void Run(bool inPerson)
+    public void Run()
     {
         // The others first: they can work while the caller does.
         if (_wakeMore is { } more)
@@ -58,10 +64,10 @@ internal struct PublishEffects
             _wakeMore = null;
         }
 
-        if (inPerson)
-            _wake?.WriteOrWake();
+        if (_isLent)
+            _first?.Owner.WriteLent();
         else
-            _wake?.Wake();
+            _first?.Owner.Wake();
         if (_drop is null)
             return;
         foreach (var owner in _drop)

@@ -1,17 +1,18 @@
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Quic;
+using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>What a receiver does next: wait, perhaps synchronise the catalog first, and try again.</summary>
+/// <summary>What a subscription does next: wait, perhaps synchronise the catalog first, and try again.</summary>
 /// <param name="Delay">How long to wait before the next attempt.</param>
 /// <param name="Terminated">The channel has ended; a later attempt makes a new one, visible once it is
 /// connected.</param>
 /// <param name="SyncFirst">Synchronise the catalog with the producer before the attempt: it does not know us.</param>
 internal readonly record struct NextAttempt(TimeSpan Delay, bool Terminated, bool SyncFirst);
 
-/// <summary>Why an attempt or a connection of a receiver ended.</summary>
+/// <summary>Why an attempt or a connection of a subscription ended.</summary>
 internal enum AttemptEnd
 {
     /// <summary>Connecting failed or timed out, the connection was lost, or the stream ended without a close.</summary>
@@ -30,7 +31,7 @@ internal enum AttemptEnd
 }
 
 /// <summary>
-/// The retry schedules of one receiver (one consumer, one producer).
+/// The retry schedules of one subscription (one consumer, one producer).
 /// </summary>
 /// <remarks>
 /// <para>Four schedules, chosen by the cause of the last end: the <i>normal</i> backoff for what
@@ -63,7 +64,7 @@ internal sealed class ReconnectCore
     private TimeSpan? _fullSince;
     private bool _lastWasUnknownPeer;
 
-    /// <summary>The schedules of a new receiver.</summary>
+    /// <summary>The schedules of a new subscription.</summary>
     public ReconnectCore(IBackoff backoff, RandomSource random) => (_backoff, _random) = (backoff, random);
 
     /// <summary>An attempt or connection has ended; decides when and how the next one is made.</summary>
@@ -124,6 +125,7 @@ internal sealed class ReconnectCore
     {
         var delay = Spread(_slow, 0.2);
         _slow = Min(_slow * 2, SlowCap);
+        Invariant.Holds(delay > TimeSpan.Zero && _slow > SlowInitial);
         return new NextAttempt(delay, Terminated: true, SyncFirst: false);
     }
 
@@ -133,6 +135,7 @@ internal sealed class ReconnectCore
         var cap = now - _fullSince >= CapacityLateAfter ? CapacityLateCap : CapacityCap;
         var delay = Spread(_capacity, 0.25);
         _capacity = Min(_capacity * 1.5, cap);
+        Invariant.Holds(delay > TimeSpan.Zero && _fullSince <= now);
         return delay;
     }
 

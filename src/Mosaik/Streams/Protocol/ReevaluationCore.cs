@@ -1,3 +1,6 @@
+using System.Diagnostics;
+using Mosaik.Waiting;
+
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
@@ -38,6 +41,7 @@ internal sealed class ReevaluationCore<TKey>
         peer.AskedForRtt = askedForRtt;
         peer.IsMarked = false; // its place among the marked, if it has one, is passed over
         Schedule(key, peer, expiresAt);
+        Check();
     }
 
     /// <summary>Forgets a peer.</summary>
@@ -45,6 +49,7 @@ internal sealed class ReevaluationCore<TKey>
     {
         if (_peers.Remove(key, out var peer))
             Unschedule(key, peer);
+        Check();
     }
 
     /// <summary>Something was said about the peer: it is due at once.</summary>
@@ -71,6 +76,7 @@ internal sealed class ReevaluationCore<TKey>
         var at = peer.JudgedAt + RttInterval;
         if (peer.Scheduled is not { } scheduled || at < scheduled.At)
             Schedule(key, peer, at);
+        Check();
     }
 
     /// <summary>Takes a peer that is due. The caller judges it, or forgets it.</summary>
@@ -110,6 +116,13 @@ internal sealed class ReevaluationCore<TKey>
         if (peer.Scheduled is { } scheduled)
             _timed.Remove((scheduled.At, scheduled.Order, key));
         peer.Scheduled = null;
+    }
+
+    [Conditional("CHECKED")]
+    private void Check()
+    {
+        Invariant.Holds(_timed.Count <= _peers.Count, "a peer is scheduled once");
+        Invariant.Holds(_timed.Count == 0 || _peers.GetValueOrDefault(_timed.Min.Key)?.Scheduled == (_timed.Min.At, _timed.Min.Order));
     }
 
     private sealed class Peer

@@ -4,8 +4,11 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-/// <content>The senders' side: accept a datum now, or wait in line.</content>
-internal sealed partial class StreamSink<T>
+/// <content>
+/// The senders' side: accept a datum now, or wait in line. Encoding is user code and happens before the lock, and not while nobody is
+/// subscribed. Who finds under the lock that the bytes are needed after all leaves it, encodes, and begins again.
+/// </content>
+internal sealed partial class ProducerDriver<T>
 {
     /// <summary>Accepts the datum now or says why not; never waits.</summary>
     public SendResult TrySend(T datum, ProducerHandle handle)
@@ -14,25 +17,24 @@ internal sealed partial class StreamSink<T>
             return SendResult.Closed;
         if (!_online)
             return SendResult.Offline;
-        var frame = EncodeIfWanted(datum);
         PublishEffects effects = default;
         SendResult result;
-        var late = false;
-        lock (_lock)
+        var frame = EncodeIfWanted(datum);
+        for (; ; frame = Encode(datum))
         {
-            result = _closed || handle.IsClosed ? SendResult.Closed
-                : !_online ? SendResult.Offline
-                : CanAccept ? SendResult.Accepted
-                : SendResult.Full;
-            if (result == SendResult.Accepted)
-                late = !TryPublish(datum, frame, ref effects);
-            else if (result == SendResult.Full)
-                NoteBlocked();
+            lock (_lock)
+            {
+                result = Admit(handle);
+                if (result == SendResult.Full)
+                    NoteBlocked();
+                if (result != SendResult.Accepted || TryPublish(datum, frame, ref effects))
+                    break;
+            }
         }
 
-        Run(ref effects, datum, inPerson: true);
+        Run(ref effects, datum);
         frame?.Release();
-        return !late || PublishLate(datum) ? result : SendResult.Closed;
+        return result;
     }
 
     /// <summary>Completes once the datum is accepted; earlier senders come first.</summary>
@@ -40,35 +42,42 @@ internal sealed partial class StreamSink<T>
     {
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
-        var frame = EncodeIfWanted(datum);
         PublishEffects effects = default;
         PendingSend<T>? pending = null;
-        var (late, closed) = (false, false);
-        lock (_lock)
+        SendResult result;
+        var frame = EncodeIfWanted(datum);
+        while (true)
         {
-            if (_closed || handle.IsClosed)
+            lock (_lock)
             {
-                closed = true;
+                result = Admit(handle);
+                if (result == SendResult.Closed || (result == SendResult.Accepted && TryPublish(datum, frame, ref effects)))
+                    break;
+                if (frame is not null)
+                {
+                    // The line takes over the frame.
+                    pending = new PendingSend<T>(datum, frame, handle, _context.Scheduler);
+                    pending.Node = _line.AddLast(pending);
+                    NoteBlocked();
+                    break;
+                }
             }
-            else if (_online && CanAccept)
+
+            try
             {
-                late = !TryPublish(datum, frame, ref effects);
+                frame = Encode(datum);
             }
-            else
+            catch (Exception error) when (error is DatumEncodingException or DatumTooLargeException)
             {
-                // The line takes over the frame.
-                pending = new PendingSend<T>(datum, frame, handle, _context.Scheduler);
-                pending.Node = _line.AddLast(pending);
-                NoteBlocked();
+                return ValueTask.FromException(error); // programs that write ahead of their consumers look for it in the task
             }
         }
 
-        Run(ref effects, datum, inPerson: true);
         if (pending is not null)
             return WaitInLineAsync(pending, cancellationToken);
+        Run(ref effects, datum);
         frame?.Release();
-        closed |= late && !PublishLate(datum);
-        return closed ? ValueTask.FromException(ClosedException()) : ValueTask.CompletedTask;
+        return result == SendResult.Closed ? ValueTask.FromException(ClosedException()) : ValueTask.CompletedTask;
     }
 
     /// <summary>Completes, in line with the other senders, when a datum would be accepted; accepts none.</summary>
@@ -79,9 +88,10 @@ internal sealed partial class StreamSink<T>
         PendingSend<T> pending;
         lock (_lock)
         {
-            if (_closed || handle.IsClosed)
+            var result = Admit(handle);
+            if (result == SendResult.Closed)
                 return ValueTask.FromException(ClosedException());
-            if (_online && CanAccept)
+            if (result == SendResult.Accepted)
                 return ValueTask.CompletedTask;
             pending = new PendingSend<T>(handle, _context.Scheduler);
             pending.Node = _line.AddLast(pending);
@@ -119,13 +129,12 @@ internal sealed partial class StreamSink<T>
             PublishEffects effects = default;
             PendingSend<T> pending;
             SharedFrame? frame;
-            bool late;
             lock (_lock)
             {
-                if (_line.First is not { } first || !_online || _serving || !_core.HasRoom)
+                if (_line.First is not { } first || !_online || !_core.HasRoom)
                 {
                     // Those who go on waiting keep the stall clock running: the room that was made may have stopped it.
-                    if (_line.Count > 0 && _online && !_serving)
+                    if (_line.Count > 0 && _online)
                         NoteBlocked();
                     return;
                 }
@@ -134,39 +143,35 @@ internal sealed partial class StreamSink<T>
                 frame = pending.Frame;
                 pending.Frame = null;
                 Withdraw(pending);
-                late = !pending.IsProbe && !TryPublish(pending.Datum!, frame, ref effects); // only a probe has no datum
+                if (frame is not null)
+                    Publish(pending.Datum!, frame, ref effects); // who has a frame has its datum
             }
 
             // The sender first: what the effects make room for comes after it.
-            var error = late ? TryPublishLate(pending.Datum!) : null; // a send has its datum; only a probe has none
-            if (error is null)
-                pending.Completion.TrySetResult();
-            else
-                pending.Completion.TrySetException(error);
+            pending.Completion.TrySetResult();
             Run(ref effects, pending.Datum!); // undelivered is what was published, so there is one
             frame?.Release();
         }
     }
 
-    /// <summary>Nobody is before us and somebody has room. Under the lock.</summary>
-    private bool CanAccept => _line.Count == 0 && !_serving && _core.HasRoom;
+    /// <summary>Under the lock: a datum is accepted if nobody is before it and somebody has room.</summary>
+    private SendResult Admit(ProducerHandle handle) =>
+        _closed || handle.IsClosed ? SendResult.Closed
+        : !_online ? SendResult.Offline
+        : _line.Count == 0 && _core.HasRoom ? SendResult.Accepted
+        : SendResult.Full;
 
     /// <summary>
-    /// Under the lock. Publishes, or takes the turn and returns false when a consumer has come since the look that
-    /// decided not to encode; the caller then owes a <see cref="PublishLate"/>.
+    /// Under the lock: publishes for a sender that is there in person. False when a consumer has come since the look that decided
+    /// not to encode.
     /// </summary>
     private bool TryPublish(T datum, SharedFrame? frame, ref PublishEffects effects)
     {
-        if (frame is null && _core.ActiveCount > 0)
-        {
-            _serving = true;
-            return false;
-        }
-
         if (frame is null)
-            effects.IsUndelivered = true; // nobody is subscribed
-        else
-            Publish(datum, frame, ref effects);
+            return effects.IsUndelivered = _core.ActiveCount == 0;
+        Publish(datum, frame, ref effects);
+        if (effects.Wakes)
+            effects.StandIn(_context.Now);
         return true;
     }
 
@@ -179,67 +184,10 @@ internal sealed partial class StreamSink<T>
                 subscription.ShowDropped();
     }
 
-    /// <summary>
-    /// Encodes and publishes for a sender that did not wait; false when the stream was closed meanwhile.
-    /// </summary>
-    private bool PublishLate(T datum)
-    {
-        try
-        {
-            return EncodeAndPublish(datum);
-        }
-        finally
-        {
-            ServeLine(); // those who came while the turn was taken
-        }
-    }
-
-    /// <summary>
-    /// The same for a sender that waited in line: the codec, user code, may fail; its error is the sender's.
-    /// </summary>
-    private Exception? TryPublishLate(T datum)
-    {
-        try
-        {
-            return EncodeAndPublish(datum) ? null : ClosedException();
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            return error;
-        }
-    }
-
-    /// <summary>Encodes outside the lock while holding the turn, so that nobody overtakes, then publishes.</summary>
-    private bool EncodeAndPublish(T datum)
-    {
-        SharedFrame? frame = null;
-        PublishEffects effects = default;
-        bool open;
-        try
-        {
-            frame = Encode(datum);
-        }
-        finally
-        {
-            lock (_lock)
-            {
-                _serving = false;
-                open = !_closed;
-                if (frame is not null && open)
-                    Publish(datum, frame, ref effects);
-            }
-
-            Run(ref effects, datum);
-            frame?.Release();
-        }
-
-        return open;
-    }
-
     /// <summary>Outside the lock: what a publish asks for.</summary>
-    private void Run(ref PublishEffects effects, T datum, bool inPerson = false)
+    private void Run(ref PublishEffects effects, T datum)
     {
-        effects.Run(inPerson);
+        effects.Run();
         if (effects.Skipped > 0)
             _context.Metrics.Dropped(Labels, effects.Skipped);
         if (effects.IsUndelivered)

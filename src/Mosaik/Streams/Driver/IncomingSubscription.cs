@@ -16,7 +16,7 @@ namespace Mosaik.Streams.Driver;
 /// it ended and how healthy it was decides when the next attempt is made (<see cref="ReconnectCore"/>). Each attempt
 /// uses the producer's current address. The loop lives as long as the producer is a candidate; it never throws.
 /// </remarks>
-internal sealed partial class Receiver<T> : IAsyncDisposable
+internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 {
     private static readonly TimeSpan HealthyAfter = TimeSpan.FromSeconds(5);
 
@@ -48,7 +48,7 @@ internal sealed partial class Receiver<T> : IAsyncDisposable
     /// <param name="previous">The end of the predecessor.</param>
     /// <param name="checksRtt">The rules asked for the round-trip time and it is unknown: they decide once it is
     /// measured.</param>
-    public Receiver(ConsumerDriver<T> consumer, PeerEntry entry, Task previous, bool checksRtt)
+    public IncomingSubscription(ConsumerDriver<T> consumer, PeerEntry entry, Task previous, bool checksRtt)
     {
         _previous = previous;
         _checksRtt = checksRtt;

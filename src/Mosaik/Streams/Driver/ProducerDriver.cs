@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>One produced stream of this node, without its type: what the acceptor needs.</summary>
-internal abstract class StreamSink
+internal abstract class ProducerDriver
 {
     /// <summary>The stream.</summary>
     public abstract StreamId StreamId { get; }

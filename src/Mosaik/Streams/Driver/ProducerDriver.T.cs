@@ -3,7 +3,6 @@ using System.Threading.Channels;
 using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
-using Mosaik.Networking.Frames;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
 using Mosaik.Waiting;
@@ -16,7 +15,7 @@ namespace Mosaik.Streams.Driver;
 /// <remarks>
 /// <para>Publishing happens on the sender's thread: encode, enter the lock, hand a reference to every active
 /// subscription, leave, wake the idle writers, or write in the place of one of them. One writer loop per subscription
-/// (<see cref="Subscription{T}"/>) takes what waits and writes it in one piece. Senders that find no room wait in a
+/// (<see cref="OutgoingSubscription{T}"/>) takes what waits and writes it in one piece. Senders that find no room wait in a
 /// first-in-first-out line and are served by whoever makes room. Which subscription gets what is decided by
 /// <see cref="FanOutCore"/>; this class adds the lock, the line of senders, the online flag and the life cycle.</para>
 /// <para>Life: one handle from the beginning; <see cref="MarkClosed"/>, then <see cref="CloseAsync"/>, once
@@ -24,7 +23,7 @@ namespace Mosaik.Streams.Driver;
 /// <para>Lock order: the channel set's lock may be held when <see cref="_lock"/> is taken, never the other way
 /// round. No user code and no await under the lock.</para>
 /// </remarks>
-internal sealed partial class StreamSink<T> : StreamSink
+internal sealed partial class ProducerDriver<T> : ProducerDriver
 {
     private readonly Lock _lock = new();
     private readonly StreamContext _context;
@@ -38,19 +37,18 @@ internal sealed partial class StreamSink<T> : StreamSink
     private readonly ConsumerGate? _gate;
     private readonly LogLimiter _undeliveredLog;
     private readonly LinkedList<PendingSend<T>> _line = [];
-    private readonly List<Subscription<T>> _subscriptions = [];
+    private readonly List<OutgoingSubscription<T>> _subscriptions = [];
     private readonly Signal _attention;
     private readonly Completion _whenClosed;
     private readonly Task _watch;
 
     private volatile bool _online;
     private volatile bool _closed;
-    private bool _serving;
     private int _handles = 1;
     private (long Datums, long Bytes, long Missed) _past; // of the subscriptions that have ended
 
-    /// <summary>A sink with one open handle.</summary>
-    public StreamSink(StreamContext context, StreamId streamId, StreamId? alias, ProducerOptions<T> options)
+    /// <summary>A stream with one open handle.</summary>
+    public ProducerDriver(StreamContext context, StreamId streamId, StreamId? alias, ProducerOptions<T> options)
     {
         _context = context;
         _options = options;
@@ -162,7 +160,7 @@ internal sealed partial class StreamSink<T> : StreamSink
     /// <summary>Whether the last handle was disposed or the network has stopped.</summary>
     public bool IsClosed => _closed;
 
-    /// <summary>Completes when a closed sink has drained and all its links are closed.</summary>
+    /// <summary>Completes when a closed stream has drained and all its links are closed.</summary>
     public ValueTask WhenClosedAsync() => _whenClosed.WaitAsync();
 
     /// <summary>What calls on a closed stream fail with.</summary>
@@ -171,7 +169,7 @@ internal sealed partial class StreamSink<T> : StreamSink
     /// <summary>Waits until the consumers subscribed now have acknowledged what was accepted before the call.</summary>
     public async ValueTask FlushAsync(CancellationToken cancellationToken)
     {
-        List<(Subscription<T> Subscription, Completion? HandedOver)> waits = [];
+        List<(OutgoingSubscription<T> Subscription, Completion? HandedOver)> waits = [];
         lock (_lock)
         {
             foreach (var subscription in _subscriptions)
@@ -209,7 +207,7 @@ internal sealed partial class StreamSink<T> : StreamSink
     /// <inheritdoc/>
     public override async Task CloseAsync(Action unlist)
     {
-        Subscription<T>[] subscriptions;
+        OutgoingSubscription<T>[] subscriptions;
         lock (_lock)
             subscriptions = [.. _subscriptions];
         using (var deadline = new Deadline(_context.TimeProvider, DrainTimeout, "Draining"))
@@ -241,47 +239,38 @@ internal sealed partial class StreamSink<T> : StreamSink
     }
 
     /// <summary>The writer of a subscription asks for its next batch.</summary>
-    internal int Take(Backlog backlog, Span<SharedFrame> batch, int maxBytes)
+    internal int Take(Backlog backlog, int maxBytes)
     {
         lock (_lock)
-            return FanOutCore.Take(backlog, batch, maxBytes);
-    }
-
-    /// <summary>A sender asks for what waits, to write it in the writer's place; 0 if the writer is to do it.</summary>
-    internal int TryLend(Backlog backlog, Span<SharedFrame> batch)
-    {
-        lock (_lock)
-            return FanOutCore.TryLend(backlog, batch, _context.Now);
-    }
-
-    /// <summary>The sender is done; false if the writer is to be woken.</summary>
-    internal bool TryReturn(Backlog backlog)
-    {
-        lock (_lock)
-            return FanOutCore.TryReturn(backlog);
+            return backlog.Take(maxBytes);
     }
 
     /// <summary>The writer ends; false while a sender is writing.</summary>
     internal bool TryRetire(Backlog backlog)
     {
         lock (_lock)
-            return FanOutCore.TryRetire(backlog);
+            return backlog.TryRetire();
     }
 
     /// <summary>The transport has accepted a batch: there may be room for waiting senders.</summary>
-    internal void HandedOver(Subscription<T> subscription)
+    /// <returns>Whether more waits for this subscription.</returns>
+    internal bool HandedOver(OutgoingSubscription<T> subscription)
     {
+        bool hasMore, hasLine;
         lock (_lock)
         {
-            _core.HandedOver(subscription.Backlog, _context.Now);
+            hasMore = _core.HandedOver(subscription.Backlog, _context.Now);
             subscription.Flushes.OnHandedOver(subscription.Backlog.Given - subscription.Backlog.Count);
+            hasLine = _line.Count > 0;
         }
 
-        ServeLine();
+        if (hasLine)
+            ServeLine();
+        return hasMore;
     }
 
     /// <summary>The consumer says that its application takes datums, or the transport has taken a part of one.</summary>
-    internal void Taken(Subscription<T> subscription)
+    internal void Taken(OutgoingSubscription<T> subscription)
     {
         lock (_lock)
             _core.NoteTaken(subscription.Backlog, _context.Now);
@@ -297,7 +286,7 @@ internal sealed partial class StreamSink<T> : StreamSink
     /// <summary>
     /// A subscription has ended: its channel terminates, its place is free, what waited for it is released.
     /// </summary>
-    internal void Ended(Subscription<T> subscription, ChannelInfo channel, CloseCode reason)
+    internal void Ended(OutgoingSubscription<T> subscription, ChannelInfo channel, CloseCode reason)
     {
         var before = Channels.SetState(channel, ChannelState.Terminated, reason);
         long missed;
@@ -348,7 +337,7 @@ internal sealed partial class StreamSink<T> : StreamSink
     private async Task<CloseCode?> ServeAllowedAsync(
         Link link, PeerEntry peer, StreamId asked, Criteria criteria, CriteriaMatcher<T>? matcher)
     {
-        Subscription<T> subscription;
+        OutgoingSubscription<T> subscription;
         lock (_lock)
         {
             // Life and capacity are checked again, now for good.
@@ -362,7 +351,7 @@ internal sealed partial class StreamSink<T> : StreamSink
             }
 
             var filter = _criteria.Add(matcher);
-            _subscriptions.Add(subscription = new Subscription<T>(this, link, peer, _core, asked, criteria, filter));
+            _subscriptions.Add(subscription = new OutgoingSubscription<T>(this, link, peer, _core, asked, criteria, filter));
         }
 
         _context.Metrics.SubscriptionAccepted(Labels);
@@ -376,7 +365,7 @@ internal sealed partial class StreamSink<T> : StreamSink
     /// <summary>The rules no longer allow a peer: its subscriptions end with 10403.</summary>
     private void Revoke(PeerId peer)
     {
-        Subscription<T>[] revoked;
+        OutgoingSubscription<T>[] revoked;
         lock (_lock)
             revoked = [.. _subscriptions.Where(s => s.ConsumerId == peer)];
         foreach (var subscription in revoked)
@@ -395,7 +384,7 @@ internal sealed partial class StreamSink<T> : StreamSink
             _onlineSource.Set(isMet);
         }
 
-        // Serving may encode, which is user code: not under the channel set's lock.
+        // Serving runs user code, such as the sink of undelivered datums: not under the channel set's lock.
         if (isMet)
             _attention.Set();
     }
@@ -423,7 +412,7 @@ internal sealed partial class StreamSink<T> : StreamSink
                 wait = _core.StallDeadline - _context.Now;
             }
 
-            effects.Run(inPerson: false);
+            effects.Run();
             ServeLine();
             if (wait is { } left)
                 await _attention.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.FromMilliseconds(1)).ConfigureAwait(false);

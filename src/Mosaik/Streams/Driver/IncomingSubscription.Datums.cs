@@ -7,8 +7,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <content>What a connected receiver does with the bytes: cut, decode, deliver, and tell what gets lost.</content>
-internal sealed partial class Receiver<T>
+/// <content>What a connected subscription does with the bytes: cut, decode, deliver, and tell what gets lost.</content>
+internal sealed partial class IncomingSubscription<T>
 {
     /// <summary>
     /// What waits no longer than it takes to wake another thread. With more to come, the application begins meanwhile.
@@ -134,7 +134,7 @@ internal sealed partial class Receiver<T>
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            failure = error; // user code that should have said no: bytes of a peer must not end the receiver
+            failure = error; // user code that should have said no: bytes of a peer must not end the subscription
         }
 
         datum = default;

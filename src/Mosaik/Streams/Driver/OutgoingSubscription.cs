@@ -1,8 +1,6 @@
-using System.Buffers;
 using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
-using Mosaik.Networking.Frames;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
@@ -23,49 +21,45 @@ namespace Mosaik.Streams.Driver;
 /// <para>While the loop sleeps, a sender whose datum comes after a lull writes it on its own thread, which spares the
 /// datum the way over the loop's thread. What the transport does not take at once is left to the loop.</para>
 /// </remarks>
-internal sealed class Subscription<T> : IBacklogOwner
+internal sealed class OutgoingSubscription<T> : IBacklogOwner
 {
     private const int MaxBatchBytes = 64 * 1024;
-    private const int MaxBatchFrames = 256;
     private const int PartBytes = 256 * 1024;
 
-    private readonly StreamSink<T> _sink;
+    private readonly ProducerDriver<T> _producer;
     private readonly Link _link;
     private readonly StreamId _asked;
     private readonly ChannelInfo _channel;
     private readonly Signal _wake;
     private readonly Completion _ended;
-    private readonly SharedFrame[] _batch = new SharedFrame[MaxBatchFrames];
 
     // A write that a sender began and the transport has not taken yet; for the loop when the flag is set.
     private ValueTask _begun;
-    private int _begunCount;
-    private byte[]? _begunGather;
     private volatile bool _hasBegun;
 
     private int _ending;
     private volatile bool _draining;
     private volatile bool _isDrained;
 
-    /// <summary>Registers the subscription: it is given what is published from now on. Under the sink's lock.</summary>
-    /// <param name="sink">Its sink.</param>
+    /// <summary>Registers the subscription: it is given what is published from now on. Under the producer's lock.</summary>
+    /// <param name="producer">Its producer.</param>
     /// <param name="link">The link to the consumer.</param>
     /// <param name="peer">The consumer's entry.</param>
     /// <param name="core">Where to register.</param>
     /// <param name="asked">The id by which the consumer knows the stream.</param>
     /// <param name="criteria">What the consumer asked for.</param>
-    /// <param name="filter">The place of these criteria in the sink's table, if this end evaluates them.</param>
-    public Subscription(
-        StreamSink<T> sink, Link link, PeerEntry peer, FanOutCore core, StreamId asked, Criteria criteria, int filter)
+    /// <param name="filter">The place of these criteria in the producer's table, if this end evaluates them.</param>
+    public OutgoingSubscription(
+        ProducerDriver<T> producer, Link link, PeerEntry peer, FanOutCore core, StreamId asked, Criteria criteria, int filter)
     {
-        var context = sink.Context;
-        _sink = sink;
+        var context = producer.Context;
+        _producer = producer;
         _link = link;
         _asked = asked;
         _wake = new Signal(context.Scheduler, context.TimeProvider);
         _ended = new Completion(context.Scheduler);
         Flushes = new FlushLine(context.Scheduler);
-        _channel = context.NewChannel(sink.StreamId, producer: context.LocalId, consumer: link.RemoteId, peer, criteria);
+        _channel = context.NewChannel(producer.StreamId, producer: context.LocalId, consumer: link.RemoteId, peer, criteria);
         Backlog = core.Add(this, filter);
     }
 
@@ -89,28 +83,20 @@ internal sealed class Subscription<T> : IBacklogOwner
     public void Wake() => _wake.Set();
 
     /// <inheritdoc/>
-    public void WriteOrWake()
+    public void WriteLent()
     {
-        var count = IsEnding ? 0 : _sink.TryLend(Backlog, _batch);
-        if (count == 0)
-        {
-            _wake.Set();
-            return;
-        }
-
-        var write = BeginWrite(count, out var gather);
+        var write = BeginWrite();
         if (!write.IsCompletedSuccessfully)
         {
             // No room, or the connection has ended: either way the loop sees to it.
-            (_begun, _begunCount, _begunGather) = (write, count, gather);
+            _begun = write;
             _hasBegun = true;
             _wake.Set();
             return;
         }
 
-        EndWrite(count, gather);
-        _sink.HandedOver(this);
-        if (!_sink.TryReturn(Backlog) || _draining || IsEnding)
+        Backlog.Batch.Release();
+        if (_producer.HandedOver(this) || _draining || IsEnding)
             _wake.Set();
     }
 
@@ -120,10 +106,10 @@ internal sealed class Subscription<T> : IBacklogOwner
     /// <summary>The rules do not allow the consumer any more.</summary>
     public void Revoke() => End(CloseCode.NotAllowed);
 
-    /// <summary>Shows in the channel how much the consumer has missed. Under the sink's lock.</summary>
+    /// <summary>Shows in the channel how much the consumer has missed. Under the producer's lock.</summary>
     public void ShowDropped() => _channel.SetDropped(Backlog.Dropped);
 
-    /// <summary>Adds what this consumer was sent to sums. Under the sink's lock.</summary>
+    /// <summary>Adds what this consumer was sent to sums. Under the producer's lock.</summary>
     public (long Datums, long Bytes, long Missed) AddTo(long datums, long bytes, long missed) =>
         (datums + _channel.Datums, bytes + _channel.Bytes, missed + _channel.Dropped);
 
@@ -156,11 +142,11 @@ internal sealed class Subscription<T> : IBacklogOwner
     /// <summary>Serves the consumer until one side ends.</summary>
     public async Task RunAsync()
     {
-        var context = _sink.Context;
+        var context = _producer.Context;
         var watch = context.Scheduler.Start(WatchConnectionAsync);
         try
         {
-            _sink.Channels.Add(_channel);
+            _producer.Channels.Add(_channel);
             await WriteAsync().ConfigureAwait(false);
             if (!IsEnding)
             {
@@ -187,33 +173,34 @@ internal sealed class Subscription<T> : IBacklogOwner
 
     private async Task WriteAsync()
     {
-        var context = _sink.Context;
+        var context = _producer.Context;
         var start = StreamHandshake.Encode(
             context.NetworkId, _asked,
             context.Options.IsPlain ? []
                 : [.. Backlog.Filter == Backlog.Everything ? [] : CriteriaCodec.Mark, .. StreamHandshake.KeepsMark,
                     .. StreamHandshake.HearsMark]);
         await _link.SendRawAsync(start, CancellationToken.None).ConfigureAwait(false);
-        _sink.Connected(_channel);
-        StreamsLog.ConsumerConnected(context.Logger, _sink.StreamId, _link.RemoteId);
+        _producer.Connected(_channel);
+        StreamsLog.ConsumerConnected(context.Logger, _producer.StreamId, _link.RemoteId);
         while (true)
         {
             int count;
             if (_hasBegun)
             {
-                await FinishBegunAsync().ConfigureAwait(false);
+                _hasBegun = false;
+                await FinishWriteAsync(_begun).ConfigureAwait(false);
             }
             else if (IsEnding)
             {
-                if (_sink.TryRetire(Backlog))
+                if (_producer.TryRetire(Backlog))
                     return;
                 await _wake.WaitAsync().ConfigureAwait(false);
             }
-            else if ((count = _sink.Take(Backlog, _batch, MaxBatchBytes)) > 0)
+            else if ((count = _producer.Take(Backlog, MaxBatchBytes)) > 0)
             {
-                await WriteAsync(BeginWrite(count, out var gather), count, gather).ConfigureAwait(false);
+                await FinishWriteAsync(BeginWrite()).ConfigureAwait(false);
             }
-            else if (_draining && count != FanOutCore.Lent)
+            else if (_draining && count != Backlog.Lent)
             {
                 return;
             }
@@ -225,25 +212,12 @@ internal sealed class Subscription<T> : IBacklogOwner
     }
 
     /// <summary>Counts the batch and hands it to the transport.</summary>
-    private ValueTask BeginWrite(int count, out byte[]? gather)
+    private ValueTask BeginWrite()
     {
-        gather = null;
-        var payload = 0L;
-        for (var i = 0; i < count; i++)
-            payload += _batch[i].PayloadLength;
-        ReadOnlyMemory<byte> bytes;
-        if (count == 1)
-        {
-            bytes = _batch[0].Bytes; // a lone frame, perhaps larger than a batch may be, needs no copy
-        }
-        else
-        {
-            gather = ArrayPool<byte>.Shared.Rent(MaxBatchBytes);
-            bytes = Gather(count, gather);
-        }
-
+        var batch = Backlog.Batch;
+        var (count, payload, bytes) = (batch.Count, batch.PayloadLength, batch.Join());
         _channel.Count(count, payload);
-        _sink.Context.Metrics.Sent(_sink.Labels, count, payload);
+        _producer.Context.Metrics.Sent(_producer.Labels, count, payload);
         return bytes.Length <= PartBytes
             ? _link.Sender.SendFramedAsync(bytes, count, CancellationToken.None)
             : WritePartsAsync(bytes);
@@ -258,11 +232,12 @@ internal sealed class Subscription<T> : IBacklogOwner
         {
             var part = frame.Slice(at, Math.Min(PartBytes, frame.Length - at));
             await _link.Sender.SendFramedAsync(part, at == 0 ? 1 : 0, CancellationToken.None).ConfigureAwait(false);
-            _sink.Taken(this);
+            _producer.Taken(this);
         }
     }
 
-    private async ValueTask WriteAsync(ValueTask write, int count, byte[]? gather)
+    /// <summary>The loop waits for a write, its own or one that a sender began.</summary>
+    private async ValueTask FinishWriteAsync(ValueTask write)
     {
         try
         {
@@ -270,43 +245,10 @@ internal sealed class Subscription<T> : IBacklogOwner
         }
         finally
         {
-            EndWrite(count, gather);
+            Backlog.Batch.Release();
         }
 
-        _sink.HandedOver(this);
-    }
-
-    /// <summary>The loop takes over what a sender began.</summary>
-    private async ValueTask FinishBegunAsync()
-    {
-        _hasBegun = false;
-        await WriteAsync(_begun, _begunCount, _begunGather).ConfigureAwait(false);
-        _begun = default;
-        _sink.TryReturn(Backlog);
-    }
-
-    /// <summary>The bytes are no longer needed. Comes before the next batch may be taken.</summary>
-    private void EndWrite(int count, byte[]? gather)
-    {
-        if (gather is not null)
-            ArrayPool<byte>.Shared.Return(gather);
-        for (var i = 0; i < count; i++)
-        {
-            _batch[i].Release();
-            _batch[i] = null!; // the slots are filled again before they are read
-        }
-    }
-
-    private ReadOnlyMemory<byte> Gather(int count, byte[] gather)
-    {
-        var length = 0;
-        for (var i = 0; i < count; i++)
-        {
-            _batch[i].Bytes.Span.CopyTo(gather.AsSpan(length));
-            length += _batch[i].Length;
-        }
-
-        return gather.AsMemory(0, length);
+        _producer.HandedOver(this);
     }
 
     /// <summary>Hears what the consumer says, and ends the subscription when the connection does.</summary>
@@ -318,7 +260,7 @@ internal sealed class Subscription<T> : IBacklogOwner
             {
                 // An empty frame says that the application takes datums. Others are for later versions to say something.
                 if ((await _link.ReceiveAsync().ConfigureAwait(false)).IsEmpty)
-                    _sink.Taken(this);
+                    _producer.Taken(this);
             }
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
@@ -342,7 +284,7 @@ internal sealed class Subscription<T> : IBacklogOwner
         if (Interlocked.Exchange(ref _ending, 1) != 0)
             return;
         _link.Abort(reason);
-        _sink.Ended(this, _channel, reason);
+        _producer.Ended(this, _channel, reason);
         _wake.Set();
     }
 }
