@@ -12,8 +12,8 @@ internal sealed partial class DiscoveryCore
     /// <summary>A process has contacted us under our own identity.</summary>
     public void OnTwinSeen(TransportAddress at, DiscoveryTime now)
     {
+        using var input = Begin(now);
         Suspect(null, [at], now);
-        Finish(now);
     }
 
     /// <summary>The owner has looked who signs with our key, as <see cref="DiscoveryEffects.TwinAt"/> asked for.</summary>
@@ -22,9 +22,9 @@ internal sealed partial class DiscoveryCore
     /// <param name="now">Both clocks.</param>
     public void OnLookedForTwin(Twin? twin, PeerVersion highWater, DiscoveryTime now)
     {
+        using var input = Begin(now);
         var verdict = _identity.OnLooked(twin, highWater, now.Monotonic);
         Effects.Twin = new TwinNews(twin, verdict, string.Join(", ", _twinAt));
-        Finish(now);
     }
 
     private void OnOwnEntry(SignedPeerEntry entry, DiscoveryTime now) =>

@@ -16,7 +16,8 @@ namespace Mosaik.Discovery.Protocol;
 /// carries the facts between them: a new or updated peer is observed (unless it was fed in), a removed one forgotten or
 /// looked for.</para>
 /// <para>Use: any input, <see cref="GoOnline"/> among them once; after each input the owner executes the effects,
-/// clears them, and calls <see cref="HandleTimeout"/> no later than <see cref="NextTimeout"/>.</para>
+/// clears them, and calls <see cref="HandleTimeout"/> no later than <see cref="NextTimeout"/>. Every input that has effects goes
+/// through one door, <see cref="Begin"/>.</para>
 /// <para>It verifies nothing, signs nothing and sends nothing: entries come in verified, syncs and pings are run by the
 /// owner, which reports how they ended. The own entry lives in <c>LocalEntry</c>.</para>
 /// </remarks>
@@ -32,13 +33,12 @@ internal sealed partial class DiscoveryCore
     private readonly WallClockWatch _wallClock;
     private bool _online;
     private bool _left;
-    private long _departuresSeen;
 
     // Made once: they are asked after every input.
     private readonly Predicate<PeerId> _isFresh;
     private readonly Predicate<PeerId> _isFreshSigned;
     private readonly Func<IEnumerable<PeerId>> _signed;
-    private DiscoveryTime _finishingAt;
+    private readonly Func<List<PeerId>> _joinable;
 
     /// <summary>Makes the core of one node.</summary>
     /// <param name="network">Its network.</param>
@@ -58,9 +58,10 @@ internal sealed partial class DiscoveryCore
         _prober = new RttProber(options, random);
         _identity = new IdentityGuard(options);
         _wallClock = new WallClockWatch();
-        _isFresh = id => _catalog.IsFresh(id, _finishingAt.WallMs);
-        _isFreshSigned = id => _catalog.IsFreshSigned(id, _finishingAt.WallMs);
+        _isFresh = id => _catalog.IsFresh(id, _now.WallMs);
+        _isFreshSigned = id => _catalog.IsFreshSigned(id, _now.WallMs);
         _signed = () => _catalog.State.Signed.Keys;
+        _joinable = () => JoinablePeers(_now);
     }
 
     /// <summary>How often the entry of a node that is not announced reaches each peer.</summary>
@@ -80,12 +81,12 @@ internal sealed partial class DiscoveryCore
     {
         if (_online)
             return;
+        using var input = Begin(now);
         _online = true;
         _clock.Start(now.Monotonic);
         _prober.Start(now.Monotonic);
         foreach (var peer in _options.BootstrapPeers)
             Observe(peer.Id, SyncReason.Bootstrap, now);
-        Finish(now);
     }
 
     /// <summary>Offers verified entries; the result has one item for each of them.</summary>
@@ -95,6 +96,7 @@ internal sealed partial class DiscoveryCore
     public UpsertResult[] Offer(
         IReadOnlyList<SignedPeerEntry> entries, EntrySource source, DiscoveryTime now)
     {
+        using var input = Begin(now);
         var results = new UpsertResult[entries.Count];
         var before = _catalog.Count;
         for (var i = 0; i < entries.Count; i++)
@@ -127,62 +129,58 @@ internal sealed partial class DiscoveryCore
             PassOnWhatGossipMissed(entries, results, before, now);
         if (source.SyncingPeer is { } peer && _catalog.Contains(peer))
             _syncs.OnInbound(peer, now.Monotonic);
-        Finish(now);
         return results;
     }
 
     /// <summary>Puts in an unsigned entry; false when it is refused.</summary>
     public bool Insert(PeerEntry entry, DiscoveryTime now)
     {
-        var inserted = _catalog.Insert(entry, now.WallMs);
-        Finish(now);
-        return inserted;
+        using var input = Begin(now);
+        return _catalog.Insert(entry, now.WallMs);
     }
 
     /// <summary>Removes an unsigned entry; false when there is none.</summary>
     public bool RemoveUnsigned(PeerId id, DiscoveryTime now)
     {
-        var removed = _catalog.RemoveUnsigned(id);
-        Finish(now);
-        return removed;
+        using var input = Begin(now);
+        return _catalog.RemoveUnsigned(id);
     }
 
     /// <summary>Removes all unsigned entries; false when there are none.</summary>
     public bool ClearUnsigned(DiscoveryTime now)
     {
-        var removed = _catalog.ClearUnsigned();
-        Finish(now);
-        return removed;
+        using var input = Begin(now);
+        return _catalog.ClearUnsigned();
     }
 
     /// <summary>Applies a departure whose signature is valid.</summary>
     public DepartureDecision Depart(Departure departure, DiscoveryTime now)
     {
+        using var input = Begin(now);
         var decision = _catalog.Depart(departure.PeerId, departure.LastVersion, departure.TimestampMs, now.WallMs);
         if (decision is DepartureDecision.Removed or DepartureDecision.TombstoneOnly)
             Forget(departure.PeerId);
-        Finish(now);
         return decision;
     }
 
     /// <summary>Takes in a measured round-trip time.</summary>
     public void SampleRtt(PeerId id, TimeSpan rtt, DiscoveryTime now)
     {
+        using var input = Begin(now);
         if (_catalog.SampleRtt(id, rtt))
             Effects.Rtts.Add(id);
         if (_catalog.Contains(id))
             _prober.OnSample(id, now.Monotonic);
-        Finish(now);
     }
 
     /// <summary>Somebody needs (or no longer needs) the round-trip time of a peer.</summary>
     public void SetRttInterest(PeerId id, bool interested, DiscoveryTime now)
     {
+        using var input = Begin(now);
         if (interested)
             _prober.AddInterest(id);
         else
             _prober.RemoveInterest(id);
-        Finish(now);
     }
 
     /// <summary>Somebody is (or no longer is) connected to a peer, which protects its entry from eviction.</summary>
@@ -197,32 +195,32 @@ internal sealed partial class DiscoveryCore
     /// <summary>The topic is subscribed: announcing and joining begin, or begin anew.</summary>
     public void OnSubscribed(DiscoveryTime now)
     {
+        using var input = Begin(now);
         _announce?.OnSubscribed(now);
-        _announce?.HandleTimeout(now, () => JoinablePeers(now));
-        Finish(now);
+        _announce?.HandleTimeout(now, _joinable);
     }
 
     /// <summary>Gossip has a new direct neighbor.</summary>
     public void OnNeighborUp(PeerId id, DiscoveryTime now)
     {
+        using var input = Begin(now);
         _announce?.OnNeighborUp(id, _catalog.IsFreshSigned(id, now.WallMs), now);
-        Finish(now);
     }
 
     /// <summary>Gossip has lost a direct neighbor.</summary>
     public void OnNeighborDown(PeerId id, DiscoveryTime now)
     {
+        using var input = Begin(now);
         _announce?.OnNeighborDown(id, now);
-        _announce?.HandleTimeout(now, () => JoinablePeers(now));
-        Finish(now);
+        _announce?.HandleTimeout(now, _joinable);
     }
 
     /// <summary>Gossip was read too slowly; these are the neighbors.</summary>
     public void OnLagged(IReadOnlyCollection<PeerId> neighbors, DiscoveryTime now)
     {
+        using var input = Begin(now);
         _announce?.OnLagged(neighbors, id => _catalog.IsFreshSigned(id, now.WallMs), now);
-        _announce?.HandleTimeout(now, () => JoinablePeers(now));
-        Finish(now);
+        _announce?.HandleTimeout(now, _joinable);
     }
 
     /// <summary>The own entry was published in a new version.</summary>
@@ -230,18 +228,18 @@ internal sealed partial class DiscoveryCore
     {
         if (_announce is null)
             return;
+        using var input = Begin(now);
         _announce.OnPublished(version, isOversized, now);
         _syncs.SetRefreshInterval(_announce.IsOversized ? RefreshInterval : null, now.Monotonic);
-        Finish(now);
     }
 
     /// <summary>The own address has changed: who could not be reached may be now.</summary>
     public void OnAddressChanged(DiscoveryTime now)
     {
+        using var input = Begin(now);
         _syncs.RetryFailed();
         _announce?.OnCircumstancesChanged(now);
-        _announce?.HandleTimeout(now, () => JoinablePeers(now));
-        Finish(now);
+        _announce?.HandleTimeout(now, _joinable);
     }
 
     /// <summary>
@@ -257,11 +255,11 @@ internal sealed partial class DiscoveryCore
     /// <summary>The user names peers: they are synced with and joined.</summary>
     public void Dial(IEnumerable<PeerId> peers, DiscoveryTime now)
     {
+        using var input = Begin(now);
         PeerId[] others = [.. peers.Where(id => id != _catalog.State.Self)];
         foreach (var id in others)
             _syncs.Observe(id, SyncReason.Dialled, now.Monotonic, _options.PurgeAfter);
         _announce?.OnDialled(others);
-        Finish(now);
     }
 
     /// <summary>A peer was heard of.</summary>
@@ -269,8 +267,8 @@ internal sealed partial class DiscoveryCore
     {
         if (id == _catalog.State.Self)
             return;
+        using var input = Begin(now);
         _syncs.Observe(id, reason, now.Monotonic, _options.PurgeAfter);
-        Finish(now);
     }
 
     /// <summary>
@@ -280,8 +278,8 @@ internal sealed partial class DiscoveryCore
     {
         if (id == _catalog.State.Self)
             return;
+        using var input = Begin(now);
         OnLearnt(id, now);
-        Finish(now);
     }
 
     /// <summary>
@@ -290,15 +288,16 @@ internal sealed partial class DiscoveryCore
     /// </summary>
     public void OnConnectionLost(PeerId id, DiscoveryTime now)
     {
+        using var input = Begin(now);
         _syncs.OnConnectionLost(id, now.Monotonic);
         if (_catalog.GetSigned(id) is { } entry)
             Miss(entry.Entry, now);
-        Finish(now);
     }
 
     /// <summary>A peer has synced with us, or began to and did not end it properly.</summary>
     public void OnInboundSync(PeerId id, bool completed, DiscoveryTime now)
     {
+        using var input = Begin(now);
         if (completed && _catalog.Contains(id))
         {
             _syncs.OnInbound(id, now.Monotonic);
@@ -307,7 +306,6 @@ internal sealed partial class DiscoveryCore
         }
         else if (!completed)
             _syncs.OnInboundFailed(id);
-        Finish(now);
     }
 
     /// <summary>A sync on request: joined, started, or null when it has to wait for a slot.</summary>
@@ -327,6 +325,7 @@ internal sealed partial class DiscoveryCore
     /// <summary>A sync has ended.</summary>
     public void OnSyncFinished(SyncStart sync, SyncOutcome outcome, DiscoveryTime now)
     {
+        using var input = Begin(now);
         _syncs.OnFinished(sync.SyncId, outcome, now.Monotonic);
         if (outcome == SyncOutcome.Succeeded)
         {
@@ -337,14 +336,13 @@ internal sealed partial class DiscoveryCore
         {
             _announce?.OnMissed(sync.Peer);
         }
-        Finish(now);
     }
 
     /// <summary>A ping on behalf of <see cref="DiscoveryEffects.Probes"/> has ended.</summary>
     public void OnProbeFinished(PeerId id, DiscoveryTime now)
     {
+        using var input = Begin(now);
         _prober.OnProbeFinished(id);
-        Finish(now);
     }
 
     /// <summary>When <see cref="HandleTimeout"/> is to be called, as a delay from now; null for never.</summary>
@@ -383,13 +381,13 @@ internal sealed partial class DiscoveryCore
     /// <summary>Time has passed.</summary>
     public void HandleTimeout(DiscoveryTime now)
     {
+        using var input = Begin(now);
         LookAtClock(now);
         Look(now);
         LookForTwin(now);
         _catalog.Purge(now.WallMs);
         Effects.Restamp |= _online && !_left && _clock.TryTick(now.Monotonic);
-        _announce?.HandleTimeout(now, () => JoinablePeers(now));
-        Finish(now);
+        _announce?.HandleTimeout(now, _joinable);
     }
 
     /// <summary>
@@ -429,48 +427,6 @@ internal sealed partial class DiscoveryCore
     {
         _syncs.Observe(id, SyncReason.Learnt, now.Monotonic, _options.PurgeAfter);
         _announce?.OnObserved(id, now);
-    }
-
-    /// <summary>Carries what changed to the other parts, and publishes.</summary>
-    private void Finish(DiscoveryTime now)
-    {
-        if (_announce is not null)
-            TakeAnnounceEffects(_announce.Effects, now);
-        foreach (var change in _catalog.Changes)
-        {
-            if (change.IsPurge && _catalog.GetSigned(change.Id) is null)
-                Miss(change.Old!, now); // what was removed was there
-            if (change.Kind == PeerChangeKind.Removed)
-                OnRemoved(change.Id);
-        }
-        Effects.Published |= _catalog.Publish();
-        Effects.Changes.AddRange(_catalog.Changes);
-        _catalog.Changes.Clear();
-        Effects.SignedDepartures += (int)(_catalog.SignedDepartures - _departuresSeen);
-        _departuresSeen = _catalog.SignedDepartures;
-        if (!_online)
-            return;
-        var started = Effects.Syncs.Count;
-        _finishingAt = now;
-        _syncs.TakeDue(now.Monotonic, _isFresh, Effects.Syncs);
-        for (var i = started; i < Effects.Syncs.Count; i++)
-            Recall(Effects.Syncs[i].Peer);
-        _prober.TakeDue(now.Monotonic, _signed, _isFreshSigned, Effects.Probes);
-    }
-
-    private void TakeAnnounceEffects(AnnounceEffects effects, DiscoveryTime now)
-    {
-        Effects.Announce |= effects.Announce;
-        Effects.Restamp |= effects.Restamp;
-        Effects.Withdrawn.AddRange(effects.Withdrawn);
-        Effects.Joins.AddRange(effects.Joins);
-        foreach (var id in effects.Joins)
-            Recall(id);
-        foreach (var id in effects.Observed)
-            _syncs.Observe(id, SyncReason.Neighbor, now.Monotonic, _options.PurgeAfter);
-        foreach (var id in effects.Refreshes)
-            _syncs.Refresh(id, now.Monotonic);
-        effects.Clear();
     }
 
     /// <summary>The peer has said goodbye.</summary>

@@ -1,5 +1,7 @@
+using System.Diagnostics;
 using Mosaik.Primitives;
 using Mosaik.Quic;
+using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
@@ -239,6 +241,18 @@ internal sealed partial class HyParViewCore
         }
 
         _touched.Clear();
+        Check();
+    }
+
+    [Conditional("CHECKED")]
+    private void Check()
+    {
+        Invariant.Holds(_active.Count <= _options.ActiveViewCapacity && _passive.Count <= _options.PassiveViewCapacity);
+        Invariant.Holds(!_active.Contains(_me) && !_passive.Contains(_me));
+        Invariant.Holds(_peerData.Count <= _active.Count + _passive.Count + _pending.Count, "what is known of a peer goes with its last role");
+        Invariant.Holds(_late.Count <= MaxRemembered && _parted.Count <= MaxRemembered);
+        for (var i = 0; i < _active.Count; i++)
+            Invariant.Holds(!_passive.Contains(_active.Items[i]));
     }
 
     private void Touch(PeerId peer) => _touched.Add(peer);

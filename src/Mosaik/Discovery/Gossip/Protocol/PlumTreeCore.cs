@@ -1,5 +1,7 @@
+using System.Diagnostics;
 using System.Runtime.InteropServices;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
@@ -81,6 +83,7 @@ internal sealed partial class PlumTreeCore
     {
         Begin();
         ToEager(peer);
+        Check();
     }
 
     /// <summary>A neighbor fewer.</summary>
@@ -100,6 +103,7 @@ internal sealed partial class PlumTreeCore
         _eager.Remove(peer);
         _lazy.Remove(peer);
         _lazyQueue.Remove(peer);
+        Check();
     }
 
     /// <summary>Originates a broadcast. Its size was checked before.</summary>
@@ -115,6 +119,7 @@ internal sealed partial class PlumTreeCore
         }
 
         EagerPush(message, except: null);
+        Check();
     }
 
     /// <summary>A broadcast message has come.</summary>
@@ -139,6 +144,8 @@ internal sealed partial class PlumTreeCore
             default:
                 throw new ArgumentException($"{message.Kind} is no message of the broadcast.", nameof(message));
         }
+
+        Check();
     }
 
     /// <summary>A timer is due.</summary>
@@ -157,6 +164,8 @@ internal sealed partial class PlumTreeCore
                 Sweep(now);
                 break;
         }
+
+        Check();
     }
 
     private void Begin()
@@ -231,6 +240,16 @@ internal sealed partial class PlumTreeCore
 
         _lazyQueue.Clear();
         _dispatchScheduled = false;
+    }
+
+    [Conditional("CHECKED")]
+    private void Check()
+    {
+        Invariant.Holds(_recent.Count <= MaxReceived && _recent.KeptBytes <= MaxCachedBytes);
+        Invariant.Holds(_missing.Count <= MaxMissing && _graftTimers.Count <= MaxMissing);
+        Invariant.Holds(_lazyQueue.Count == 0 || _dispatchScheduled, "announcements that wait will leave");
+        foreach (var peer in _eager)
+            Invariant.Holds(!_lazy.Contains(peer));
     }
 
     [StructLayout(LayoutKind.Auto)]

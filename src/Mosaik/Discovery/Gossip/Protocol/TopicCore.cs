@@ -1,5 +1,6 @@
 using Mosaik.Primitives;
 using Mosaik.Quic;
+using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
@@ -12,6 +13,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 internal sealed class TopicCore
 {
     private readonly List<GossipEffect> _all;
+    private readonly bool _upstreamExact;
 
     public TopicCore(
         TopicId id,
@@ -23,6 +25,7 @@ internal sealed class TopicCore
         List<GossipEffect> effects)
     {
         _all = effects;
+        _upstreamExact = upstreamExact;
         var own = new TopicEffects(id, effects);
         Membership = new HyParViewCore(me, myData, options, random, upstreamExact, own);
         Broadcasts = new PlumTreeCore(options, Membership.IsActive, upstreamExact, own);
@@ -85,5 +88,8 @@ internal sealed class TopicCore
             else if (_all[i] is GossipEffect.Emit { Event: GossipEvent.NeighborDown down })
                 Broadcasts.OnNeighborDown(down.Peer);
         }
+
+        Invariant.Holds(
+            _upstreamExact || Broadcasts.Eager.Count + Broadcasts.Lazy.Count == Membership.Active.Count, "every neighbor is eager or lazy");
     }
 }

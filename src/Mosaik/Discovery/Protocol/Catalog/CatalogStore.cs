@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
+using System.Diagnostics;
 using Mosaik.Discovery.Protocol.Announcing;
 using Mosaik.Discovery.Protocol.Entries;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
@@ -270,6 +272,18 @@ internal sealed class CatalogStore
             EarliestExpiryMs = _expiries.EarliestMs,
         };
         return true;
+    }
+
+    /// <summary>What holds once the changes of an input are published.</summary>
+    [Conditional("CHECKED")]
+    public void Check()
+    {
+        var entries = _signed.Count + _unsigned.Count;
+        Invariant.Holds(!_dirty && Changes.Count == 0 && State.Signed.Count == _signed.Count && State.Unsigned.Count == _unsigned.Count);
+        Invariant.Holds(_signed.Count <= _maxEntries && _unsigned.Count <= _maxEntries && entries <= _places.Count);
+        Invariant.Holds(_hidden.Count <= _rtts.Count && _rtts.Count <= entries && _oddExpiries.Count <= _signed.Count);
+        Invariant.Holds(entries == 0 || EarliestExpiryMs != long.MaxValue, "every entry is watched for its expiry");
+        Invariant.Holds(!Contains(State.Self));
     }
 
     /// <summary>The place of a peer that has an entry.</summary>
