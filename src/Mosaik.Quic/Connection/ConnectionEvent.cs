@@ -37,3 +37,45 @@ internal enum ConnectionEventKind
 /// <summary>One event of a connection.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ConnectionEvent(ConnectionEventKind Kind, StreamEvent Stream = default);
+
+/// <summary>Events of a connection and of its streams, in the order in which things happened.</summary>
+internal sealed class ConnectionEvents(StreamSet streams)
+{
+    private readonly Queue<ConnectionEvent> _waiting = new();
+    private bool _isClosed;
+
+    /// <summary>Adds an event, behind those that the streams have by now.</summary>
+    public void Raise(ConnectionEventKind kind)
+    {
+        while (streams.TryPollEvent(out var streamEvent))
+            _waiting.Enqueue(new ConnectionEvent(ConnectionEventKind.Stream, streamEvent));
+        _waiting.Enqueue(new ConnectionEvent(kind));
+        _isClosed |= kind == ConnectionEventKind.Closed;
+    }
+
+    /// <summary>The next event.</summary>
+    public bool TryPoll(out ConnectionEvent e)
+    {
+        if (_waiting.TryDequeue(out e))
+            return true;
+        if (_isClosed || !streams.TryPollEvent(out var streamEvent))
+            return false;
+        e = new ConnectionEvent(ConnectionEventKind.Stream, streamEvent);
+        return true;
+    }
+
+    /// <summary>Nobody is to hear of them.</summary>
+    public void Clear() => _waiting.Clear();
+}
+
+/// <summary>Who stands for a connection in the layer above. The connection only keeps it; who polls the endpoint calls it.</summary>
+internal interface IConnectionListener
+{
+    /// <summary>Something has happened.</summary>
+    void OnEvent(in ConnectionEvent e);
+
+    /// <summary>A batch of datagrams was handled: address and round-trip time may be others now.</summary>
+    void OnReceived(TimeSpan now)
+    {
+    }
+}

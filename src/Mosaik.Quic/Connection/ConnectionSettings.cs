@@ -1,3 +1,4 @@
+using Mosaik.Quic.Congestion;
 using Mosaik.Quic.Crypto;
 using Mosaik.Quic.Streams;
 using Mosaik.Quic.Tls;
@@ -111,6 +112,10 @@ internal sealed record ConnectionSettings
             InitialVersion = options.InitialVersion,
             KeyLog = keyLog,
         };
+
+    /// <summary>The controller for a new path.</summary>
+    public CongestionController NewCongestionController(int datagramSize) =>
+        UseCubic ? new Cubic(datagramSize) : new NewReno(datagramSize);
 
     private static TimeSpan Limit(TimeSpan timeout) => timeout < LongestTimeout ? timeout : LongestTimeout;
 }

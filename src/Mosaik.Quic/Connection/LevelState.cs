@@ -28,7 +28,7 @@ internal sealed class LevelState(EncryptionLevel level, PacketSpace space, Block
     public PacketKeys? Write { get; set; }
 
     /// <summary>True once keys and state of the level are gone for good.</summary>
-    public bool IsDiscarded { get; set; }
+    public bool IsDiscarded { get; private set; }
 
     /// <summary>The packet type of the level.</summary>
     public PacketType PacketType => Level switch
@@ -37,6 +37,14 @@ internal sealed class LevelState(EncryptionLevel level, PacketSpace space, Block
         EncryptionLevel.Handshake => PacketType.Handshake,
         _ => PacketType.OneRtt,
     };
+
+    /// <summary>Keys and CRYPTO data go for good.</summary>
+    public void Discard()
+    {
+        IsDiscarded = true;
+        ReleaseKeys();
+        Crypto.Dispose();
+    }
 
     /// <summary>Disposes the keys.</summary>
     public void ReleaseKeys()

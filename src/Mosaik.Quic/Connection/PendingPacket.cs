@@ -30,9 +30,6 @@ internal struct PendingPacket
     /// <summary>True when it has PADDING and thus counts as in flight (RFC 9002 §2).</summary>
     public bool Padded;
 
-    /// <summary>True when it takes another path than the one in use: its fate says nothing of that one.</summary>
-    public bool IsOffPath;
-
     /// <summary>What to remember about its frames.</summary>
     public SentFrameList Frames;
 

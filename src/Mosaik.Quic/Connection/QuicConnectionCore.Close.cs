@@ -1,5 +1,4 @@
 using System.Text;
-using System.Text.Unicode;
 using Mosaik.Quic.Paths;
 using Mosaik.Quic.Tls;
 using Mosaik.Quic.Wire;
@@ -9,21 +8,14 @@ namespace Mosaik.Quic.Connection;
 // The ends of a connection (RFC 9000 §10).
 internal sealed partial class QuicConnectionCore
 {
-    /// <summary>A reason phrase longer than this is cut; it always fits a datagram.</summary>
-    private const int MaxReasonLength = 512;
-
-    private byte[] _closeReason = [];
-    private ulong _closeFrameType;
-    private bool _closeFramePending;
-    private TimeSpan? _closeDeadline;
-    private ulong _datagramsWhileClosing;
-    private ulong _nextCloseAnswer = 1;
+    private CloseNotice? _closeNotice;      // while closing
+    private TimeSpan? _closeDeadline;       // while closing or draining
 
     /// <summary>How the connection ended; null while it lives.</summary>
     public QuicCloseInfo? CloseInfo { get; private set; }
 
     /// <summary>Whether the close packet has still to leave.</summary>
-    public bool IsClosePending => State == ConnectionState.Closing && _closeFramePending;
+    public bool IsClosePending => _closeNotice is { IsPending: true };
 
     /// <summary>
     /// Closes with an application code. Nothing sent before is flushed; data received before stays readable. Without
@@ -33,7 +25,8 @@ internal sealed partial class QuicConnectionCore
     {
         ArgumentNullException.ThrowIfNull(reason);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(code, VarInt.MaxValue);
-        BeginClosing(now, new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, code, reason), 0);
+        EnterClosing(now, new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, code, reason), 0);
+        Check();
     }
 
     /// <summary>Ends the connection without telling the peer; the endpoint forgets it at once.</summary>
@@ -42,9 +35,8 @@ internal sealed partial class QuicConnectionCore
         if (State == ConnectionState.Drained)
             return;
         End(new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, 0, ""));
-        SetState(now, ConnectionState.Drained);
-        ReleaseAll();
-        _owner.OnWork(this);
+        EnterDrained(now);
+        Check();
     }
 
     /// <summary>
@@ -57,42 +49,42 @@ internal sealed partial class QuicConnectionCore
         Dispose();
     }
 
+    /// <summary>The endpoint has dropped every trace of the connection.</summary>
+    public void OnForgotten()
+    {
+        _events.Raise(ConnectionEventKind.Drained);
+        Touch();
+    }
+
     /// <summary>Closes with a transport error of ours.</summary>
     private void CloseWithError(TimeSpan now, QuicError error, ulong frameType, string reason) =>
-        BeginClosing(now, new QuicCloseInfo(QuicCloseKind.Transport, IsRemote: false, (ulong)error, reason), frameType);
+        EnterClosing(now, new QuicCloseInfo(QuicCloseKind.Transport, IsRemote: false, (ulong)error, reason), frameType);
 
-    private void BeginClosing(TimeSpan now, QuicCloseInfo info, ulong frameType)
+    private void EnterClosing(TimeSpan now, QuicCloseInfo info, ulong frameType)
     {
-        if (State is not (ConnectionState.Handshaking or ConnectionState.Open))
+        if (!IsAlive)
             return;
-        _closeReason = CutReason(info.Reason);
-        _closeFrameType = frameType;
-        _closeFramePending = true;
-        End(info);
-        _closeDeadline = now + ThreeProbeTimeouts;
-        SetState(now, ConnectionState.Closing);
-        _owner.OnWork(this);
+        _closeNotice = new CloseNotice(info, frameType);
+        BeginClosePeriod(now, info, ConnectionState.Closing);
     }
 
     /// <summary>The peer closed, or has forgotten us: nothing is sent any more (RFC 9000 §10.2.2).</summary>
-    private void EnterDraining(TimeSpan now, QuicCloseInfo info)
+    private void EnterDraining(TimeSpan now, QuicCloseKind kind, ulong code = 0, string reason = "") =>
+        BeginClosePeriod(now, new QuicCloseInfo(kind, IsRemote: true, code, reason), ConnectionState.Draining);
+
+    private void BeginClosePeriod(TimeSpan now, QuicCloseInfo info, ConnectionState state)
     {
-        if (State is ConnectionState.Draining or ConnectionState.Drained)
-            return;
         End(info);
-        _closeFramePending = false;
-        _closeDeadline ??= now + ThreeProbeTimeouts;
-        SetState(now, ConnectionState.Draining);
-        _owner.OnWork(this);
+        _closeDeadline = now + _loss.ThreeProbeTimeouts;
+        SetState(now, state);
+        Touch();
     }
 
-    /// <summary>The end without a word in either direction: timeouts.</summary>
-    private void EndSilently(TimeSpan now, QuicCloseKind kind)
+    private void EnterDrained(TimeSpan now)
     {
-        End(new QuicCloseInfo(kind, IsRemote: false, 0, ""));
         SetState(now, ConnectionState.Drained);
         ReleaseAll();
-        _owner.OnWork(this);
+        Touch();
     }
 
     private void End(QuicCloseInfo info)
@@ -100,131 +92,65 @@ internal sealed partial class QuicConnectionCore
         if (CloseInfo is not null)
             return;
         CloseInfo = info;
-        _handshakeDeadline = null;
-        _earlyPackets.Clear();
-        // What streams have to say about data received before comes first.
-        CollectStreamEvents();
-        RaiseEvent(new ConnectionEvent(ConnectionEventKind.Closed));
+        _early = null;
+        _events.Raise(ConnectionEventKind.Closed);
     }
 
-    /// <summary>The endpoint has dropped every trace of the connection.</summary>
-    public void OnForgotten()
+    private void OnDatagramWhileClosing(CloseNotice notice, in PathAddress from, int length)
     {
-        RaiseEvent(new ConnectionEvent(ConnectionEventKind.Drained));
-        _owner.OnWork(this);
-    }
-
-    private void OnClosePeriodOver(TimeSpan now)
-    {
-        SetState(now, ConnectionState.Drained);
-        ReleaseAll();
-        _owner.OnWork(this);
-    }
-
-    /// <summary>
-    /// While closing, packets are answered with the close again, ever more rarely (RFC 9000 §10.2.1).
-    /// </summary>
-    private void OnDatagramWhileClosing(TimeSpan now, in PathAddress path, ReadOnlySpan<byte> datagram)
-    {
-        if (path == _path.Address)
-            _path.OnDatagramReceived(datagram.Length);
-        _datagramsWhileClosing++;
-        if (_datagramsWhileClosing < _nextCloseAnswer)
-            return;
-        _nextCloseAnswer *= 2;
-        _closeFramePending = true;
+        if (from == Path)
+            _paths.Current.OnDatagramReceived(length);
+        notice.OnDatagram();
     }
 
     /// <summary>CONNECTION_CLOSE of the peer.</summary>
-    private void OnConnectionClose(TimeSpan now, in Frame frame)
-    {
-        var kind = frame.Type == FrameType.ApplicationClose
-            ? QuicCloseKind.Application
-            : QuicCloseKind.Transport;
-        var reason = ForeignText.LineOf(Encoding.UTF8.GetString(frame.Data));
-        EnterDraining(now, new QuicCloseInfo(kind, IsRemote: true, frame.ErrorCode, reason));
-    }
+    private void OnConnectionClose(TimeSpan now, in Frame frame) => EnterDraining(
+        now, frame.Type == FrameType.ApplicationClose ? QuicCloseKind.Application : QuicCloseKind.Transport, frame.ErrorCode,
+        ForeignText.LineOf(Encoding.UTF8.GetString(frame.Data)));
 
-    /// <summary>
-    /// One datagram with the close at every level whose keys the peer may have (RFC 9000 §10.2.3). Before the handshake
-    /// is complete an application close becomes APPLICATION_ERROR without words, since the peer is not authenticated
-    /// yet.
-    /// </summary>
+    /// <summary>One datagram with the close at every level whose keys the peer may have (RFC 9000 §10.2.3).</summary>
     private bool PollClose(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
-        if (!_closeFramePending)
+        if (_closeNotice is not { } notice || !notice.TryTake())
             return false;
-        _closeFramePending = false;
-        var room = (int)Math.Min(Math.Min(_path.MaxDatagramSize, buffer.Length), _path.SendAllowance);
-        var datagram = buffer[..room];
-        var count = 0;
+        var path = _paths.Current;
+        var datagram = buffer[..(int)Math.Min(Math.Min(path.MaxDatagramSize, buffer.Length), path.SendAllowance)];
         var hasInitial = false;
-        var length = 0;
-        foreach (var state in _levels)
+        foreach (var state in _levels.All)
         {
-            if (!CanSeal(state) || (state.Level == EncryptionLevel.OneRtt && !IsHandshakeComplete))
+            if (!_levels.CanSeal(state) || (state.Level == EncryptionLevel.OneRtt && !IsHandshakeComplete))
                 continue;
-            ref var packet = ref _pending[count];
-            if (!TryBeginPacket(datagram[length..], state, ref packet))
+            if (!_builder.TryBegin(datagram, state, RemoteIds.Current, out var payload))
                 break;
-            var writer = new FrameWriter(PayloadRoom(datagram[length..], packet));
+            var writer = new FrameWriter(payload);
             if (state.Space.Acks.HasUnreported)
-                WriteAckFrame(now, state, ref writer, ref packet);
-            if (!WriteCloseFrame(state.Level, ref writer))
+                _builder.WriteAck(now, ref writer);
+            if (!notice.TryWrite(state.Level, ref writer))
             {
-                packet.Frames.Release();
+                _builder.Abandon();
                 break;
             }
-            packet.PayloadLength = writer.Written;
+            _builder.Add(ref writer, ackEliciting: false);
             hasInitial |= state.Level == EncryptionLevel.Initial;
-            packet.Start = length;
-            length += packet.SealedLength;
-            count++;
         }
-        if (count == 0)
+        if (_builder.Length == 0)
             return false;
-        if (hasInitial && _isClient)
-            length = PadLastPacket(datagram, count, length, MinInitialDatagram);
-        SealPending(now, datagram, count);
-        _path.OnDatagramSent(length);
-        CountSent(length);
-        transmit = new Transmit(_path.Address, length, length, Ecn.NotEct);
+        if (hasInitial && IsClient)
+            _builder.PadTo(datagram, PacketHeader.MinInitialDatagram);
+        var length = _builder.Seal(now, datagram);
+        path.OnDatagramSent(length);
+        transmit = new Transmit(path.Address, length, length, Ecn.NotEct);
         return true;
-    }
-
-    private bool WriteCloseFrame(EncryptionLevel level, ref FrameWriter writer)
-    {
-        // BeginClosing sets CloseInfo before a close can be pending.
-        var info = CloseInfo!;
-        if (info.Kind != QuicCloseKind.Application)
-            return writer.TryWriteConnectionClose(info.Code, _closeFrameType, _closeReason);
-        return level == EncryptionLevel.OneRtt
-            ? writer.TryWriteApplicationClose(info.Code, _closeReason)
-            : writer.TryWriteConnectionClose((ulong)QuicError.ApplicationError, 0, default);
-    }
-
-    private static byte[] CutReason(string reason)
-    {
-        Span<byte> utf8 = stackalloc byte[MaxReasonLength];
-        // Cuts at a whole character.
-        _ = Utf8.FromUtf16(reason, utf8, out _, out var written);
-        return utf8[..written].ToArray();
     }
 
     private void ReleaseAll()
     {
-        foreach (var state in _levels)
-        {
-            state.IsDiscarded = true;
-            state.ReleaseKeys();
-            state.Space.Sent.Clear();
-            state.Crypto.Dispose();
-        }
-        _oneRtt.Dispose();
+        _levels.Release();
         // What was received stays readable, and gives its buffers back as it is read.
         _streams.ReleaseSending();
-        UnregisterPeerToken();
+        _ids.UnregisterPeerToken();
+        _closeNotice = null;
         _closeDeadline = null;
     }
 }

@@ -1,5 +1,5 @@
-using Mosaik.Quic.Paths;
 using Mosaik.Quic.Recovery;
+using Mosaik.Quic.Streams;
 using Mosaik.Quic.Tls;
 using Mosaik.Quic.Wire;
 
@@ -8,45 +8,35 @@ namespace Mosaik.Quic.Connection;
 // The frames of one opened packet, each handed to its owner (RFC 9000 §19), and the fate of the frames we sent (§13.3).
 internal sealed partial class QuicConnectionCore
 {
-    /// <summary>
-    /// Streams opened and reset before anything of them was read, per second.
-    /// </summary>
-    private const ulong MaxEarlyResetsPerSecond = 200;
-
     /// <summary>The application code for a peer that churns through streams.</summary>
     private const ulong ChurnCloseCode = 400;
 
-    private TimeSpan _earlyResetWindowStart;
-    private ulong _earlyResetsAtWindowStart;
+    private ResetChurn _resetChurn;
 
     /// <summary>False when the packet ended the connection.</summary>
-    private bool ProcessFrames(
-        TimeSpan now, in PathAddress path, EncryptionLevel level, ulong generation, ReadOnlySpan<byte> payload,
-        out bool ackEliciting, out bool probing)
+    private bool ProcessFrames(ref IncomingPacket packet)
     {
-        ackEliciting = false;
-        probing = true;
-        var reader = new FrameReader(payload, _levels[(int)level].PacketType, receiverIsServer: !_isClient);
+        packet.IsAckEliciting = false;
+        packet.IsProbing = true;
+        var reader = new FrameReader(packet.Payload, packet.Header.Type, receiverIsServer: !IsClient);
         while (reader.TryRead(out var frame))
         {
-            ackEliciting |= FrameTypes.IsAckEliciting(frame.Type);
-            probing &= FrameTypes.IsProbing(frame.Type);
+            packet.IsAckEliciting |= FrameTypes.IsAckEliciting(frame.Type);
+            packet.IsProbing &= FrameTypes.IsProbing(frame.Type);
             if (frame.Type is FrameType.Padding or FrameType.Ping)
                 continue;
-            var error = HandleFrame(now, path, level, generation, frame, out var reason);
-            if (error is { } code)
-                CloseWithError(now, code, reader.LastFrameType, reason);
-            if (State is not (ConnectionState.Handshaking or ConnectionState.Open))
+            if (HandleFrame(packet, frame, out var reason) is { } error)
+                CloseWithError(packet.Now, error, reader.LastFrameType, reason);
+            if (!IsAlive)
                 return false;
         }
         if (reader.Error is not { } readError)
             return true;
-        CloseWithError(now, readError, reader.LastFrameType, reader.Reason ?? "");
+        CloseWithError(packet.Now, readError, reader.LastFrameType, reader.Reason ?? "");
         return false;
     }
 
-    private QuicError? HandleFrame(
-        TimeSpan now, in PathAddress path, EncryptionLevel level, ulong generation, in Frame frame, out string reason)
+    private QuicError? HandleFrame(in IncomingPacket packet, in Frame frame, out string reason)
     {
         reason = "";
         switch (frame.Type)
@@ -55,35 +45,40 @@ internal sealed partial class QuicConnectionCore
                 reason = "stream data";
                 return _streams.OnStream(frame.StreamId, frame.Offset, frame.Data, frame.Fin);
             case FrameType.Ack or FrameType.AckEcn:
-                return OnAck(now, level, generation, frame, out reason);
+                return OnAck(packet, frame, out reason);
             case FrameType.Crypto:
-                OnCrypto(now, level, frame.Offset, frame.Data);
-                return null;
+                return OnCrypto(packet, frame, out reason);
             case FrameType.ConnectionClose or FrameType.ApplicationClose:
-                OnConnectionClose(now, frame);
+                OnConnectionClose(packet.Now, frame);
                 return null;
             case FrameType.HandshakeDone:
-                OnHandshakeConfirmed(now);
+                OnHandshakeConfirmed(packet.Now);
                 return null;
             case FrameType.NewToken:
                 _owner.KeepAddressToken(this, frame.Data);
                 return null;
             case FrameType.NewConnectionId:
-                return OnNewConnectionId(frame, out reason);
+                reason = "connection ids";
+                return _ids.OnNewConnectionId(frame);
             case FrameType.RetireConnectionId:
-                return OnRetireConnectionId(frame, out reason);
+                reason = "retired connection id";
+                return _ids.OnRetireConnectionId(packet, frame);
+            case FrameType.Datagram when _datagrams is not null:
+                _datagrams.OnReceived(frame.Data);
+                _events.Raise(ConnectionEventKind.Datagram);
+                return null;
             case FrameType.Datagram:
                 reason = "a datagram that was not asked for";
-                return TryQueueReceived(frame.Data) ? null : QuicError.ProtocolViolation;
+                return QuicError.ProtocolViolation;
             case FrameType.PathChallenge:
-                OnPathChallenge(path, frame.PathData);
+                _paths.OnChallenge(packet, frame.PathData);
                 return null;
             case FrameType.PathResponse:
-                OnPathResponse(now, frame.PathData);
+                _paths.OnResponse(packet.Now, frame.PathData);
                 return null;
             default:
                 reason = "stream control";
-                return HandleStreamControl(now, frame);
+                return HandleStreamControl(packet.Now, frame);
         }
     }
 
@@ -93,7 +88,8 @@ internal sealed partial class QuicConnectionCore
         {
             case FrameType.ResetStream:
                 var error = _streams.OnResetStream(frame.StreamId, frame.ErrorCode, frame.FinalSize);
-                CheckResetChurn(now);
+                if (_resetChurn.IsTooFast(now, _streams.EarlyResets))
+                    Close(now, ChurnCloseCode, "streams are reset too fast");
                 return error;
             case FrameType.StopSending:
                 return _streams.OnStopSending(frame.StreamId, frame.ErrorCode);
@@ -115,13 +111,13 @@ internal sealed partial class QuicConnectionCore
         }
     }
 
-    private QuicError? OnAck(TimeSpan now, EncryptionLevel level, ulong generation, in Frame frame, out string reason)
+    private QuicError? OnAck(in IncomingPacket packet, in Frame frame, out string reason)
     {
         reason = "acknowledgement of a packet that was never sent";
-        var space = _levels[(int)level].Space.Id;
+        var space = _levels[packet.Level].Space.Id;
         if (_loss.BeginAck(space, frame.LargestAcknowledged, frame.AckDelay) is { } error)
             return error;
-        if (level == EncryptionLevel.OneRtt && !_oneRtt.OnAcknowledged(frame.LargestAcknowledged, generation))
+        if (packet.Level == EncryptionLevel.OneRtt && !OneRttKeys.OnAcknowledged(frame.LargestAcknowledged, packet.KeyGeneration))
         {
             reason = "new keys acknowledged under old ones";
             return QuicError.KeyUpdateError;
@@ -133,9 +129,9 @@ internal sealed partial class QuicConnectionCore
         }
         EcnCounts? ecn = frame.Type == FrameType.AckEcn ? frame.EcnCounts : null;
         var lostBefore = _loss.LostPackets;
-        _loss.EndAck(now, ecn);
-        UpdateDatagramSize(now);
-        TraceRecovery(now, level, lostBefore);
+        _loss.EndAck(packet.Now, ecn);
+        _sizes.Update(packet.Now);
+        TraceRecovery(packet.Now, packet.Level, lostBefore);
         return null;
     }
 
@@ -148,20 +144,9 @@ internal sealed partial class QuicConnectionCore
         _trace.MetricsUpdated(now, _loss.Rtt.Smoothed, _loss.Congestion.Window, _loss.Congestion.BytesInFlight);
     }
 
-    private void CheckResetChurn(TimeSpan now)
-    {
-        if (now - _earlyResetWindowStart >= TimeSpan.FromSeconds(1))
-        {
-            _earlyResetWindowStart = now;
-            _earlyResetsAtWindowStart = _streams.EarlyResets;
-        }
-        if (_streams.EarlyResets - _earlyResetsAtWindowStart > MaxEarlyResetsPerSecond)
-            Close(now, ChurnCloseCode, "streams are reset too fast");
-    }
-
     void ISentFrameHandler.OnFramesAcknowledged(PacketSpaceId space, ReadOnlySpan<SentFrame> frames)
     {
-        var state = _levels[(int)space];
+        var state = _levels.All[(int)space];
         foreach (ref readonly var frame in frames)
         {
             switch (frame.Kind)
@@ -173,13 +158,13 @@ internal sealed partial class QuicConnectionCore
                     state.Crypto.OnAcknowledged(frame);
                     break;
                 case SentFrameKind.RetireConnectionId:
-                    _remoteIds.OnAcknowledged(frame.Id);
+                    RemoteIds.OnAcknowledged(frame.Id);
                     break;
                 case SentFrameKind.MtuProbe:
-                    Mtu.OnAcknowledged(frame.Length);
+                    _sizes.OnAcknowledged(frame.Length);
                     break;
                 case SentFrameKind.NewToken:
-                    _newToken = null;
+                    _handshake.OnNewTokenAcknowledged();
                     break;
                 case SentFrameKind.HandshakeDone or SentFrameKind.Ping or SentFrameKind.NewConnectionId
                     or SentFrameKind.PathChallenge or SentFrameKind.PathResponse or SentFrameKind.Datagram:
@@ -193,7 +178,7 @@ internal sealed partial class QuicConnectionCore
 
     void ISentFrameHandler.OnFramesLost(PacketSpaceId space, ReadOnlySpan<SentFrame> frames)
     {
-        var state = _levels[(int)space];
+        var state = _levels.All[(int)space];
         foreach (ref readonly var frame in frames)
         {
             switch (frame.Kind)
@@ -201,20 +186,17 @@ internal sealed partial class QuicConnectionCore
                 case SentFrameKind.Crypto:
                     state.Crypto.OnLost(frame);
                     break;
-                case SentFrameKind.HandshakeDone:
-                    _handshakeDonePending = true;
-                    break;
-                case SentFrameKind.NewToken:
-                    _newTokenPending = _newToken is not null;
+                case SentFrameKind.HandshakeDone or SentFrameKind.NewToken:
+                    _handshake.OnLost(frame.Kind);
                     break;
                 case SentFrameKind.NewConnectionId:
-                    _localIds.OnLost(frame.Id);
+                    LocalIds.OnLost(frame.Id);
                     break;
                 case SentFrameKind.RetireConnectionId:
-                    _remoteIds.OnLost(frame.Id);
+                    RemoteIds.OnLost(frame.Id);
                     break;
                 case SentFrameKind.MtuProbe:
-                    Mtu.OnLost(frame.Length);
+                    _sizes.OnLost(frame.Length);
                     break;
                 case SentFrameKind.Ack or SentFrameKind.Ping or SentFrameKind.PathResponse or SentFrameKind.PathChallenge
                     or SentFrameKind.Datagram:

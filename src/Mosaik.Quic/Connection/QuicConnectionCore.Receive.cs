@@ -1,4 +1,3 @@
-using Mosaik.Quic.Crypto;
 using Mosaik.Quic.Paths;
 using Mosaik.Quic.Tls;
 using Mosaik.Quic.Wire;
@@ -8,33 +7,19 @@ namespace Mosaik.Quic.Connection;
 // From a datagram to opened packets: coalescing, keys, packet numbers, duplicates (RFC 9000 §12, RFC 9001 §5).
 internal sealed partial class QuicConnectionCore
 {
-    /// <summary>Undecryptable packets kept during the handshake.</summary>
-    private const int MaxEarlyPackets = 8;
-
-    /// <summary>
-    /// Trial openings per second for packets from an address that is not ours to expect.
-    /// </summary>
-    private const int MaxStrayTrialsPerSecond = 100;
-
     /// <summary>
     /// Packets of ours that merely acknowledge, and of which the peer has confirmed none. Who hears us confirms one of some
     /// thirty within a round trip.
     /// </summary>
     private const int MaxUnconfirmedAcks = 32_768;
 
-    /// <summary>The smallest datagram that may carry a client's Initial (RFC 9000 §14.1).</summary>
-    private const int MinInitialDatagram = 1200;
-
-    private readonly List<EarlyPacket> _earlyPackets = [];
-    private ulong _failedOpens;
-    private RateWindow _strayTrials = new(MaxStrayTrialsPerSecond, TimeSpan.FromSeconds(1));
+    private EarlyPackets? _early;       // during the handshake, once one has come
 
     /// <summary>Packets that wait for their keys, for tests.</summary>
-    public int EarlyPackets => _earlyPackets.Count;
+    public int EarlyPackets => _early?.Count ?? 0;
 
     /// <summary>
-    /// Handles one datagram; its bytes are overwritten. Answers, if any, are produced by the next polls for output,
-    /// once for
+    /// Handles one datagram; its bytes are overwritten. Answers, if any, are produced by the next polls for output, once for
     /// all datagrams handled before.
     /// </summary>
     public void HandleDatagram(TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram)
@@ -43,263 +28,179 @@ internal sealed partial class QuicConnectionCore
         Statistics.BytesReceived += (ulong)datagram.Length;
         if (datagram.IsEmpty || State is ConnectionState.Draining or ConnectionState.Drained)
             return;
-        _owner.OnWork(this);
-        if (State == ConnectionState.Closing)
+        Touch();
+        if (_closeNotice is { } notice)
         {
-            OnDatagramWhileClosing(now, path, datagram);
-            return;
+            OnDatagramWhileClosing(notice, path, datagram.Length);
         }
-        if (!AcceptSource(now, path, datagram.Length))
+        else if (_paths.Accept(now, path, datagram.Length))
         {
-            _trace?.PacketDropped(now, PacketDropReason.UnexpectedPath, datagram.Length);
-            return;
-        }
-        HandlePackets(now, path, ecn, datagram);
-    }
-
-    /// <summary>
-    /// The endpoint found one of the peer's reset tokens at the end of a datagram it could not route.
-    /// </summary>
-    public void HandleStatelessReset(TimeSpan now, ReadOnlySpan<byte> datagram)
-    {
-        if (State is ConnectionState.Handshaking or ConnectionState.Open && IsStatelessReset(datagram))
-            EnterDraining(now, new QuicCloseInfo(QuicCloseKind.StatelessReset, IsRemote: true, 0, ""));
-    }
-
-    private void HandlePackets(TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram)
-    {
-        ConnectionId first = default;
-        var anyOpened = false;
-        for (var offset = 0; offset < datagram.Length;)
-        {
-            if (!PacketHeader.TryParse(datagram, offset, out var header))
-            {
-                _trace?.PacketDropped(now, PacketDropReason.HeaderInvalid, datagram.Length - offset);
-                break;
-            }
-            if (offset == 0)
-            {
-                first = header.DestinationConnectionId;
-            }
-            else if (header.DestinationConnectionId != first)
-            {
-                // RFC 9000 §12.2: a coalesced packet for somebody else is not ours to read.
-                _trace?.PacketDropped(now, PacketDropReason.ConnectionIdMismatch, header.End - offset);
-                offset = header.End;
-                continue;
-            }
-            offset = header.End;
-            anyOpened |= HandlePacket(now, path, ecn, datagram, header);
-            if (State is not (ConnectionState.Handshaking or ConnectionState.Open))
-                return;
-        }
-        if (!anyOpened && (datagram[0] & PacketHeader.LongHeaderBit) == 0 && IsStatelessReset(datagram))
-        {
-            EnterDraining(now, new QuicCloseInfo(QuicCloseKind.StatelessReset, IsRemote: true, 0, ""));
-        }
-    }
-
-    private bool HandlePacket(TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram, in PacketHeader header)
-    {
-        switch (header.Type)
-        {
-            case PacketType.OneRtt:
-                return HandleProtected(now, path, ecn, datagram, header, EncryptionLevel.OneRtt);
-            case PacketType.Initial when _isClient && header.TokenRange.Length != 0:
-                // Only clients send tokens (RFC 9000 §17.2.2).
-                _trace?.PacketDropped(now, PacketDropReason.HeaderInvalid, header.End - header.Start);
-                return false;
-            case PacketType.Initial when !_isClient && datagram.Length < MinInitialDatagram:
-                _trace?.PacketDropped(now, PacketDropReason.HeaderInvalid, header.End - header.Start);
-                return false;
-            case PacketType.Initial:
-                return HandleProtected(now, path, ecn, datagram, header, EncryptionLevel.Initial);
-            case PacketType.Handshake:
-                return HandleProtected(now, path, ecn, datagram, header, EncryptionLevel.Handshake);
-            case PacketType.Retry:
-                HandleRetry(now, datagram, header);
-                return false;
-            case PacketType.VersionNegotiation:
-                HandleVersionNegotiation(now, datagram, header);
-                return false;
-            default:
-                _trace?.PacketDropped(now, PacketDropReason.Unexpected, header.End - header.Start);
-                return false;
-        }
-    }
-
-    private bool HandleProtected(
-        TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram, in PacketHeader header, EncryptionLevel level)
-    {
-        var size = header.End - header.Start;
-        if (!header.HasSample)
-        {
-            _trace?.PacketDropped(now, PacketDropReason.HeaderInvalid, size);
-            return false;
-        }
-        if (level != EncryptionLevel.OneRtt && _peerIdKnown && header.SourceConnectionId != _peerInitialId)
-        {
-            // The peer's first id is fixed by its first packet (RFC 9000 §7.2).
-            _trace?.PacketDropped(now, PacketDropReason.ConnectionIdMismatch, size);
-            return false;
-        }
-        var state = _levels[(int)level];
-        var protection = level == EncryptionLevel.OneRtt
-            ? IsHandshakeComplete && _oneRtt.CanRead ? _oneRtt.ReadHeaderProtection : null
-            : state.Read?.HeaderProtection;
-        var packet = datagram[header.Start..header.End];
-        if (protection is null)
-        {
-            KeepEarlyPacket(now, path, ecn, packet, state);
-            return false;
-        }
-        var numberOffset = header.PacketNumberOffset - header.Start;
-        if (!PacketProtection.TryRemoveHeaderProtection(
-                protection, packet, numberOffset, out var numberLength, out var truncated))
-        {
-            _trace?.PacketDropped(now, PacketDropReason.HeaderInvalid, size);
-            return false;
-        }
-        var number = PacketNumber.Decode(truncated, numberLength, state.Space.Received.Largest);
-        var headerBytes = packet[..(numberOffset + numberLength)];
-        var payload = packet[(numberOffset + numberLength)..];
-        ulong generation = 0;
-        bool opened;
-        if (level == EncryptionLevel.OneRtt)
-        {
-            var result = _oneRtt.TryOpen(now, ThreeProbeTimeouts, PacketHeader.KeyPhase(packet[0]), number,
-                NextPacketNumber(EncryptionLevel.OneRtt), headerBytes, payload, out generation);
-            if (result == OpenResult.UpdateViolation)
-            {
-                CloseWithError(now, QuicError.KeyUpdateError, 0, _oneRtt.Violation);
-                return true;
-            }
-            if (result == OpenResult.OpenedWithUpdate)
-                _trace?.KeyUpdated(now, level, write: false, _oneRtt.ReadGeneration);
-            opened = result != OpenResult.Failed;
+            var packet = new IncomingPacket(now, path, ecn, datagram, datagram.Length);
+            HandlePackets(ref packet);
         }
         else
         {
-            // Checked above: without read keys there is no header protection.
-            opened = state.Read!.TryOpen(number, headerBytes, payload);
+            _trace?.PacketDropped(now, PacketDropReason.UnexpectedPath, datagram.Length);
         }
-        if (!opened)
-        {
-            OnOpenFailed(now, level, size);
-            return false;
-        }
-        if (number > PacketNumber.MaxValue || PacketHeader.HasReservedBits(packet[0]))
-        {
-            CloseWithError(now, QuicError.ProtocolViolation, 0, "reserved bits are set");
-            return true;
-        }
-        OnPacketOpened(now, path, ecn, header, level, number, generation, payload[..^PacketProtection.TagLength]);
-        return true;
+        Check();
     }
 
-    private void OnPacketOpened(
-        TimeSpan now, in PathAddress path, Ecn ecn, in PacketHeader header, EncryptionLevel level, ulong number,
-        ulong generation, ReadOnlySpan<byte> payload)
+    /// <summary>The datagram could not be routed or opened, and may end in the reset token of the peer.</summary>
+    public void HandleStatelessReset(TimeSpan now, ReadOnlySpan<byte> datagram)
     {
-        var state = _levels[(int)level];
-        if (state.Space.Received.IsDuplicate(number))
+        if (IsAlive && _ids.IsStatelessReset(datagram))
+            EnterDraining(now, QuicCloseKind.StatelessReset);
+        Check();
+    }
+
+    private void HandlePackets(ref IncomingPacket packet)
+    {
+        var datagram = packet.Datagram;
+        ConnectionId first = default;
+        var anyOpened = false;
+        for (var offset = 0; offset < datagram.Length && IsAlive; offset = packet.Header.End)
+        {
+            if (!PacketHeader.TryParse(datagram, offset, out packet.Header))
+            {
+                _trace?.PacketDropped(packet.Now, PacketDropReason.HeaderInvalid, datagram.Length - offset);
+                break;
+            }
+            if (offset == 0)
+                first = packet.Header.DestinationConnectionId;
+            // RFC 9000 §12.2: a coalesced packet for somebody else is not ours to read.
+            if (offset == 0 || packet.Header.DestinationConnectionId == first)
+                anyOpened |= HandlePacket(ref packet);
+            else
+                Drop(packet, PacketDropReason.ConnectionIdMismatch);
+        }
+        if (!anyOpened && (datagram[0] & PacketHeader.LongHeaderBit) == 0)
+            HandleStatelessReset(packet.Now, datagram);
+    }
+
+    /// <summary>True if it was authentic.</summary>
+    private bool HandlePacket(ref IncomingPacket packet)
+    {
+        switch (packet.Header.Type)
+        {
+            case PacketType.OneRtt:
+                return HandleProtected(ref packet, EncryptionLevel.OneRtt);
+            // Only clients send tokens (RFC 9000 §17.2.2), and they fill their datagrams (§14.1).
+            case PacketType.Initial when IsClient
+                ? packet.Header.TokenRange.Length != 0 : packet.DatagramLength < PacketHeader.MinInitialDatagram:
+                Drop(packet, PacketDropReason.HeaderInvalid);
+                return false;
+            case PacketType.Initial:
+                return HandleProtected(ref packet, EncryptionLevel.Initial);
+            case PacketType.Handshake:
+                return HandleProtected(ref packet, EncryptionLevel.Handshake);
+            case PacketType.Retry:
+                HandleRetry(packet);
+                return false;
+            case PacketType.VersionNegotiation:
+                HandleVersionNegotiation(packet);
+                return false;
+            default:
+                Drop(packet, PacketDropReason.Unexpected);
+                return false;
+        }
+    }
+
+    private bool HandleProtected(ref IncomingPacket packet, EncryptionLevel level)
+    {
+        packet.Level = level;
+        if (packet.Header.HasSample && level != EncryptionLevel.OneRtt && _handshake.IsOtherSource(packet.Header))
+        {
+            Drop(packet, PacketDropReason.ConnectionIdMismatch);
+            return false;
+        }
+        var opening = packet.Header.HasSample ? _levels.TryOpen(ref packet, IsHandshakeComplete) : Opening.HeaderInvalid;
+        switch (opening)
+        {
+            case Opening.Opened when packet.Number > PacketNumber.MaxValue || PacketHeader.HasReservedBits(packet.Bytes[0]):
+                CloseWithError(packet.Now, QuicError.ProtocolViolation, 0, "reserved bits are set");
+                return true;
+            case Opening.Opened:
+                OnPacketOpened(ref packet);
+                return true;
+            case Opening.UpdateViolation:
+                CloseWithError(packet.Now, QuicError.KeyUpdateError, 0, OneRttKeys.Violation);
+                return true;
+            case Opening.NoKeys:
+                KeepEarlyPacket(packet);
+                return false;
+            case Opening.HeaderInvalid:
+                Drop(packet, PacketDropReason.HeaderInvalid);
+                return false;
+            default:
+                Statistics.PacketsNotOpened++;
+                Drop(packet, PacketDropReason.AuthenticationFailed);
+                if (opening == Opening.FailedTooOften)
+                    CloseWithError(packet.Now, QuicError.AeadLimitReached, 0, "integrity limit of the packet keys");
+                return false;
+        }
+    }
+
+    private void OnPacketOpened(ref IncomingPacket packet)
+    {
+        var space = _levels[packet.Level].Space;
+        if (space.Received.IsDuplicate(packet.Number))
         {
             Statistics.DuplicatePackets++;
-            _trace?.PacketDropped(now, PacketDropReason.Duplicate, header.End - header.Start);
+            Drop(packet, PacketDropReason.Duplicate);
             return;
         }
-        var isNewest = state.Space.Received.Largest is not { } largest || number > largest;
-        state.Space.Received.TryAdd(number);
+        var isNewest = space.Received.Largest is not { } largest || packet.Number > largest;
+        space.Received.TryAdd(packet.Number);
         Statistics.PacketsReceived++;
-        _trace?.PacketReceived(now, level, number, header.End - header.Start, payload);
-        _packetDestination = header.DestinationConnectionId;
-        OnAuthenticated(now, path, header, level);
-        if (!ProcessFrames(now, path, level, generation, payload, out var ackEliciting, out var probing))
+        _trace?.PacketReceived(packet.Now, packet.Level, packet.Number, packet.Size, packet.Payload);
+        OnAuthenticated(packet);
+        if (!ProcessFrames(ref packet))
             return;
-        state.Space.OnPacketReceived(now, number, header.End - header.Start, ackEliciting, ecn);
-        if (state.Space.Sent.AckOnlyCount > MaxUnconfirmedAcks)
+        space.OnPacketReceived(packet.Now, packet.Number, packet.Size, packet.IsAckEliciting, packet.Ecn);
+        if (space.Sent.AckOnlyCount > MaxUnconfirmedAcks)
         {
-            CloseWithError(now, QuicError.ProtocolViolation, 0, "nothing is acknowledged");
+            CloseWithError(packet.Now, QuicError.ProtocolViolation, 0, "nothing is acknowledged");
             return;
         }
-        if (level == EncryptionLevel.OneRtt)
-            ConsiderMigration(now, path, isNewest && !probing);
-        if (!_tlsEventsPending)
-            return;
-        _tlsEventsPending = false;
-        DrainTlsEvents(now);
+        if (packet.Level == EncryptionLevel.OneRtt && isNewest && !packet.IsProbing)
+            _paths.Follow(packet);
+        if (_handshake.TakeTlsNews())
+            DrainTlsEvents(packet.Now);
     }
 
     /// <summary>What any authentic packet proves (RFC 9000 §7.2, §8.1, §10.1; RFC 9001 §4.9.1).</summary>
-    private void OnAuthenticated(TimeSpan now, in PathAddress path, in PacketHeader header, EncryptionLevel level)
+    private void OnAuthenticated(in IncomingPacket packet)
     {
-        HasReceivedAuthenticPacket = true;
-        RestartIdleTimer(now);
-        if (level == EncryptionLevel.OneRtt)
+        _idle.OnReceived(packet.Now);
+        if (packet.Level == EncryptionLevel.OneRtt)
             return;
-        if (!_peerIdKnown)
-            AdoptPeerId(header.SourceConnectionId);
-        if (level == EncryptionLevel.Handshake && !_isClient)
-        {
-            if (path == _path.Address && !_path.IsValidated)
-            {
-                _path.OnPeerAddressValidated();
-                _loss.SetAmplificationLimited(now, false);
-            }
-            DiscardLevel(now, EncryptionLevel.Initial);
-        }
+        if (_handshake.TryAdoptPeerId(packet.Header.SourceConnectionId))
+            RemoteIds.SetInitial(packet.Header.SourceConnectionId);
+        if (packet.Level != EncryptionLevel.Handshake || IsClient)
+            return;
+        _paths.OnHandshakePacket(packet);
+        _levels.Discard(packet.Now, EncryptionLevel.Initial);
     }
 
-    private void OnOpenFailed(TimeSpan now, EncryptionLevel level, int size)
+    private void KeepEarlyPacket(in IncomingPacket packet)
     {
-        Statistics.PacketsNotOpened++;
-        _trace?.PacketDropped(now, PacketDropReason.AuthenticationFailed, size);
-        _failedOpens++;
-        if (level == EncryptionLevel.OneRtt && _failedOpens >= _oneRtt.IntegrityLimit)
-            CloseWithError(now, QuicError.AeadLimitReached, 0, "integrity limit of the packet keys");
-    }
-
-    private void KeepEarlyPacket(
-        TimeSpan now, in PathAddress path, Ecn ecn, ReadOnlySpan<byte> packet, LevelState state)
-    {
-        var fits = _earlyPackets.Count < MaxEarlyPackets && (ulong)packet.Length <= _settings.MaxUdpPayloadSize;
-        if (state.IsDiscarded || State != ConnectionState.Handshaking || !fits)
-        {
-            var reason = state.IsDiscarded
-                ? PacketDropReason.KeysDiscarded
-                : PacketDropReason.KeysUnavailable;
-            _trace?.PacketDropped(now, reason, packet.Length);
-            return;
-        }
-        _earlyPackets.Add(new EarlyPacket(path, ecn, packet.ToArray(), _datagramLength));
+        if (_levels[packet.Level].IsDiscarded)
+            Drop(packet, PacketDropReason.KeysDiscarded);
+        else if (State != ConnectionState.Handshaking || !(_early ??= new EarlyPackets(_settings.MaxUdpPayloadSize)).TryKeep(packet))
+            Drop(packet, PacketDropReason.KeysUnavailable);
     }
 
     /// <summary>Tries the kept packets again after keys were installed.</summary>
     private void ReplayEarlyPackets(TimeSpan now)
     {
-        if (_earlyPackets.Count == 0)
-            return;
-        EarlyPacket[] packets = [.. _earlyPackets];
-        _earlyPackets.Clear();
-        var present = _datagramLength;
-        foreach (var early in packets)
+        foreach (var early in _early?.TakeAll() ?? [])
         {
-            if (State is not (ConnectionState.Handshaking or ConnectionState.Open))
-                return;
             // What may be sent to a new address follows from what came from there, not from the datagram with the keys.
-            _datagramLength = early.DatagramLength;
-            if (PacketHeader.TryParse(early.Bytes, 0, out var header))
-                HandlePacket(now, early.Path, early.Ecn, early.Bytes, header);
+            var packet = new IncomingPacket(now, early.Path, early.Ecn, early.Bytes, early.DatagramLength);
+            if (IsAlive && PacketHeader.TryParse(early.Bytes, 0, out packet.Header))
+                HandlePacket(ref packet);
         }
-        _datagramLength = present;
     }
 
-    private bool IsStatelessReset(ReadOnlySpan<byte> datagram)
-    {
-        const int MinLength = 21;   // RFC 9000 §10.3: at least 5 bytes before the token
-        return datagram.Length >= MinLength && _remoteIds.IsStatelessReset(datagram);
-    }
-
-    /// <summary>A packet that came before its keys.</summary>
-    private readonly record struct EarlyPacket(PathAddress Path, Ecn Ecn, byte[] Bytes, int DatagramLength);
+    private void Drop(in IncomingPacket packet, PacketDropReason reason) => _trace?.PacketDropped(packet.Now, reason, packet.Size);
 }

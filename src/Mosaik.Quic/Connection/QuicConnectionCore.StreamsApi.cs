@@ -1,14 +1,13 @@
+using System.Diagnostics.CodeAnalysis;
 using Mosaik.Quic.Streams;
 
 namespace Mosaik.Quic.Connection;
 
-// What the handles above do with streams. Every call may make output or events due; the owner is told.
+// What the handles above do with streams and datagrams. Every call may make output or events due; the owner is told.
 internal sealed partial class QuicConnectionCore
 {
     /// <summary>By so much the endpoint may believe that more is unread than is.</summary>
     private const int MaxStaleBytes = 1024;
-
-    private readonly Queue<ConnectionEvent> _events = new();
 
     /// <summary>True while streams may be opened and written.</summary>
     public bool IsOpen => State == ConnectionState.Open;
@@ -31,20 +30,20 @@ internal sealed partial class QuicConnectionCore
         }
         var opened = _streams.TryOpen(bidirectional, out id);
         Touch();
+        Check();
         return opened;
     }
 
-    /// <summary>
-    /// Takes over bytes to send, returns how many; fewer than given: a Writable event follows. −1: nothing can be
-    /// written any more.
-    /// </summary>
-    public int Write(ulong id, ReadOnlySpan<byte> data)
+    /// <summary>See <see cref="StreamSet.Write"/>; nothing is taken once the connection has ended.</summary>
+    public StreamResult Write(ulong id, ReadOnlySpan<byte> data)
     {
         if (!IsOpen)
-            return -1;
-        var accepted = _streams.Write(id, data);
-        Touch();
-        return accepted;
+            return new StreamResult(StreamStatus.ConnectionEnded);
+        var result = _streams.Write(id, data);
+        if (!data.IsEmpty)
+            Touch();
+        Check();
+        return result;
     }
 
     /// <summary>Ends the sending half with FIN.</summary>
@@ -54,6 +53,7 @@ internal sealed partial class QuicConnectionCore
             return;
         _streams.Finish(id);
         Touch();
+        Check();
     }
 
     /// <summary>Ends the sending half with RESET_STREAM.</summary>
@@ -63,6 +63,7 @@ internal sealed partial class QuicConnectionCore
             return;
         _streams.Reset(id, code);
         Touch();
+        Check();
     }
 
     /// <summary>Asks the peer to stop sending.</summary>
@@ -72,20 +73,18 @@ internal sealed partial class QuicConnectionCore
             return;
         _streams.StopSending(id, code);
         Touch();
+        Check();
     }
 
-    /// <summary>
-    /// Reads what is there, also after the connection ended; 0 with <paramref name="fin"/> = end of stream, 0 without =
-    /// nothing yet, −1 = reset or unknown.
-    /// </summary>
-    public int Read(ulong id, Span<byte> destination, out bool fin)
+    /// <summary>See <see cref="StreamSet.Read"/>; what has arrived can be read after the connection has ended, too.</summary>
+    public StreamResult Read(ulong id, Span<byte> destination)
     {
-        var read = _streams.Read(id, destination, out fin);
+        var result = _streams.Read(id, destination);
         // A read of little, or of nothing, leaves nothing to do. Saying otherwise would cost a turn for every datum.
-        var isOver = fin || read < 0;
-        if (IsOpen && (isOver || _streams.HasPendingFrames || Hooks.BufferedBytes > MaxStaleBytes))
+        if (IsOpen && (result.Status != StreamStatus.Open || _streams.HasPendingFrames || Hooks.BufferedBytes > MaxStaleBytes))
             Touch();
-        return read;
+        Check();
+        return result;
     }
 
     /// <summary>
@@ -94,41 +93,36 @@ internal sealed partial class QuicConnectionCore
     public bool NotifyWhenAcknowledged(ulong id) => State != ConnectionState.Drained && _streams.NotifyWhenAcknowledged(id);
 
     /// <summary>The next event, in the order in which things happened.</summary>
-    public bool TryPollEvent(out ConnectionEvent e)
-    {
-        if (_events.TryDequeue(out e))
-            return true;
-        if (CloseInfo is null && _streams.TryPollEvent(out var streamEvent))
-        {
-            e = new ConnectionEvent(ConnectionEventKind.Stream, streamEvent);
-            return true;
-        }
-        return false;
-    }
+    public bool TryPollEvent(out ConnectionEvent e) => _events.TryPoll(out e);
 
     /// <summary>
     /// Exports keying material (RFC 8446 §7.5); false before the handshake is complete. Works after the close, too.
     /// </summary>
     public bool ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output) =>
-        IsHandshakeComplete && _tls is not null && _tls.ExportKeyingMaterial(label, context, output);
+        _handshake.ExportKeyingMaterial(label, context, output);
 
     /// <summary>Stops or resumes raising our receive windows.</summary>
     public void SetWindowsFrozen(bool frozen) => _streams.WindowsFrozen = frozen;
 
-    private void Touch() => _owner.OnWork(this);
+    /// <summary>Bytes of the largest datagram that can be sent now; 0 unless both ends want datagrams.</summary>
+    public int MaxDatagramLength => _datagrams?.MaxLength ?? 0;
 
-    private void RaiseEvent(in ConnectionEvent e)
+    /// <summary>See <see cref="DatagramExchange.Dropped"/>.</summary>
+    public long DroppedDatagrams => _datagrams?.Dropped ?? 0;
+
+    /// <summary>Queues a datagram; false if it is too long for now, or the connection has ended.</summary>
+    public bool TrySendDatagram(ReadOnlySpan<byte> datagram)
     {
-        CollectStreamEvents();
-        _events.Enqueue(e);
+        if (!IsOpen || _datagrams is null || !_datagrams.TrySend(datagram))
+            return false;
+        Touch();
+        return true;
     }
 
-    /// <summary>
-    /// Moves stream events into the queue, so that they keep their place before an event of the connection.
-    /// </summary>
-    private void CollectStreamEvents()
+    /// <summary>Takes the oldest datagram received; also after the end.</summary>
+    public bool TryReadDatagram([NotNullWhen(true)] out byte[]? datagram)
     {
-        while (_streams.TryPollEvent(out var streamEvent))
-            _events.Enqueue(new ConnectionEvent(ConnectionEventKind.Stream, streamEvent));
+        datagram = null;
+        return _datagrams is not null && _datagrams.TryRead(out datagram);
     }
 }

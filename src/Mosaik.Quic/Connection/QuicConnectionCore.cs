@@ -1,10 +1,11 @@
-using Mosaik.Quic.Congestion;
+using System.Diagnostics;
 using Mosaik.Quic.Crypto;
 using Mosaik.Quic.Paths;
 using Mosaik.Quic.Recovery;
 using Mosaik.Quic.Streams;
 using Mosaik.Quic.Tls;
 using Mosaik.Quic.Wire;
+using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Connection;
 
@@ -28,92 +29,96 @@ namespace Mosaik.Quic.Connection;
 /// <para>
 /// Not done: 0-RTT, session resumption, every extension but DATAGRAM frames. Not thread-safe.
 /// </para>
-/// <para>Parts: Receive, Frames, Handshake, ConnectionIds, Paths, Moves, Mtu, Datagrams, Transmit, Close, Timers, StreamsApi.</para>
+/// <para>
+/// The state lies with its subjects: <see cref="ConnectionHandshake"/>, <see cref="EncryptionLevels"/>,
+/// <see cref="ConnectionIds"/>, <see cref="PathSet"/>, <see cref="DatagramSizes"/>, <see cref="IdleTimer"/>,
+/// <see cref="LossDetector"/>, <see cref="StreamSet"/>, <see cref="DatagramExchange"/>, <see cref="DatagramBuilder"/> and
+/// <see cref="CloseNotice"/>. None of them calls back or ends the connection; this class leads packets and time to them.
+/// </para>
 /// </remarks>
 internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposable
 {
     private readonly ConnectionSettings _settings;
     private readonly IConnectionOwner _owner;
-    private readonly bool _isClient;
-    private readonly IReadOnlyList<string> _alpn;
-    private readonly ReadOnlyMemory<byte> _expectedPeerKey;
-    private readonly string? _serverName;
     private readonly ConnectionTrace? _trace;
+    private readonly ConnectionHandshake _handshake;
     private readonly LossDetector _loss;
-    private readonly LevelState[] _levels;
-    private readonly OneRttKeys _oneRtt;
+    private readonly EncryptionLevels _levels;
     private readonly StreamSet _streams;
+    private readonly ConnectionEvents _events;
+    private readonly ConnectionIds _ids;
+    private readonly PathSet _paths;
+    private readonly DatagramSizes _sizes;
+    private readonly IdleTimer _idle;
+    private readonly DatagramExchange? _datagrams;
+    private readonly DatagramBuilder _builder;
 
     private QuicConnectionCore(
-        ConnectionSettings settings, IConnectionOwner owner, ulong id, TimeSpan now, in PathAddress path, bool isClient,
-        IReadOnlyList<string> alpn, ReadOnlyMemory<byte> expectedPeerKey, string? serverName,
-        in ConnectionId originalDestination, ConnectionId? retrySource, bool isAddressProved = false)
+        ConnectionSettings settings, IConnectionOwner owner, ulong id, TimeSpan now, in PathAddress path,
+        ConnectionHandshake handshake, bool isAddressProved)
     {
         _settings = settings;
         _owner = owner;
+        _handshake = handshake;
         Id = id;
-        _isClient = isClient;
-        _alpn = alpn;
-        _expectedPeerKey = expectedPeerKey;
-        _serverName = serverName;
-        _originalDestination = originalDestination;
-        _retrySource = retrySource;
-        _trace = settings.Trace?.Invoke(isClient);
-        var initialPath = new PathState(path, validated: isClient || retrySource is not null || isAddressProved, settings.Random,
-            new RttEstimator(), NewCongestionController(PathState.MinDatagramSize));
-        _migration = new PathMigration(initialPath, settings.Random, NewCongestionController);
-        _loss = new LossDetector(!isClient, initialPath.Rtt, initialPath.Congestion, this,
-            settings.SkipPacketNumbers ? settings.Random : null);
-        _levels =
-        [
-            new LevelState(EncryptionLevel.Initial, _loss[PacketSpaceId.Initial], settings.Buffers),
-            new LevelState(EncryptionLevel.Handshake, _loss[PacketSpaceId.Handshake], settings.Buffers),
-            new LevelState(EncryptionLevel.OneRtt, _loss[PacketSpaceId.Application], settings.Buffers),
-        ];
-        _oneRtt = new OneRttKeys(settings.Knobs.KeyUpdateAfterPackets);
-        _streams = new StreamSet(!isClient, LocalStreamLimits(), settings.Buffers, settings.StreamSendBuffer,
-            (int)Math.Min(settings.SendWindow, int.MaxValue));
-        _localInitialId = ConnectionId.FromUInt64(owner.IssueConnectionId(this));
-        _localIds = new LocalConnectionIds(_localInitialId);
-        _remoteIds = new RemoteConnectionIds(isClient ? originalDestination : ConnectionId.Empty);
-        _idleTimeout = settings.IdleTimeout;
-        _handshakeDeadline = now + settings.HandshakeTimeout;
-        RestartIdlePeriod(now);
-        _trace?.Started(now, isClient, path);
+        _trace = settings.Trace?.Invoke(IsClient);
+        var first = new PathState(
+            path, isAddressProved, settings.Random, new RttEstimator(), settings.NewCongestionController(PathState.MinDatagramSize));
+        _loss = new LossDetector(!IsClient, first.Rtt, first.Congestion, this, settings.SkipPacketNumbers ? settings.Random : null);
+        _levels = new EncryptionLevels(settings, IsClient, _loss, _trace);
+        _streams = new StreamSet(
+            !IsClient, LocalStreamLimits(), settings.Buffers, settings.StreamSendBuffer, (int)Math.Min(settings.SendWindow, int.MaxValue));
+        _events = new ConnectionEvents(_streams);
+        _ids = new ConnectionIds(owner, this, IsClient ? handshake.OriginalDestination : ConnectionId.Empty);
+        _paths = new PathSet(
+            new PathMigration(first, settings.Random, settings.NewCongestionController), IsClient, _loss, _ids, _events,
+            settings.Random, Statistics, _trace);
+        _sizes = new DatagramSizes(settings, handshake, _loss, _trace);
+        _idle = new IdleTimer(settings, _loss, now);
+        if (settings.DatagramQueueLength > 0)
+            _datagrams = new DatagramExchange(settings.DatagramQueueLength, handshake, _paths, _ids);
+        _builder = new DatagramBuilder(_levels, _loss, _ids, handshake, _idle, settings.InitialVersion, Statistics, _trace);
+        _trace?.Started(now, IsClient, path);
     }
 
     /// <summary>Unique among the connections of the endpoint; ascending in the order of creation.</summary>
     public ulong Id { get; }
 
     /// <summary>True when we dialled.</summary>
-    public bool IsClient => _isClient;
+    public bool IsClient => _handshake.IsClient;
 
     /// <summary>Where in its life the connection is.</summary>
     public ConnectionState State { get; private set; }
 
     /// <summary>True once the TLS handshake is complete; stays true after the end.</summary>
-    public bool IsHandshakeComplete { get; private set; }
+    public bool IsHandshakeComplete => _handshake.IsComplete;
 
     /// <summary>True once the handshake is confirmed (RFC 9001 §4.1.2); stays true after the end.</summary>
-    public bool IsHandshakeConfirmed { get; private set; }
+    public bool IsHandshakeConfirmed => _loss.IsHandshakeConfirmed;
 
     /// <summary>True once any packet was authentic; a server connection without one is forgotten at once.</summary>
-    public bool HasReceivedAuthenticPacket { get; private set; }
-
-    /// <summary>Where the peer is now.</summary>
-    public PathAddress Path => _path.Address;
-
-    /// <summary>The smoothed round-trip time of the path in use.</summary>
-    public TimeSpan SmoothedRtt => _loss.Rtt.Smoothed;
+    public bool HasReceivedAuthenticPacket => _handshake.HasHeardPeer;
 
     /// <summary>The authenticated key of the peer; empty before the handshake is complete.</summary>
-    public ReadOnlyMemory<byte> PeerPublicKey => IsHandshakeComplete && _tls is not null ? _tls.PeerPublicKey : default;
+    public ReadOnlyMemory<byte> PeerPublicKey => _handshake.PeerPublicKey;
 
     /// <summary>On a client that was answered by another key than the dialled one: that key.</summary>
-    public ReadOnlyMemory<byte> UnexpectedPeerKey => _tls is null ? default : _tls.UnexpectedPeerKey;
+    public ReadOnlyMemory<byte> UnexpectedPeerKey => _handshake.UnexpectedPeerKey;
 
     /// <summary>The application protocol agreed on; empty before the handshake is complete.</summary>
-    public string Alpn => IsHandshakeComplete ? _tls?.Alpn ?? "" : "";
+    public string Alpn => _handshake.Alpn;
+
+    /// <summary>The destination id of the client's very first Initial.</summary>
+    public ConnectionId OriginalDestination => _handshake.OriginalDestination;
+
+    /// <summary>Our first id.</summary>
+    public ConnectionId LocalInitialId => _ids.LocalInitial;
+
+    /// <summary>Our ids.</summary>
+    public LocalConnectionIds LocalIds => _ids.Local;
+
+    /// <summary>The peer's ids.</summary>
+    public RemoteConnectionIds RemoteIds => _ids.Remote;
 
     /// <summary>Counters.</summary>
     public ConnectionStatistics Statistics { get; } = new();
@@ -121,14 +126,16 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <summary>Recovery state, for tests and traces.</summary>
     public LossDetector Recovery => _loss;
 
-    /// <summary>The keys of the 1-RTT level, for tests.</summary>
-    public OneRttKeys OneRttKeys => _oneRtt;
+    /// <summary>The keys of the 1-RTT level.</summary>
+    public OneRttKeys OneRttKeys => _levels.OneRtt;
 
     /// <summary>Keys, CRYPTO data and packet numbers of a level, for tests.</summary>
-    public LevelState Level(EncryptionLevel level) => _levels[(int)level];
+    public LevelState Level(EncryptionLevel level) => _levels[level];
 
-    /// <summary>Whatever the layer above wants to find again; not touched here.</summary>
-    public object? UserState { get; set; }
+    /// <summary>Who is to hear of its events; not called from here.</summary>
+    public IConnectionListener? Listener { get; set; }
+
+    private bool IsAlive => State is ConnectionState.Handshaking or ConnectionState.Open;
 
     /// <summary>Place in the endpoint's queues and timer heap; belongs to the endpoint.</summary>
     internal EndpointHooks Hooks;
@@ -144,15 +151,13 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         else
             destination = destination[..settings.Knobs.OriginalDestination.Length];
         settings.Knobs.OriginalDestination.Span.CopyTo(destination);
-        var core = new QuicConnectionCore(settings, owner, id, now, path, isClient: true, alpn, peerKey, serverName,
-            new ConnectionId(destination), retrySource: null)
-        {
-            _token = addressToken ?? [],
-        };
-        core.InstallInitialKeys(core._originalDestination);
-        core.StartTls();
+        var handshake = new ConnectionHandshake(settings, isClient: true, alpn, new ConnectionId(destination), token: addressToken);
+        var core = new QuicConnectionCore(settings, owner, id, now, path, handshake, isAddressProved: true);
+        core._levels.InstallInitial(handshake.OriginalDestination);
+        handshake.StartClient(core._ids, peerKey, serverName);
         core.DrainTlsEvents(now);
-        owner.OnWork(core);
+        core.Touch();
+        core.Check();
         return core;
     }
 
@@ -163,22 +168,21 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <param name="now">The time.</param>
     /// <param name="path">Where the Initial came from.</param>
     /// <param name="alpn">Accepted protocols by preference.</param>
-    /// <param name="destination">The destination id of that packet: the keys follow from it.</param>
     /// <param name="originalDestination">The destination id of the client's very first Initial, the same without
     /// Retry.</param>
-    /// <param name="initialKeys">The keys that follow from <paramref name="destination"/>, which the connection takes
-    /// over.</param>
+    /// <param name="initialKeys">The keys that follow from the destination id of the packet, which the connection
+    /// takes over.</param>
     /// <param name="retrySource">The source id of our Retry whose token the Initial carries, which validates the
     /// address.</param>
     /// <param name="isAddressProved">The Initial carries a token of an earlier connection, which does the same.</param>
     public static QuicConnectionCore Accept(
         ConnectionSettings settings, IConnectionOwner owner, ulong id, TimeSpan now, in PathAddress path,
-        IReadOnlyList<string> alpn, in ConnectionId destination, in ConnectionId originalDestination,
+        IReadOnlyList<string> alpn, in ConnectionId originalDestination,
         (PacketKeys Client, PacketKeys Server) initialKeys, ConnectionId? retrySource = null, bool isAddressProved = false)
     {
-        var core = new QuicConnectionCore(settings, owner, id, now, path, isClient: false, alpn, default, null,
-            originalDestination, retrySource, isAddressProved);
-        core.InstallInitialKeys(initialKeys);
+        var handshake = new ConnectionHandshake(settings, isClient: false, alpn, originalDestination, retrySource);
+        var core = new QuicConnectionCore(settings, owner, id, now, path, handshake, retrySource is not null || isAddressProved);
+        core._levels.InstallInitial(initialKeys);
         return core;
     }
 
@@ -190,9 +194,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     {
         ReleaseAll();
         _streams.Dispose();
-        foreach (var state in _levels)
-            state.Crypto.Dispose();
-        _tls?.Dispose();
+        _handshake.Dispose();
     }
 
     private TransportParameters LocalStreamLimits() => new()
@@ -205,12 +207,39 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         InitialMaxStreamsUni = _settings.MaxUnidirectionalStreams,
     };
 
-    private CongestionController NewCongestionController(int datagramSize) =>
-        _settings.UseCubic ? new Cubic(datagramSize) : new NewReno(datagramSize);
+    /// <summary>There may be something to send, another deadline or an event.</summary>
+    private void Touch() => _owner.OnWork(this);
 
     private void SetState(TimeSpan now, ConnectionState state)
     {
+        Invariant.Holds(state > State, "a connection only moves forward");
         State = state;
         _trace?.StateChanged(now, state, CloseInfo);
+    }
+
+    /// <summary>What holds whenever an entry returns.</summary>
+    [Conditional("CHECKED")]
+    private void Check()
+    {
+        Invariant.Holds(IsAlive == (CloseInfo is null), "a connection says why it has ended, and only then");
+        Invariant.Holds(!IsAlive || IsOpen == IsHandshakeComplete, "a connection is open from the end of its handshake on");
+        Invariant.Holds((State == ConnectionState.Closing) == (_closeNotice is not null), "the close is told while closing, and only then");
+        Invariant.Holds(
+            (State is ConnectionState.Closing or ConnectionState.Draining) == (_closeDeadline is not null), "the close period has an end");
+        Invariant.Holds(
+            !IsHandshakeConfirmed
+                || (IsHandshakeComplete && _levels[EncryptionLevel.Initial].IsDiscarded && _levels[EncryptionLevel.Handshake].IsDiscarded),
+            "a confirmed handshake is complete, and its keys are gone");
+        Invariant.Holds(State == ConnectionState.Handshaking || EarlyPackets == 0, "packets wait for keys during the handshake only");
+        Invariant.Holds(State != ConnectionState.Drained || !(OneRttKeys.CanRead || OneRttKeys.CanWrite), "no key outlives its connection");
+        Invariant.Holds(
+            ReferenceEquals(_paths.Current.Congestion, _loss.Congestion) && ReferenceEquals(_paths.Current.Rtt, _loss.Rtt),
+            "losses and round trips are counted for the path in use");
+        Invariant.Holds(!IsClient || _paths.Current.IsValidated, "a client sends only where it has chosen to");
+        Invariant.Holds(
+            !IsAlive || (RemoteIds.Count <= RemoteConnectionIds.MaxActive && LocalIds.MissingCount == 0),
+            "neither end has more ids than it stores, and the peer lacks none");
+        Invariant.Holds(_builder.Length == 0, "no datagram is left half built");
+        _streams.Check();
     }
 }

@@ -9,7 +9,7 @@ namespace Mosaik.Quic.Driver;
 /// One connection as the driver sees it: which handles wait for what. Everything but the published values belongs to
 /// the owner of the turn.
 /// </summary>
-internal sealed partial class ConnectionDriver
+internal sealed partial class ConnectionDriver : IConnectionListener
 {
     /// <summary>The round-trip time is published at most this often.</summary>
     private static readonly TimeSpan RttSamplingInterval = TimeSpan.FromMilliseconds(250);
@@ -147,7 +147,7 @@ internal sealed partial class ConnectionDriver
     }
 
     /// <summary>Publishes what handles show without entering a turn.</summary>
-    public void Publish(TimeSpan now)
+    public void OnReceived(TimeSpan now)
     {
         PublishPath();
         if (now < _nextRttSample)
@@ -225,14 +225,14 @@ internal sealed partial class ConnectionDriver
         }
         if (e.Kind == StreamEventKind.StreamsAvailable)
         {
-            OpenWaiting((e.Id.Value & 2) == 0);
+            OpenWaiting(e.Id.IsBidirectional);
             return;
         }
         if (!_streams.TryGetValue(e.Id.Value, out var stream))
             return;
         switch (e.Kind)
         {
-            case StreamEventKind.Readable:
+            case StreamEventKind.Readable or StreamEventKind.ResetReceived:
                 stream.OnReadable();
                 break;
             case StreamEventKind.Writable:
@@ -243,9 +243,6 @@ internal sealed partial class ConnectionDriver
                 break;
             case StreamEventKind.SendStopped:
                 stream.OnSendStopped(e.Code);
-                break;
-            case StreamEventKind.ResetReceived:
-                stream.OnReset(e.Code);
                 break;
             case StreamEventKind.Finished:
                 stream.OnFinished();

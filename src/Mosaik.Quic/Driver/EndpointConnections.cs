@@ -19,7 +19,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     public ConnectionDriver Adopt(QuicConnectionCore connectionCore)
     {
         var connection = new ConnectionDriver(driver, connectionCore);
-        connectionCore.UserState = connection;
+        connectionCore.Listener = connection;
         connection.Place = _all.AddLast(connection);
         return connection;
     }
@@ -31,11 +31,10 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         while (core.TryPollEvent(out var connectionCore, out var e))
         {
             any = true;
-            var connection = connectionCore.UserState as ConnectionDriver;
             // Incoming connections get their handles when they are worth one.
-            if (connection is null && e.Kind == ConnectionEventKind.Connected)
-                connection = Adopt(connectionCore);
-            connection?.OnEvent(e);
+            if (connectionCore.Listener is null && e.Kind == ConnectionEventKind.Connected)
+                Adopt(connectionCore);
+            connectionCore.Listener?.OnEvent(e);
         }
 
         return any;

@@ -215,7 +215,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
 
         datagrams.Release();
         // The datagrams of one batch have one sender, and nearly always one connection.
-        (connection?.UserState as ConnectionDriver)?.Publish(Now);
+        connection?.Listener?.OnReceived(Now);
     }
 
     bool ITurnWork.DispatchEvents() => Connections.DispatchEvents();

@@ -1,4 +1,5 @@
 using Mosaik.Quic.Connection;
+using Mosaik.Quic.Streams;
 
 namespace Mosaik.Quic.Driver;
 
@@ -17,12 +18,11 @@ internal sealed class StreamDriver
     private ReadOperation? _read;
     private WriteOperation? _write;
     private WaitingLine<bool>? _acknowledgements;
-    private QuicException? _readError;
+
+    // The core forgets a stream when both directions are done; its handle still has to say how they ended.
+    private StreamResult _readEnd;
     private QuicException? _writeError;
-    private bool _readEnded;
-    private bool _readConsumed;
-    private bool _writesCompleted;
-    private bool _finished;
+    private bool _isForgotten;
     private int _reading;
     private int _writing;
 
@@ -39,7 +39,7 @@ internal sealed class StreamDriver
 
     public bool IsLocal { get; }
 
-    public bool IsBidirectional => (Id & 2) == 0;
+    public bool IsBidirectional => new StreamId(Id).IsBidirectional;
 
     public bool CanRead => IsBidirectional || !IsLocal;
 
@@ -164,7 +164,7 @@ internal sealed class StreamDriver
         RequireWritable();
         if (Volatile.Read(ref _writing) != 0)
             throw new InvalidOperationException("A write of this stream is under way.");
-        _turns.Run(static stream => stream.Finish(), this);
+        _turns.Run(static stream => stream.Core.Finish(stream.Id), this);
     }
 
     /// <summary>See <see cref="QuicStream.Reset"/>.</summary>
@@ -197,7 +197,7 @@ internal sealed class StreamDriver
         return task;
     }
 
-    /// <summary>Data or the end can be read.</summary>
+    /// <summary>Data, the end or a reset can be read.</summary>
     public void OnReadable()
     {
         if (_read is { IsWaiting: true } operation)
@@ -211,20 +211,10 @@ internal sealed class StreamDriver
             operation.Continue();
     }
 
-    /// <summary>The peer reset its direction.</summary>
-    public void OnReset(ulong code)
-    {
-        if (_readEnded)
-            return;
-        _readError ??= new QuicException(QuicErrorKind.StreamReset, $"The peer reset stream {Id} with code {code}.", code);
-        OnReadable();
-    }
-
     /// <summary>The peer no longer reads.</summary>
     public void OnSendStopped(ulong code)
     {
-        _writeError ??= new QuicException(
-            QuicErrorKind.StreamStopped, $"The peer stopped reading stream {Id} with code {code}.", code);
+        _writeError ??= Stopped(code);
         OnWritable();
         _acknowledgements?.EndAllWith(_writeError);
     }
@@ -239,7 +229,7 @@ internal sealed class StreamDriver
     /// <summary>Both directions are done: the core no longer knows the stream.</summary>
     public void OnFinished()
     {
-        _finished = true;
+        _isForgotten = true;
         OnReadable();
         OnWritable();
         OnAllAcknowledged();
@@ -257,23 +247,22 @@ internal sealed class StreamDriver
     /// <summary>True when the read has ended, in one way or another.</summary>
     private bool TryRead(Span<byte> destination, out int read, out QuicException? error)
     {
-        (read, error) = (0, null);
-        if (_readEnded)
-            return true;
-        if (!_readConsumed)
+        var result = _readEnd.Status == StreamStatus.Open ? Core.Read(Id, destination) : _readEnd;
+        read = result.Count;
+        if (result.Status == StreamStatus.Open)
         {
-            // Also after a reset: the core counts the stream as consumed only when it has told so.
-            read = Core.Read(Id, destination, out _readEnded);
-            if (read > 0 || _readEnded)
-                return true;
-            if (read == 0 && _connection.ClosedError is null)
-                return false;
-            _readConsumed = read < 0;
-            read = 0;
+            error = read > 0 ? null : _connection.ClosedError;
+            return read > 0 || error is not null;
         }
-        // Without a reason yet the event that tells it is on its way.
-        error = _readError ?? _connection.ClosedError ?? (_finished ? Ended() : null);
-        return error is not null;
+        _readEnd = result with { Count = 0 };
+        error = result.Status switch
+        {
+            StreamStatus.Finished => null,
+            StreamStatus.Aborted => new QuicException(
+                QuicErrorKind.StreamReset, $"The peer reset stream {Id} with code {result.Code}.", result.Code),
+            _ => Ended(),
+        };
+        return true;
     }
 
     /// <summary>True when the write has ended; otherwise <paramref name="data"/> is what is left.</summary>
@@ -282,47 +271,26 @@ internal sealed class StreamDriver
         error = _writeError ?? _connection.ClosedError;
         if (error is not null)
             return true;
-        if (_writesCompleted)
+        var result = Core.Write(Id, data.Span);
+        data = data[result.Count..];
+        switch (result.Status)
         {
-            error = Ended();
-            return true;
+            case StreamStatus.Open when data.IsEmpty:
+                if (complete)
+                    Core.Finish(Id);
+                return true;
+            case StreamStatus.Open or StreamStatus.ConnectionEnded:
+                return false;   // room, or the end of the connection, wakes it
+            default:
+                error = result.Status == StreamStatus.Aborted ? Stopped(result.Code) : Ended();
+                return true;
         }
-
-        while (!data.IsEmpty)
-        {
-            var accepted = Core.Write(Id, data.Span);
-            if (accepted < 0)
-            {
-                // Stopped by the peer, or the connection has ended: the event that tells it is on its way.
-                error = _finished ? Ended() : null;
-                return error is not null;
-            }
-            if (accepted < data.Length)
-            {
-                data = data[accepted..];
-                return false;
-            }
-            data = default;
-        }
-
-        if (complete)
-            Finish();
-        return true;
-    }
-
-    private void Finish()
-    {
-        if (_writesCompleted || _writeError is not null || _connection.ClosedError is not null)
-            return;
-        _writesCompleted = true;
-        Core.Finish(Id);
     }
 
     private void EndWriting(ulong code)
     {
-        if (_finished || _writeError is not null || _connection.ClosedError is not null)
+        if (_isForgotten || _writeError is not null || _connection.ClosedError is not null)
             return;
-        _writesCompleted = true;
         _writeError = new QuicException(QuicErrorKind.StreamEnded, $"Stream {Id} was reset with code {code}.");
         Core.Reset(Id, code);
         OnWritable();
@@ -331,14 +299,16 @@ internal sealed class StreamDriver
 
     private void EndReading(ulong code)
     {
-        if (_finished || _readEnded || _readConsumed || _connection.ClosedError is not null)
+        if (_readEnd.Status != StreamStatus.Open || _connection.ClosedError is not null)
             return;
-        // Also after a reset that nobody has read: until then the stream counts as one of the peer's.
-        _readError ??= Ended();
-        _readConsumed = true;
+        // A reset that nobody has read came first, and stays the reason.
+        _readEnd = Core.Read(Id, []) is { Status: StreamStatus.Aborted } reset ? reset : new StreamResult(StreamStatus.Ended);
         Core.StopSending(Id, code);
         OnReadable();
     }
+
+    private QuicException Stopped(ulong code) =>
+        new(QuicErrorKind.StreamStopped, $"The peer stopped reading stream {Id} with code {code}.", code);
 
     private QuicException Ended() => new(QuicErrorKind.StreamEnded, $"This direction of stream {Id} has ended.");
 
@@ -428,7 +398,7 @@ internal sealed class StreamDriver
         {
             if (stream._writeError is { } error)
                 EndWith(error);
-            else if (stream._finished)
+            else if (stream._isForgotten)
                 End(true);
             else if (stream._connection.ClosedError is { } closed)
                 EndWith(closed);

@@ -10,9 +10,6 @@ namespace Mosaik.Quic.Endpoint;
 // From a datagram to its connection, or to a new one.
 internal sealed partial class QuicEndpointCore
 {
-    /// <summary>A client's first Initial is in a datagram of at least this size (RFC 9000 §14.1).</summary>
-    private const int MinInitialDatagram = 1200;
-
     /// <summary>The shortest destination id of a client's first Initial (RFC 9000 §7.2).</summary>
     private const int MinFirstDestinationLength = 8;
 
@@ -62,7 +59,7 @@ internal sealed partial class QuicEndpointCore
     private bool TryHandleStatelessReset(TimeSpan now, ReadOnlySpan<byte> datagram, out QuicConnectionCore? connection)
     {
         connection = null;
-        if (datagram.Length < MinStatelessReset || _byResetToken.Count == 0)
+        if (datagram.Length < StatelessResetToken.MinDatagramLength || _byResetToken.Count == 0)
             return false;
         var key = _tokenTableHash.Of(datagram[^StatelessResetToken.Length..]);
         if (!_byResetToken.TryGetValue(key, out var candidates))
@@ -102,7 +99,7 @@ internal sealed partial class QuicEndpointCore
         out QuicConnectionCore? connection)
     {
         connection = null;
-        if (AcceptedAlpn.Count == 0 || datagram.Length < MinInitialDatagram
+        if (AcceptedAlpn.Count == 0 || datagram.Length < PacketHeader.MinInitialDatagram
             || header.DestinationConnectionId.Length < MinFirstDestinationLength || !header.HasSample)
         {
             return DatagramOutcome.Dropped;
@@ -148,7 +145,7 @@ internal sealed partial class QuicEndpointCore
 
         connection = QuicConnectionCore.Accept(
             _settings.Connection, this, ++_lastConnectionNumber, now, path, AcceptedAlpn,
-            header.DestinationConnectionId, original, (client, InitialKeys.DeriveServer(id)), retrySource, isProved);
+            original, (client, InitialKeys.DeriveServer(id)), retrySource, isProved);
         connection.HandleDatagram(now, path, ecn, datagram);
         if (!connection.HasReceivedAuthenticPacket)
         {

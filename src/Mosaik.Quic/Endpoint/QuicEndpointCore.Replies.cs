@@ -8,9 +8,6 @@ namespace Mosaik.Quic.Endpoint;
 // Answers without a connection. Each is smaller than what it answers, and few wait at a time.
 internal sealed partial class QuicEndpointCore
 {
-    /// <summary>The shortest stateless reset (RFC 9000 §10.3).</summary>
-    private const int MinStatelessReset = 21;
-
     /// <summary>A stateless reset is no longer than this, like a small ordinary packet.</summary>
     private const int MaxStatelessReset = 42;
 
@@ -53,7 +50,7 @@ internal sealed partial class QuicEndpointCore
     {
         // Shorter than its trigger, so that two endpoints cannot reset each other for ever (RFC 9000 §10.3.3).
         var length = Math.Min(triggerLength - 1, MaxStatelessReset);
-        if (length < MinStatelessReset || _replies.Count >= MaxQueuedReplies
+        if (length < StatelessResetToken.MinDatagramLength || _replies.Count >= MaxQueuedReplies
             || (_lastReset is { } last && now - last < ResetInterval))
         {
             return false;
@@ -72,7 +69,7 @@ internal sealed partial class QuicEndpointCore
     private DatagramOutcome TryQueueVersionNegotiation(
         TimeSpan now, in PathAddress path, ReadOnlySpan<byte> datagram, in PacketHeader header)
     {
-        if (datagram.Length < MinInitialDatagram || AcceptedAlpn.Count == 0 || _replies.Count >= MaxQueuedReplies
+        if (datagram.Length < PacketHeader.MinInitialDatagram || AcceptedAlpn.Count == 0 || _replies.Count >= MaxQueuedReplies
             || _negotiationsPaid >= now + NegotiationBurst * NegotiationInterval)
         {
             return DatagramOutcome.Dropped;

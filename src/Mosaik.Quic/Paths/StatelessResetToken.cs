@@ -16,6 +16,9 @@ internal readonly struct StatelessResetToken : IEquatable<StatelessResetToken>
     /// <summary>Bytes of a token.</summary>
     public const int Length = 16;
 
+    /// <summary>Bytes of the shortest stateless reset: five stand before the token.</summary>
+    public const int MinDatagramLength = 5 + Length;
+
     private readonly UInt128 _value;
 
     /// <summary>A token of the peer.</summary>

@@ -133,6 +133,9 @@ internal sealed partial class LossDetector
     /// </summary>
     public TimeSpan ProbeTimeout => Rtt.ProbeTimeoutBase + PeerMaxAckDelay;
 
+    /// <summary>How long a connection waits for late packets (RFC 9000 §10.1, §10.2; RFC 9001 §6.5).</summary>
+    public TimeSpan ThreeProbeTimeouts => TimeSpan.FromTicks(ProbeTimeout.Ticks * 3);
+
     /// <summary>Ack-eliciting packets whose fate is open, over all spaces.</summary>
     public bool HasAckElicitingInFlight =>
         _spaces[0].Sent.AckElicitingCount + _spaces[1].Sent.AckElicitingCount + _spaces[2].Sent.AckElicitingCount > 0;

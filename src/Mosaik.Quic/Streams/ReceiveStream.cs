@@ -30,6 +30,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     private readonly Reassembler _reassembler = new(pool);
     private ReceiveCredit _credit = new(Math.Min(window, StreamLimits.LargestWindow));
     private ulong _finalSize;
+    private ulong _resetCode;
 
     /// <summary>The state.</summary>
     public ReceiveState State { get; private set; }
@@ -94,10 +95,11 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     }
 
     /// <summary>RESET_STREAM.</summary>
+    /// <param name="code">Why.</param>
     /// <param name="finalSize">The final size.</param>
     /// <param name="connection">The credit of the connection.</param>
     /// <param name="aborted">True when the stream ends here; false when all data had arrived before.</param>
-    public QuicError? OnReset(ulong finalSize, ref ReceiveCredit connection, out bool aborted)
+    public QuicError? OnReset(ulong code, ulong finalSize, ref ReceiveCredit connection, out bool aborted)
     {
         aborted = false;
         var complete = State == ReceiveState.SizeKnown && _reassembler.ReadyEnd == _finalSize;
@@ -106,6 +108,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
         if (complete || State is not (ReceiveState.Receive or ReceiveState.SizeKnown))
             return null;
         State = IsStopped ? ReceiveState.ResetRead : ReceiveState.ResetReceived;
+        _resetCode = code;
         aborted = true;
         return null;
     }
@@ -124,8 +127,12 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
         return count;
     }
 
-    /// <summary>The application has been told that the peer reset the stream.</summary>
-    public void AcceptReset() => State = ReceiveState.ResetRead;
+    /// <summary>The application is told that the peer reset the stream, with this code.</summary>
+    public ulong AcceptReset()
+    {
+        State = ReceiveState.ResetRead;
+        return _resetCode;
+    }
 
     /// <summary>
     /// The application wants nothing more; what is buffered is dropped and its credit returned. True when the peer has

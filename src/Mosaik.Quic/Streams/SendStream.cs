@@ -49,6 +49,9 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     /// <summary>The code of RESET_STREAM.</summary>
     public ulong ResetCode { get; private set; }
 
+    /// <summary>Whether it was reset because the peer asked for it.</summary>
+    public bool IsStoppedByPeer { get; set; }
+
     /// <summary>The final size of RESET_STREAM: the credit used.</summary>
     public ulong FinalSize => _buffer.SentEnd;
 

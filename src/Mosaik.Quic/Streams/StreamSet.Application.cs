@@ -5,14 +5,13 @@ internal sealed partial class StreamSet
 {
     private readonly LinkedList<StreamState> _memoryWaiters = new();
 
-    /// <summary>
-    /// Takes over a copy of bytes to send and returns how many; fewer than given means that a Writable event follows.
-    /// −1: the stream takes no data any more (finished, reset, stopped by the peer, or forgotten).
-    /// </summary>
-    public int Write(ulong id, ReadOnlySpan<byte> data)
+    /// <summary>Takes over a copy of as many bytes as there is room for.</summary>
+    public StreamResult Write(ulong id, ReadOnlySpan<byte> data)
     {
-        if (!TryFind(id, out var stream) || stream.Send is not { State: SendState.Send } send)
-            return -1;
+        if (!TryFind(id, out var stream) || stream.Send is not { } send)
+            return new StreamResult(StreamStatus.Ended);
+        if (send.State != SendState.Send)
+            return send.IsStoppedByPeer ? new StreamResult(StreamStatus.Aborted, Code: send.ResetCode) : new StreamResult(StreamStatus.Ended);
         var memory = Math.Max(0, _unacknowledgedLimit - _unacknowledged);
         var accepted = Math.Min(Math.Min(data.Length, memory), Math.Max(0, _unsentLimit - send.Unsent));
         if (accepted > 0)
@@ -26,7 +25,7 @@ internal sealed partial class StreamSet
             send.WantsWritable = true;
             RaiseWritable(stream);
         }
-        return accepted;
+        return new StreamResult(StreamStatus.Open, accepted);
     }
 
     /// <summary>Ends the sending half with FIN behind what was written.</summary>
@@ -61,22 +60,18 @@ internal sealed partial class StreamSet
         RemoveIfTerminal(stream);
     }
 
-    /// <summary>
-    /// Reads available bytes and returns credit for them. 0 with <paramref name="fin"/>: the end; 0 without: nothing
-    /// yet, a Readable event follows; −1: reset by the peer, stopped by us, already read to the end, or forgotten.
-    /// </summary>
-    public int Read(ulong id, Span<byte> destination, out bool fin)
+    /// <summary>Reads available bytes and returns credit for them. The end, or a reset, is told once.</summary>
+    public StreamResult Read(ulong id, Span<byte> destination)
     {
-        fin = false;
         if (!TryFind(id, out var stream) || stream.Receive is not { IsStopped: false, IsTerminal: false } receive)
-            return -1;
+            return new StreamResult(StreamStatus.Ended);
         if (receive.State == ReceiveState.ResetReceived)
         {
-            receive.AcceptReset();
+            var code = receive.AcceptReset();
             RemoveIfTerminal(stream);
-            return -1;
+            return new StreamResult(StreamStatus.Aborted, Code: code);
         }
-        var count = receive.Read(destination, ref _receiveCredit, out fin);
+        var count = receive.Read(destination, ref _receiveCredit, out var fin);
         _connectionFramesMayBeDue |= count > 0;
         if (receive.IsUpdateDue)
             AddControl(stream, StreamControl.MaxStreamData);
@@ -85,7 +80,7 @@ internal sealed partial class StreamSet
             ClearControl(stream, StreamControl.MaxStreamData);
             RemoveIfTerminal(stream);
         }
-        return count;
+        return new StreamResult(fin ? StreamStatus.Finished : StreamStatus.Open, count);
     }
 
     /// <summary>

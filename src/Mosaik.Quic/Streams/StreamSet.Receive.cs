@@ -34,7 +34,7 @@ internal sealed partial class StreamSet
             return error;
         if (stream?.Receive is not { } receive)
             return null;
-        if (receive.OnReset(finalSize, ref _receiveCredit, out var aborted) is { } violation)
+        if (receive.OnReset(code, finalSize, ref _receiveCredit, out var aborted) is { } violation)
             return violation;
         if (!aborted)
             return null;
@@ -57,6 +57,7 @@ internal sealed partial class StreamSet
         if (stream?.Send is not { State: SendState.Send or SendState.DataSent } send)
             return null;
         _events.Enqueue(new StreamEvent(StreamEventKind.SendStopped, stream.Id, code));
+        send.IsStoppedByPeer = true;
         Reset(stream, send, code);
         return null;
     }

@@ -1,5 +1,7 @@
+using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Quic.Wire;
+using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Streams;
 
@@ -24,8 +26,8 @@ namespace Mosaik.Quic.Streams;
 /// exact: it never promises a frame that WriteFrames cannot produce, and a packet is never empty because of it.
 /// </para>
 /// <para>
-/// Streams end when both halves are terminal <em>and consumed</em>: the application has read to the end, has seen −1
-/// after a reset, or has called <see cref="StopSending"/>. Only then the id is forgotten and the peer gets a new stream
+/// Streams end when both halves are terminal <em>and consumed</em>: the application has read to the end, has been told
+/// of a reset by a read, or has called <see cref="StopSending"/>. Only then the id is forgotten and the peer gets a new stream
 /// in exchange. A handle that is dropped must therefore call StopSending and Finish or Reset. Frames for forgotten
 /// streams are ignored.
 /// </para>
@@ -176,6 +178,17 @@ internal sealed partial class StreamSet : IDisposable
         _new.Clear();
         _memoryWaiters.Clear();
         _unacknowledged = 0;
+    }
+
+    /// <summary>What holds between any two calls.</summary>
+    [Conditional("CHECKED")]
+    public void Check()
+    {
+        Invariant.Holds(
+            _receiveCredit.Consumed <= _receiveCredit.Received && _receiveCredit.Received <= _receiveCredit.Limit,
+            "what is read was received, and what is received had credit");
+        Invariant.Holds(_sendCredit.Used <= _sendCredit.Limit, "nothing is sent without credit");
+        Invariant.Holds(_unacknowledged >= 0 && _unacknowledged <= _unacknowledgedLimit, "what waits for acknowledgement is within its bound");
     }
 
     private static int KindIndex(bool bidirectional) => bidirectional ? 0 : 1;

@@ -30,6 +30,9 @@ internal readonly struct PacketHeader
     /// <summary>QUIC version 1, the only one spoken.</summary>
     public const uint Version1 = 1;
 
+    /// <summary>A client's Initial packets are in datagrams of at least this size (RFC 9000 §14.1).</summary>
+    public const int MinInitialDatagram = 1200;
+
     /// <summary>The bit that marks a long header.</summary>
     public const byte LongHeaderBit = 0x80;
 

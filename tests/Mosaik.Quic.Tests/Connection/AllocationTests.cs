@@ -26,7 +26,7 @@ public sealed class AllocationTests(ITestOutputHelper output)
             if (e.Stream.Kind == StreamEventKind.Readable)
             {
                 int n;
-                while ((n = core.Read(e.Stream.Id, sink, out _)) > 0)
+                while ((n = core.Read(e.Stream.Id, sink).Count) > 0)
                     received += n;
             }
         };
@@ -38,7 +38,7 @@ public sealed class AllocationTests(ITestOutputHelper output)
                 if (i > 1_000_000)
                     Assert.Fail("no progress");
                 while (writable)
-                    writable = client.Write(id, chunk) == chunk.Length;
+                    writable = client.Write(id, chunk).Count == chunk.Length;
                 pair.Step();
             }
         }

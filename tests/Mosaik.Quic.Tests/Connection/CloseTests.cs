@@ -164,7 +164,7 @@ public sealed class CloseTests
         client.Close(5, "x");
         world.RunUntil(() => peer.Closed, 1);
         var before = server.Sent;
-        Assert.Equal(-1, peer.Core.Write(1, [1]));
+        Assert.Equal(StreamStatus.ConnectionEnded, peer.Core.Write(1, [1]).Status);
         Assert.False(peer.Core.TryOpenStream(true, out _));
         world.RunUntil(() => peer.Drained, 5);
         Assert.Equal(before, server.Sent);

@@ -60,7 +60,7 @@ public sealed class LongLineTests
 
         private static void Fill(Peer from, StreamId id)
         {
-            while (from.Core.Write(id, Chunk) == Chunk.Length)
+            while (from.Core.Write(id, Chunk).Count == Chunk.Length)
             {
             }
         }

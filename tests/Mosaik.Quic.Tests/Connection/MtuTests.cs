@@ -72,7 +72,7 @@ public sealed class MtuTests
         world.RunUntil(() =>
         {
             if (at < length)
-                at += Math.Max(0, from.Core.Write(id, data.AsSpan(at)));
+                at += from.Core.Write(id, data.AsSpan(at)).Count;
             if (at == length)
                 from.Core.Finish(id);
             return to.Ended.Contains(id);

@@ -83,7 +83,7 @@ internal sealed class Node
             {
                 again = true;
                 var peer = Track(core);
-                peer.Record(e);
+                peer.OnEvent(e);
                 OnEvent?.Invoke(peer, e);
             }
         }
@@ -105,17 +105,17 @@ internal sealed class Node
 
     private Peer Track(QuicConnectionCore core)
     {
-        if (core.UserState is Peer known)
+        if (core.Listener is Peer known)
             return known;
         var peer = new Peer(_world, core);
-        core.UserState = peer;
+        core.Listener = peer;
         Peers.Add(peer);
         return peer;
     }
 }
 
 /// <summary>One side of a connection under test.</summary>
-internal sealed class Peer(World world, QuicConnectionCore core)
+internal sealed class Peer(World world, QuicConnectionCore core) : IConnectionListener
 {
     private readonly byte[] _read = new byte[65_536];
 
@@ -150,7 +150,7 @@ internal sealed class Peer(World world, QuicConnectionCore core)
     /// <summary>When false, data stays unread.</summary>
     public bool ReadsAtOnce { get; set; } = true;
 
-    public void Record(in ConnectionEvent e)
+    public void OnEvent(in ConnectionEvent e)
     {
         Assert.False(Drained, "an event after Drained");
         switch (e.Kind)
@@ -189,13 +189,13 @@ internal sealed class Peer(World world, QuicConnectionCore core)
             Received.Add(id, bytes = []);
         while (true)
         {
-            var n = Core.Read(id, _read, out var fin);
-            BytesRead += Math.Max(0, n);
+            var (status, n, _) = Core.Read(id, _read);
+            BytesRead += n;
             if (n > 0 && KeepsData)
                 bytes.AddRange(_read.AsSpan(0, n));
-            if (fin)
+            if (status == StreamStatus.Finished)
                 Ended.Add(id);
-            if (n <= 0 || fin)
+            if (n == 0 || status != StreamStatus.Open)
                 return;
         }
     }
@@ -209,7 +209,7 @@ internal sealed class Peer(World world, QuicConnectionCore core)
     /// <summary>Writes everything at once; the send buffer must have room.</summary>
     public void Write(ulong id, ReadOnlySpan<byte> data, bool finish = false)
     {
-        Assert.Equal(data.Length, Core.Write(id, data));
+        Assert.Equal(data.Length, Core.Write(id, data).Count);
         if (finish)
             Core.Finish(id);
     }

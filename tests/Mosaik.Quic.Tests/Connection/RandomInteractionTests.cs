@@ -120,7 +120,7 @@ public sealed class RandomInteractionTests
         public void Write(int length)
         {
             var data = Scenarios.Bytes(length, (int)id.Value + _written.Count);
-            var accepted = from.Core.Write(id, data);
+            var accepted = from.Core.Write(id, data).Count;
             if (accepted > 0)
                 _written.AddRange(data[..accepted]);
         }

@@ -29,7 +29,7 @@ public sealed class StreamScenarioTests
         world.RunFor(0.1);
         client.Core.Reset(id, 77);
         world.RunUntil(() => peer.StreamEvents.Contains(new StreamEvent(StreamEventKind.ResetReceived, id, 77)), 1);
-        Assert.Equal(-1, peer.Core.Read(id, new byte[10], out _));
+        Assert.Equal(new StreamResult(StreamStatus.Aborted, Code: 77), peer.Core.Read(id, new byte[10]));
     }
 
     [Fact]
@@ -41,7 +41,7 @@ public sealed class StreamScenarioTests
         world.RunFor(0.1);
         peer.Core.StopSending(id, 55);
         world.RunUntil(() => client.StreamEvents.Contains(new StreamEvent(StreamEventKind.SendStopped, id, 55)), 1);
-        Assert.Equal(-1, client.Core.Write(id, [1]));
+        Assert.Equal(new StreamResult(StreamStatus.Aborted, Code: 55), client.Core.Write(id, [1]));
     }
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class StreamScenarioTests
         (var world, _, _, var client, var peer) = Scenarios.Connected();
         var id = client.Open();
         var data = Scenarios.Bytes(3_000_000);
-        var written = client.Core.Write(id, data);
+        var written = client.Core.Write(id, data).Count;
         Assert.InRange(written, 1, 256 * 1024);
         var seen = 0;
         while (written < data.Length)
@@ -130,7 +130,7 @@ public sealed class StreamScenarioTests
             var wanted = seen;
             world.RunUntil(() => client.StreamEvents.Count(e => e.Kind == StreamEventKind.Writable) > wanted, 5);
             seen = client.StreamEvents.Count(e => e.Kind == StreamEventKind.Writable);
-            written += client.Core.Write(id, data.AsSpan(written));
+            written += client.Core.Write(id, data.AsSpan(written)).Count;
         }
         client.Core.Finish(id);
         world.RunUntil(() => peer.Ended.Contains(id), 5);
@@ -205,7 +205,7 @@ public sealed class StreamScenarioTests
         var start = world.Now;
         while (written < data.Length)
         {
-            written += client.Core.Write(id, data.AsSpan(written));
+            written += client.Core.Write(id, data.AsSpan(written)).Count;
             world.RunFor(0.02);
         }
         client.Core.Finish(id);

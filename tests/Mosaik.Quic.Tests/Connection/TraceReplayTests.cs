@@ -39,7 +39,7 @@ public sealed class TraceReplayTests
         Assert.Equal(0UL, id.Value);
         var sent = StreamBytes(trace, "client");
         Assert.Equal(35, sent.Length);
-        Assert.Equal(35, core.Write(id, sent));
+        Assert.Equal(35, core.Write(id, sent).Count);
         core.Finish(id);
         Assert.True(core.PollTransmit(now, buffer, out _));
         Assert.False(core.IsHandshakeConfirmed);
@@ -48,8 +48,8 @@ public sealed class TraceReplayTests
         Assert.Equal(trace.Server.PublicKey, core.PeerPublicKey.ToArray());
         Assert.Equal(5, core.RemoteIds.Count);
         var read = new byte[100];
-        var n = core.Read(id, read, out var fin);
-        Assert.True(fin || (core.Read(id, read.AsSpan(n), out fin) == 0 && fin));
+        var (status, n, _) = core.Read(id, read);
+        Assert.True(status == StreamStatus.Finished || core.Read(id, read.AsSpan(n)) == new StreamResult(StreamStatus.Finished));
         Assert.Equal(sent, read[..n]);
         AssertExports(trace, core);
     }
@@ -62,7 +62,7 @@ public sealed class TraceReplayTests
         var owner = new ReplayOwner(trace);
         var id = new ConnectionId(trace.ConnectionIds.OriginalDestination);
         var core = QuicConnectionCore.Accept(
-            Settings(trace), owner, 1, TimeSpan.Zero, Path, [trace.Negotiated.Alpn], id, id,
+            Settings(trace), owner, 1, TimeSpan.Zero, Path, [trace.Negotiated.Alpn], id,
             InitialKeys.Derive(trace.ConnectionIds.OriginalDestination));
         var buffer = new byte[Transmit.MaxBytes];
         core.HandleDatagram(TimeSpan.Zero, Path, Ecn.NotEct, [.. trace.Datagrams[0].Bytes]);
@@ -179,14 +179,8 @@ public sealed class TraceReplayTests
             Assert.Null(reader.Error);
         }
         var bytes = new byte[200_000];
-        var length = 0;
-        var fin = false;
-        for (var n = 1; n > 0 && !fin;)
-        {
-            n = streams.Read(0, bytes.AsSpan(length), out fin);
-            length += Math.Max(n, 0);
-        }
-        Assert.True(fin);
+        var (status, length, _) = streams.Read(0, bytes);
+        Assert.Equal(StreamStatus.Finished, status);
         return bytes[..length];
     }
 

@@ -402,7 +402,7 @@ public sealed class EndpointTests
             peer.Write(peer.Open(), Scenarios.Bytes(250_000));
         world.RunFor(5);
         foreach (var peer in peers)
-            Assert.InRange(peer.Core.Write(0, Scenarios.Bytes(200_000)), 1, 200_000);
+            Assert.InRange(peer.Core.Write(0, Scenarios.Bytes(200_000)).Count, 1, 200_000);
         world.RunFor(5);
         Assert.True(server.Core.BufferedReceiveBytes > 600_000);
         // The other two go on, far beyond their first window.

@@ -48,7 +48,7 @@ public sealed class SteadyStateTests
             if (i % 16 == 0)
             {
                 for (ulong stream = 0; stream < (ulong)streams * 4; stream += 4)
-                    total += Math.Max(0, server.Read(stream, _read, out _));
+                    total += server.Read(stream, _read).Count;
                 while (server.HasPendingFrames)
                     Send(server, client, lost: false);
             }

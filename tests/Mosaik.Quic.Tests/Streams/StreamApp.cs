@@ -93,7 +93,7 @@ internal sealed class StreamApp(StreamSet set, bool isServer, SeededRandom rando
                 break;
             case StreamEventKind.ResetReceived:
                 Assert.True(e.Code == e.Id.Value + 2000 || e.Code == e.Id.Value + 1000, "unknown code");
-                Assert.Equal(-1, set.Read(e.Id, _buffer, out _));
+                Assert.True(set.Read(e.Id, _buffer).Status is StreamStatus.Aborted or StreamStatus.Ended);
                 entry.Receiving = false;
                 break;
             case StreamEventKind.Finished:
@@ -142,8 +142,8 @@ internal sealed class StreamApp(StreamSet set, bool isServer, SeededRandom rando
         var data = new byte[random.Below(random.Chance(0.05) ? 20_000 : 500)];
         for (var i = 0; i < data.Length; i++)
             data[i] = Content(entry.Id, isServer, entry.Written + (ulong)i);
-        var accepted = set.Write(entry.Id, data);
-        if (accepted < 0)
+        var (status, accepted, _) = set.Write(entry.Id, data);
+        if (status != StreamStatus.Open)
             return;   // stopped by the peer; the event is on its way
         entry.Written += (ulong)accepted;
         entry.MayWrite = accepted == data.Length;
@@ -152,8 +152,8 @@ internal sealed class StreamApp(StreamSet set, bool isServer, SeededRandom rando
     private void Read(Entry entry)
     {
         var wanted = 1 + random.Below(_buffer.Length);
-        var count = set.Read(entry.Id, _buffer.AsSpan(0, wanted), out var fin);
-        if (count < 0)
+        var (status, count, _) = set.Read(entry.Id, _buffer.AsSpan(0, wanted));
+        if (status is StreamStatus.Aborted or StreamStatus.Ended)
             return;   // reset by the peer; the event is on its way
         for (var i = 0; i < count; i++)
         {
@@ -163,7 +163,7 @@ internal sealed class StreamApp(StreamSet set, bool isServer, SeededRandom rando
         entry.Read += (ulong)count;
         BytesRead += count;
         entry.MayRead = count == wanted;
-        if (fin)
+        if (status == StreamStatus.Finished)
         {
             ReadToEnd[entry.Id] = entry.Read;
             entry.Receiving = false;

@@ -124,13 +124,12 @@ public sealed class StreamSetTests
     {
         using var server = Create(isServer: true);
         Assert.Null(server.OnStream(2, 0, "x"u8, true));
-        Assert.Equal(1, server.Read(2, new byte[10], out var fin));
-        Assert.True(fin);
+        Assert.Equal(new StreamResult(StreamStatus.Finished, 1), server.Read(2, new byte[10]));
         Assert.Equal(["Opened 2", "Readable 2", "Finished 2"], Events(server));
         Assert.Null(server.OnStream(2, 0, "x"u8, true));
         Assert.Null(server.OnResetStream(2, 0, 1));
         Assert.Empty(Events(server));
-        Assert.Equal((0, -1), (server.Count, server.Read(2, new byte[1], out _)));
+        Assert.Equal((0, StreamStatus.Ended), (server.Count, server.Read(2, new byte[1]).Status));
     }
 
     [Fact]
@@ -139,14 +138,14 @@ public sealed class StreamSetTests
         using var server = Create(isServer: true);
         Assert.Null(server.OnStream(0, 0, new byte[Window], false));
         Assert.False(server.HasPendingFrames);
-        Assert.Equal(499, server.Read(0, new byte[499], out _));
+        Assert.Equal(499, server.Read(0, new byte[499]).Count);
         Assert.False(server.HasPendingFrames);
-        Assert.Equal(1, server.Read(0, new byte[1], out _));
+        Assert.Equal(1, server.Read(0, new byte[1]).Count);
         Assert.Equal(["MaxStreamData 0 1500"], Frames(server));
-        Assert.Equal(500, server.Read(0, new byte[999], out _));
+        Assert.Equal(500, server.Read(0, new byte[999]).Count);
         Assert.Equal(["MaxStreamData 0 2000"], Frames(server));
         Assert.Null(server.OnStream(0, Window, new byte[250], false));
-        Assert.Equal(250, server.Read(0, new byte[999], out _));
+        Assert.Equal(250, server.Read(0, new byte[999]).Count);
         Assert.Equal(["MaxData 0 3750"], Frames(server));   // half of the connection's 2500
     }
 
@@ -155,12 +154,12 @@ public sealed class StreamSetTests
     {
         using var server = Create(isServer: true);
         Assert.Null(server.OnStream(0, 0, new byte[Window], false));
-        Assert.Equal(200, server.Read(0, new byte[200], out _));
+        Assert.Equal(200, server.Read(0, new byte[200]).Count);
         Assert.Null(server.OnStreamDataBlocked(0, Window - 1));   // late: it has had more since
         Assert.False(server.HasPendingFrames);
         Assert.Null(server.OnStreamDataBlocked(0, Window));
         Assert.Equal(["MaxStreamData 0 1200"], Frames(server));
-        Assert.Equal(200, server.Read(0, new byte[200], out _));
+        Assert.Equal(200, server.Read(0, new byte[200]).Count);
         Assert.False(server.HasPendingFrames);   // it does not wait at the new limit
         Assert.Null(server.OnStream(4, 0, new byte[Window], false));
         Assert.Null(server.OnDataBlocked(5 * Window / 2));
@@ -174,8 +173,8 @@ public sealed class StreamSetTests
         server.WindowsFrozen = true;
         Assert.Null(server.OnStream(0, 0, new byte[Window], true));
         Assert.Null(server.OnStream(4, 0, new byte[Window], true));
-        Assert.Equal((int)Window, server.Read(0, new byte[Window], out _));
-        Assert.Equal((int)Window, server.Read(4, new byte[Window], out _));
+        Assert.Equal((int)Window, server.Read(0, new byte[Window]).Count);
+        Assert.Equal((int)Window, server.Read(4, new byte[Window]).Count);
         Assert.False(server.HasPendingFrames);
         server.WindowsFrozen = false;
         Assert.Equal(["MaxData 0 4500"], Frames(server));
@@ -186,10 +185,10 @@ public sealed class StreamSetTests
     {
         using var server = Create(isServer: true);
         Assert.Null(server.OnStream(0, 0, new byte[500], false));
-        server.Read(0, new byte[500], out _);
+        server.Read(0, new byte[500]);
         var first = Sent(server).Single();
         Assert.Null(server.OnStream(0, 500, new byte[500], false));
-        server.Read(0, new byte[500], out _);
+        server.Read(0, new byte[500]);
         var second = Sent(server).Single();
         server.OnLost(first);
         Assert.False(server.HasPendingFrames);
@@ -207,7 +206,7 @@ public sealed class StreamSetTests
         for (var i = 0; i < 3; i++)
         {
             Assert.True(client.TryOpen(true, out var id));
-            Assert.Equal(1500, client.Write(id, new byte[1500]));
+            Assert.Equal(1500, client.Write(id, new byte[1500]).Count);
         }
         Assert.Equal(
             ["Stream 0 0+1000", "Stream 4 0+1000", "Stream 8 0+500"],
@@ -272,7 +271,7 @@ public sealed class StreamSetTests
         Assert.Equal(100UL, server.EarlyResets);
         Assert.False(server.HasPendingFrames);
         Assert.Equal(QuicError.StreamLimitError, CreateAndReset(402));
-        Assert.Equal(-1, server.Read(2, new byte[1], out _));   // the application has seen the reset of one
+        Assert.Equal(StreamStatus.Aborted, server.Read(2, new byte[1]).Status);   // the application has seen the reset of one
         Assert.Equal(["MaxStreams 1 101"], Frames(server));     // the peer has none left: announced at once
         Assert.Null(server.OnResetStream(402, 9, 0));
         for (ulong id = 6; id < 402; id += 4)
@@ -300,7 +299,7 @@ public sealed class StreamSetTests
         Assert.Equal(["SendStopped 0"], Events(client));
         var reset = Sent(client).Single();
         Assert.Equal(new SentFrame(SentFrameKind.ResetStream, 0, 77), reset);
-        Assert.Equal(-1, client.Write(id, [1]));
+        Assert.Equal(new StreamResult(StreamStatus.Aborted, Code: 77), client.Write(id, [1]));
         Assert.Null(client.OnStopSending(id, 78));
         Assert.Empty(Events(client));
         client.OnLost(reset);
@@ -361,7 +360,7 @@ public sealed class StreamSetTests
         client.Write(id, "hello"u8);
         client.Finish(id);
         Assert.Equal(new SentFrame(SentFrameKind.Stream, 0, 0, 5, true), Sent(client).Single());
-        Assert.Equal(-1, client.Write(id, "more"u8));
+        Assert.Equal(StreamStatus.Ended, client.Write(id, "more"u8).Status);
     }
 
     [Fact]
@@ -382,8 +381,8 @@ public sealed class StreamSetTests
         using var client = new StreamSet(isServer: false, TransportParametersTests.Profile());
         client.ApplyPeerParameters(TransportParametersTests.Profile());
         client.TryOpen(true, out var id);
-        Assert.Equal(StreamLimits.UnsentPerStream, client.Write(id, new byte[1_000_000]));
-        Assert.Equal(0, client.Write(id, new byte[1]));
+        Assert.Equal(StreamLimits.UnsentPerStream, client.Write(id, new byte[1_000_000]).Count);
+        Assert.Equal(0, client.Write(id, new byte[1]).Count);
         var packets = 0;
         while (!client.TryPollEvent(out _))
         {
@@ -408,7 +407,7 @@ public sealed class StreamSetTests
         {
             client.TryOpen(true, out var id);
             ids.Add(id);
-            var accepted = client.Write(id, new byte[StreamLimits.UnsentPerStream]);
+            var accepted = client.Write(id, new byte[StreamLimits.UnsentPerStream]).Count;
             Assert.True(accepted <= StreamLimits.UnsentPerStream);
             while (client.HasPendingFrames)
                 sent.AddRange(Sent(client, 60_000));
@@ -430,7 +429,7 @@ public sealed class StreamSetTests
         Assert.Null(server.OnStream(0, 0, new byte[300], false));
         server.StopSending(0, 1);
         Assert.Equal((0UL, 0L), (server.BufferedReceiveBytes, server.MemoryHeld));
-        Assert.Equal(-1, server.Read(0, new byte[1], out _));
+        Assert.Equal(StreamStatus.Ended, server.Read(0, new byte[1]).Status);
         Assert.Null(server.OnStream(0, 400, new byte[600], false));
         Assert.Equal((0UL, 0L), (server.BufferedReceiveBytes, server.MemoryHeld));
         Assert.Equal(QuicError.FlowControlError, server.OnStream(0, 1000, [1], false));   // its own window still holds

@@ -91,7 +91,8 @@ internal sealed partial class QuicEnd
         Require(stream.Receiving is { Ending: StreamEnding.Reset } && code == StreamScript.CodeOf(stream.Id), "streams arrive whole",
             $"{stream.Id} reset with {code} by a writer that never meant to");
         world.Loop.Faults.Count(FaultKind.StreamReset);
-        Require(core.Read(stream.Id, _buffer, out _) == -1, "streams arrive whole", $"{stream.Id} can be read after its reset");
+        Require(core.Read(stream.Id, _buffer).Status is StreamStatus.Aborted or StreamStatus.Ended,
+            "streams arrive whole", $"{stream.Id} can be read after its reset");
         stream.IsReceiveDone = true;
     }
 
@@ -105,8 +106,8 @@ internal sealed partial class QuicEnd
             var slice = _buffer.AsSpan(0, Math.Min(Math.Min(script.Slice, target - stream.Written), _buffer.Length));
             for (var i = 0; i < slice.Length; i++)
                 slice[i] = conversation.ByteAt(stream.Id, isServer, (ulong)(stream.Written + i));
-            var accepted = core.Write(stream.Id, slice);
-            if (accepted < 0)
+            var (status, accepted, _) = core.Write(stream.Id, slice);
+            if (status != StreamStatus.Open)
                 return;   // the connection or the stream has ended, and the event is on its way
             stream.Written += accepted;
             if (accepted < slice.Length)
@@ -175,8 +176,9 @@ internal sealed partial class QuicEnd
     private bool ReadOnce(LiveStream stream, in StreamScript script, int most)
     {
         var buffer = _buffer.AsSpan(0, Math.Min(most, _buffer.Length));
-        var count = core.Read(stream.Id, buffer, out var fin);
-        if (count < 0)
+        var (status, count, _) = core.Read(stream.Id, buffer);
+        var fin = status == StreamStatus.Finished;
+        if (status is StreamStatus.Aborted or StreamStatus.Ended)
             return false;   // reset; the event is on its way
         for (var i = 0; i < count; i++)
         {

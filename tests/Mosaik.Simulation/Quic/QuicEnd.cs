@@ -10,6 +10,7 @@ namespace Mosaik.Simulation.Quic;
 /// judges how the connection ends.
 /// </summary>
 internal sealed partial class QuicEnd(QuicWorld world, Conversation conversation, QuicNode node, QuicConnectionCore core, ConnectionOracle oracle, bool isServer)
+    : IConnectionListener
 {
     /// <summary>The code of a close after everything was done.</summary>
     public const ulong DoneCode = 204;

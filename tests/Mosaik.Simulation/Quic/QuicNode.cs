@@ -101,7 +101,7 @@ internal sealed class QuicNode
             return;   // nobody tells who is behind a NAT
         foreach (var connection in Core.Connections.ToArray())
         {
-            (connection.UserState as QuicEnd)?.Oracle.AllowProbe();
+            (connection.Listener as QuicEnd)?.Oracle.AllowProbe();
             connection.OnNetworkChanged(LocalNow);
         }
         Poke();
@@ -113,7 +113,7 @@ internal sealed class QuicNode
         Restarts++;
         foreach (var connection in Core.Connections.ToArray())
         {
-            (connection.UserState as QuicEnd)?.OnCrash();
+            (connection.Listener as QuicEnd)?.OnCrash();
             connection.Dispose();
         }
         _inbox.Clear();
@@ -253,7 +253,7 @@ internal sealed class QuicNode
         _source = null;
         if (datagram.IsFlipped && _world.PacketsOpened >= Math.Max(packets, 1))
             throw new InvariantViolationException("packets are authentic", $"n{Index} opened every packet of a datagram with a flipped bit");
-        (connection?.UserState as QuicEnd)?.Oracle.CheckProbeTimer();
+        (connection?.Listener as QuicEnd)?.Oracle.CheckProbeTimer();
         if (outcome == DatagramOutcome.Accepted && connection is not null && _newestOracle is not null)
             _world.OnAccepted(this, connection, _newestOracle, client);
     }

@@ -116,13 +116,13 @@ internal sealed class QuicWorld
         var end = new QuicEnd(this, conversation, node, core, oracle, isServer: true);
         oracle.End = end;
         conversation.Servers.Add(end);
-        core.UserState = end;
+        core.Listener = end;
     }
 
     /// <summary>Something happened on a connection.</summary>
     public void OnEvent(QuicNode node, QuicConnectionCore core, in ConnectionEvent e)
     {
-        if (core.UserState is QuicEnd end)
+        if (core.Listener is QuicEnd end)
         {
             if (e.Kind == ConnectionEventKind.Connected)
                 node.Core.OnAccepted(core);
@@ -200,7 +200,7 @@ internal sealed class QuicWorld
             ?? throw new InvariantViolationException("ends are explained", $"n{client.Index} refuses to dial");
         var end = new QuicEnd(this, conversation, client, core, oracle!, isServer: false);   // every connection has a trace
         oracle!.End = end;
-        core.UserState = end;
+        core.Listener = end;
         conversation.Client = end;
         _conversations.Add(conversation);
         _byClientId.Add(core.LocalIds[0].AsUInt64, conversation);

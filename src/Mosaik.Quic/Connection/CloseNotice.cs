@@ -1,0 +1,59 @@
+using System.Text.Unicode;
+using Mosaik.Quic.Tls;
+using Mosaik.Quic.Wire;
+
+namespace Mosaik.Quic.Connection;
+
+/// <summary>Our CONNECTION_CLOSE, and when it is repeated. Exists only while the connection is closing (RFC 9000 §10.2.1).</summary>
+/// <param name="info">Why.</param>
+/// <param name="frameType">The frame that caused a transport error.</param>
+internal sealed class CloseNotice(QuicCloseInfo info, ulong frameType)
+{
+    /// <summary>A reason phrase longer than this is cut; it always fits a datagram.</summary>
+    private const int MaxReasonLength = 512;
+
+    private readonly byte[] _reason = Cut(info.Reason);
+    private ulong _datagrams;
+    private ulong _nextAnswer = 1;
+
+    /// <summary>Whether it has to be sent.</summary>
+    public bool IsPending { get; private set; } = true;
+
+    /// <summary>What still comes is answered with the close again, ever more rarely.</summary>
+    public void OnDatagram()
+    {
+        if (++_datagrams < _nextAnswer)
+            return;
+        _nextAnswer *= 2;
+        IsPending = true;
+    }
+
+    /// <summary>True once for each time that it has to be sent.</summary>
+    public bool TryTake()
+    {
+        var wasPending = IsPending;
+        IsPending = false;
+        return wasPending;
+    }
+
+    /// <summary>
+    /// Below the 1-RTT level an application close becomes APPLICATION_ERROR without words, since the peer may not be
+    /// authenticated yet (RFC 9000 §10.2.3).
+    /// </summary>
+    public bool TryWrite(EncryptionLevel level, ref FrameWriter writer)
+    {
+        if (info.Kind != QuicCloseKind.Application)
+            return writer.TryWriteConnectionClose(info.Code, frameType, _reason);
+        return level == EncryptionLevel.OneRtt
+            ? writer.TryWriteApplicationClose(info.Code, _reason)
+            : writer.TryWriteConnectionClose((ulong)QuicError.ApplicationError, 0, default);
+    }
+
+    private static byte[] Cut(string reason)
+    {
+        Span<byte> utf8 = stackalloc byte[MaxReasonLength];
+        // Cuts at a whole character.
+        _ = Utf8.FromUtf16(reason, utf8, out _, out var written);
+        return utf8[..written].ToArray();
+    }
+}

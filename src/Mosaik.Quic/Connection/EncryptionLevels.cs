@@ -1,0 +1,184 @@
+using Mosaik.Quic.Crypto;
+using Mosaik.Quic.Recovery;
+using Mosaik.Quic.Tls;
+using Mosaik.Quic.Wire;
+
+namespace Mosaik.Quic.Connection;
+
+/// <summary>What came of the attempt to open a packet.</summary>
+internal enum Opening
+{
+    /// <summary>It is authentic.</summary>
+    Opened,
+
+    /// <summary>The keys of its level have not come yet, or are gone.</summary>
+    NoKeys,
+
+    /// <summary>It is too short to be a packet.</summary>
+    HeaderInvalid,
+
+    /// <summary>It is not authentic.</summary>
+    Failed,
+
+    /// <summary>The same, and so many were that the keys must not be used any more (RFC 9001 §6.6).</summary>
+    FailedTooOften,
+
+    /// <summary>It is authentic, and breaks the rule that <see cref="OneRttKeys.Violation"/> names.</summary>
+    UpdateViolation,
+}
+
+/// <summary>The three encryption levels of a connection: their keys come, open packets, and go (RFC 9001 §4.9, §5, §6).</summary>
+internal sealed class EncryptionLevels
+{
+    private readonly LevelState[] _levels;
+    private readonly LossDetector _loss;
+    private readonly ConnectionTrace? _trace;
+    private readonly bool _isClient;
+    private ulong _failedOpens;
+
+    /// <summary>Levels without keys.</summary>
+    public EncryptionLevels(ConnectionSettings settings, bool isClient, LossDetector loss, ConnectionTrace? trace)
+    {
+        _isClient = isClient;
+        _loss = loss;
+        _trace = trace;
+        Application = new LevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], settings.Buffers);
+        _levels =
+        [
+            new LevelState(EncryptionLevel.Initial, loss[PacketSpaceId.Initial], settings.Buffers),
+            new LevelState(EncryptionLevel.Handshake, loss[PacketSpaceId.Handshake], settings.Buffers),
+            Application,
+        ];
+        OneRtt = new OneRttKeys(settings.Knobs.KeyUpdateAfterPackets);
+    }
+
+    /// <summary>The 1-RTT level.</summary>
+    public LevelState Application { get; }
+
+    /// <summary>Its keys.</summary>
+    public OneRttKeys OneRtt { get; }
+
+    /// <summary>In the order in which their packets stand in a datagram.</summary>
+    public ReadOnlySpan<LevelState> All => _levels;
+
+    /// <summary>Whether CRYPTO data of Initial or Handshake packets waits to be sent.</summary>
+    public bool HasHandshakeData =>
+        this[EncryptionLevel.Initial].Crypto.HasPendingFrames || this[EncryptionLevel.Handshake].Crypto.HasPendingFrames;
+
+    /// <summary>One of them.</summary>
+    public LevelState this[EncryptionLevel level] => _levels[(int)level];
+
+    /// <summary>Whether packets of a level can be sent.</summary>
+    public bool CanSeal(LevelState state) => state.Level == EncryptionLevel.OneRtt ? OneRtt.CanWrite : state.Write is not null;
+
+    /// <summary>Whether CRYPTO data of the level before is left when keys of the next one come (RFC 9001 §4.1.3).</summary>
+    public bool HasUnreadBelow(EncryptionLevel level) => level != EncryptionLevel.Initial && this[level - 1].Crypto.HasUnread;
+
+    /// <summary>The keys of Initial packets follow from this id (RFC 9001 §5.2).</summary>
+    public void InstallInitial(in ConnectionId id)
+    {
+        Span<byte> bytes = stackalloc byte[ConnectionId.MaxLength];
+        InstallInitial(InitialKeys.Derive(bytes[..id.CopyTo(bytes)]));
+    }
+
+    /// <summary>Takes over the keys of Initial packets.</summary>
+    public void InstallInitial((PacketKeys Client, PacketKeys Server) keys)
+    {
+        var initial = this[EncryptionLevel.Initial];
+        initial.ReleaseKeys();
+        (initial.Write, initial.Read) = _isClient ? keys : (keys.Server, keys.Client);
+    }
+
+    /// <summary>Takes over keys to seal with.</summary>
+    public void InstallWrite(TimeSpan now, EncryptionLevel level, PacketKeys keys)
+    {
+        if (level == EncryptionLevel.OneRtt)
+            OneRtt.InstallWrite(keys);
+        else
+            this[level].Write = keys;
+        if (level == EncryptionLevel.Handshake)
+            _loss.HasHandshakeKeys = true;
+        _trace?.KeyUpdated(now, level, write: true, 0);
+    }
+
+    /// <summary>Takes over keys to open with.</summary>
+    public void InstallRead(TimeSpan now, EncryptionLevel level, PacketKeys keys)
+    {
+        if (level == EncryptionLevel.OneRtt)
+            OneRtt.InstallRead(keys);
+        else
+            this[level].Read = keys;
+        _trace?.KeyUpdated(now, level, write: false, 0);
+    }
+
+    /// <summary>Opens a packet in place and fills in its number and payload.</summary>
+    /// <param name="packet">With header and level.</param>
+    /// <param name="isHandshakeComplete">1-RTT packets are not opened before (RFC 9001 §5.7).</param>
+    public Opening TryOpen(ref IncomingPacket packet, bool isHandshakeComplete)
+    {
+        var state = this[packet.Level];
+        var isApplication = packet.Level == EncryptionLevel.OneRtt;
+        var protection = isApplication
+            ? isHandshakeComplete && OneRtt.CanRead ? OneRtt.ReadHeaderProtection : null
+            : state.Read?.HeaderProtection;
+        if (protection is null)
+            return Opening.NoKeys;
+        var bytes = packet.Bytes;
+        var numberOffset = packet.Header.PacketNumberOffset - packet.Header.Start;
+        if (!PacketProtection.TryRemoveHeaderProtection(protection, bytes, numberOffset, out var numberLength, out var truncated))
+            return Opening.HeaderInvalid;
+        packet.Number = PacketNumber.Decode(truncated, numberLength, state.Space.Received.Largest);
+        packet.KeyGeneration = 0;
+        var header = bytes[..(numberOffset + numberLength)];
+        var payload = bytes[(numberOffset + numberLength)..];
+        var result = isApplication
+            ? OneRtt.TryOpen(
+                packet.Now, _loss.ThreeProbeTimeouts, PacketHeader.KeyPhase(bytes[0]), packet.Number, state.Space.NextPacketNumber,
+                header, payload, out packet.KeyGeneration)
+            : state.Read!.TryOpen(packet.Number, header, payload) ? OpenResult.Opened : OpenResult.Failed;  // it had protection
+        switch (result)
+        {
+            case OpenResult.Failed:
+                return ++_failedOpens >= OneRtt.IntegrityLimit && isApplication ? Opening.FailedTooOften : Opening.Failed;
+            case OpenResult.UpdateViolation:
+                return Opening.UpdateViolation;
+            case OpenResult.OpenedWithUpdate:
+                _trace?.KeyUpdated(packet.Now, packet.Level, write: false, OneRtt.ReadGeneration);
+                break;
+        }
+        packet.Payload = payload[..^PacketProtection.TagLength];
+        return Opening.Opened;
+    }
+
+    /// <summary>Updates the 1-RTT keys when their limit comes near; false when they are used up.</summary>
+    public bool TryKeepUsable(TimeSpan now)
+    {
+        if (!OneRtt.NeedsUpdate)
+            return true;
+        if (_loss.IsHandshakeConfirmed && OneRtt.TryUpdate(Application.Space.NextPacketNumber))
+            _trace?.KeyUpdated(now, EncryptionLevel.OneRtt, write: true, OneRtt.WriteGeneration);
+        return !OneRtt.IsExhausted;
+    }
+
+    /// <summary>A level has done its work.</summary>
+    public void Discard(TimeSpan now, EncryptionLevel level)
+    {
+        var state = this[level];
+        if (state.IsDiscarded)
+            return;
+        state.Discard();
+        _loss.DiscardSpace(now, state.Space.Id);
+        _trace?.KeyDiscarded(now, level);
+    }
+
+    /// <summary>The connection is over: keys and buffers go.</summary>
+    public void Release()
+    {
+        foreach (var state in _levels)
+        {
+            state.Discard();
+            state.Space.Sent.Clear();
+        }
+        OneRtt.Dispose();
+    }
+}
