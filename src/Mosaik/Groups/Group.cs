@@ -90,6 +90,9 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     /// <summary>Whether this node has been online in the group, now or before.</summary>
     internal bool HasBeenOnline => Status.Arrivals > 0;
 
+    /// <summary>The loop that owns the machine.</summary>
+    internal GroupLoop Loop => _driver.Loop;
+
     /// <summary>Majority: this node votes from now on, though it joined as a learner.</summary>
     internal void BecomeVoter() => _driver.BecomeVoter();
 
@@ -289,7 +292,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     }
 
     private async IAsyncEnumerable<Divergence<TCommand>> ReadDivergencesAsync(
-        DivergenceHub.Reader reader, [EnumeratorCancellation] CancellationToken cancellationToken)
+        DivergenceHub<RaftDivergence>.Reader reader, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         try
         {

@@ -70,7 +70,7 @@ internal sealed partial class GroupDriver : IBondObserver
     public ObservedValue<GroupStatus> Status => _teller.Status;
 
     /// <summary>Entries that were taken back.</summary>
-    public DivergenceHub Divergences => _teller.Divergences;
+    public DivergenceHub<RaftDivergence> Divergences => _teller.Divergences;
 
     /// <summary>The bonds as the application sees them.</summary>
     public GroupBonds Bonds => _bonds.Published;

@@ -1,5 +1,6 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Raft.Cluster;
 
@@ -30,6 +31,18 @@ internal sealed class NodeView(ClusterNode node)
 
     /// <summary>Who is bonded, and whether it announced the role Voter.</summary>
     public SortedDictionary<PeerId, (GroupMember Member, bool IsVoter)> Bonds { get; } = [];
+
+    /// <summary>When each bond was made, on the node's clock.</summary>
+    public Dictionary<PeerId, TimeSpan> BondedAt { get; } = [];
+
+    /// <summary>What bonded leaders have said of their parts in their last heartbeats.</summary>
+    public Dictionary<PeerId, PartInfo?> Parts { get; } = [];
+
+    /// <summary>Whether the part of the leader that was heard last is to go on (above 0), or to give way (below 0).</summary>
+    public int Precedence { get; set; }
+
+    /// <summary>Whether it has ever had a plain bond.</summary>
+    public bool HasMetPlain { get; private set; }
 
     /// <summary>Bonded voters that have shown it a log which is not empty.</summary>
     public HashSet<PeerId> Founded { get; } = [];
@@ -219,6 +232,8 @@ internal sealed class NodeView(ClusterNode node)
         Unbond(peer.Peer, hasDeparted: false);
         Losses.Remove(Seen(peer));
         Bonds[peer.Peer] = (Seen(peer), peer.Settings.IsVoter);
+        BondedAt[peer.Peer] = Node.Now;
+        HasMetPlain |= !IsExtended(peer);
     }
 
     public void Unbond(PeerId peer, bool hasDeparted)
@@ -226,6 +241,7 @@ internal sealed class NodeView(ClusterNode node)
         if (!Bonds.Remove(peer, out var gone))
             return;
         Founded.Remove(peer);
+        Parts.Remove(peer);
         Fetches.Forget(peer);
         HeardFrom.RemoveAll(h => h.Leader == peer);
         foreach (var key in Ends.Keys.Where(k => k.Leader == peer).ToArray())

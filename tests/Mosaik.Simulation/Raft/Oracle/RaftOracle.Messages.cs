@@ -172,6 +172,8 @@ internal sealed partial class RaftOracle
 
     private bool MustRefuse(NodeView view, in AppendEntries entries)
     {
+        if (view.Precedence != 0)
+            return view.Precedence < 0 && MayCampaign(view);
         if (!MayCampaign(view) || entries.EndIndex >= view.Committed.Index)
             return false;
         var end = entries.Previous;
@@ -196,10 +198,13 @@ internal sealed partial class RaftOracle
                     break;
                 case RaftMessageKind.AppendEntries when AppendEntries.TryRead(message, true, out var entries):
                     CheckEntries(view, entries);
+                    if (entries.Entries.Count == 0)
+                        CheckPart(view, entries.Tail.Part, entries.LeaderCommit);
                     break;
                 case RaftMessageKind.RequestVote when RequestVote.TryRead(message, true, out var request):
                     view.Campaigns.Add(request.Term);
                     CheckRequest(view, to, request);
+                    CheckPart(view, request.Part, view.Committed.Index);
                     break;
                 case RaftMessageKind.Forward when to is { } caller:
                     CheckForwardAnswer(view, caller, message);

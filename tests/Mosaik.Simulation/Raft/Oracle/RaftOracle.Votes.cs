@@ -29,6 +29,9 @@ internal sealed partial class RaftOracle
                 view.Senders[(from.Peer, entries.Term)] = view.Seen(from);
                 NoteFounded(view, from, entries.EndIndex);
                 NoteHeard(view, from, entries);
+                if (entries.Entries.Count == 0)
+                    view.Parts[from.Peer] = entries.Tail.Part;
+                view.Precedence = view.Inputs > 1 ? 0 : Precedence(view, view.Parts.GetValueOrDefault(from.Peer), entries.Tail.Lineage);
                 break;
             case RaftMessageKind.RequestVoteResponse when RequestVoteResponse.TryRead(message, true, out var vote):
                 Require(vote.Vote != Vote.Granted || view.Campaigns.Contains(vote.Term), "ANSWER", view,
@@ -69,14 +72,15 @@ internal sealed partial class RaftOracle
             candidacy.Committee.Remove(view.Seen(from));
     }
 
-    private static ExpectedVote ExpectAvailable(NodeView view, ClusterNode from, in RequestVote request)
+    private ExpectedVote ExpectAvailable(NodeView view, ClusterNode from, in RequestVote request)
     {
         var core = view.Node.Core;
         if (request.Term < view.Term)
             return new ExpectedVote(view.Term, Vote.Denied, IsRecorded: false);
         var vote = request.Term > view.Term ? null : view.Vote;
-        var hasDiverged = core.State == RaftState.Diverged;
-        var isBehind = (vote is null || vote == view.Seen(from)) && request.Last < view.Last && !hasDiverged;
+        var precedence = Precedence(view, request.Part, request.Lineage);
+        var givesWay = core.State == RaftState.Diverged || precedence > 0;
+        var isBehind = (vote is null || vote == view.Seen(from)) && (request.Last < view.Last || precedence < 0) && !givesWay;
         Vote answer;
         var recorded = true;
         if (vote is not null && vote != view.Seen(from))
@@ -84,7 +88,7 @@ internal sealed partial class RaftOracle
         else if (isBehind)
             (answer, recorded) = (Vote.Denied, false);
         else if (view.Node.Age < view.Node.Settings.BootstrapDelay || view.Last != request.Last
-            || view.Node.Machine.Preference.IsObserver || hasDiverged)
+            || view.Node.Machine.Preference.IsObserver || givesWay)
             answer = Vote.Abstained;
         else
             answer = Vote.Granted;

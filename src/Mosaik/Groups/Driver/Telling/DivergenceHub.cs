@@ -1,4 +1,3 @@
-using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Telling;
@@ -6,7 +5,8 @@ namespace Mosaik.Groups.Driver.Telling;
 /// <summary>
 /// Tells everybody who wants to know of entries that were taken back. A slow reader misses the oldest ones.
 /// </summary>
-internal sealed class DivergenceHub(TaskScheduler scheduler)
+/// <typeparam name="T">What is told of them.</typeparam>
+internal sealed class DivergenceHub<T>(TaskScheduler scheduler)
 {
     private const int Backlog = 16;
 
@@ -35,7 +35,7 @@ internal sealed class DivergenceHub(TaskScheduler scheduler)
             _readers.Remove(reader);
     }
 
-    public void Post(RaftDivergence divergence)
+    public void Post(T divergence)
     {
         lock (_lock)
         {
@@ -59,12 +59,12 @@ internal sealed class DivergenceHub(TaskScheduler scheduler)
     internal sealed class Reader(Signal signal)
     {
         private readonly Lock _lock = new();
-        private readonly Queue<RaftDivergence> _waiting = new();
+        private readonly Queue<T> _waiting = new();
         private long _missed;
         private bool _ended;
 
         /// <summary>The next one and how many were missed before it; null when there will be none.</summary>
-        public async ValueTask<(RaftDivergence Divergence, long Missed)?> NextAsync(CancellationToken cancellationToken)
+        public async ValueTask<(T Divergence, long Missed)?> NextAsync(CancellationToken cancellationToken)
         {
             while (true)
             {
@@ -85,7 +85,7 @@ internal sealed class DivergenceHub(TaskScheduler scheduler)
             }
         }
 
-        public void Post(RaftDivergence divergence)
+        public void Post(T divergence)
         {
             lock (_lock)
             {

@@ -28,14 +28,14 @@ internal sealed class GroupTeller
                 Voters = [],
             }),
             context.Scheduler);
-        Divergences = new DivergenceHub(context.Scheduler);
+        Divergences = new DivergenceHub<RaftDivergence>(context.Scheduler);
     }
 
     /// <summary>What is published.</summary>
     public ObservedValue<GroupStatus> Status { get; }
 
     /// <summary>Entries that were taken back.</summary>
-    public DivergenceHub Divergences { get; }
+    public DivergenceHub<RaftDivergence> Divergences { get; }
 
     /// <summary>Cancelled when this node's leadership ends; of a node that does not lead, cancelled already.</summary>
     public CancellationToken LeadershipToken => _leadership.Token;

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
@@ -30,4 +31,13 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// about another term: who has lost the lead may have taken over another history.
     /// </summary>
     public bool SharesFounding { get; set; }
+
+    /// <summary>When it was made.</summary>
+    public TimeSpan MadeAt { get; init; }
+
+    /// <summary>Whether it has ended by a good-bye.</summary>
+    public bool HasDeparted { get; set; }
+
+    /// <summary>What the peer has said of its part in its last heartbeat.</summary>
+    public PartInfo? Part { get; set; }
 }

@@ -72,7 +72,7 @@ internal sealed partial class RaftCore
         _timer.OnCandidacy();
         _timer.Restart();
         _turn.Raise(new RaftEvent.ElectionStarted(_term));
-        _turn.Broadcast(RaftFrames.RequestVote(_term, _settings.Self, _log.Last, isSuccessor));
+        _turn.Broadcast(RaftFrames.RequestVote(_term, _settings.Self, _log.Last, isSuccessor, _parts.Describe(), _log.LineageToSend));
         CountVotes(_election);
     }
 
@@ -80,7 +80,7 @@ internal sealed partial class RaftCore
     {
         var committee = _electorate.Elect(election, _log.Last);
         _election = null;
-        _leading = new Leadership(_settings, _turn, _bonds, _log, _pending, committee, _term);
+        _leading = new Leadership(_settings, _turn, _bonds, _log, _pending, committee, _parts, _term);
         _timer.Stop();
         _turn.Raise(new RaftEvent.LeaderElected(_settings.Self, _term));
         if (_term == Term.One)
@@ -135,7 +135,7 @@ internal sealed partial class RaftCore
             return true;
         if (request.Term > _term)
             BecomeFollower(request.Term);
-        var vote = request.Term < _term ? Vote.Denied : Decide(bond.Member, request.Last);
+        var vote = request.Term < _term ? Vote.Denied : Decide(bond.Member, request);
         _turn.Send(bond, RaftFrames.RequestVoteResponse(_term, vote));
         return true;
     }
@@ -168,15 +168,16 @@ internal sealed partial class RaftCore
         _timer.Hurry();
     }
 
-    private Vote Decide(GroupMember candidate, LogCursor last)
+    private Vote Decide(GroupMember candidate, in RequestVote request)
     {
+        var (last, part) = (request.Last, _parts.Compare(request.Part, request.Lineage));
         if (!_electorate.IsVoter)
             return Vote.Abstained;
         if (_vote is { } vote && vote != candidate)
             return Vote.Denied;
-        if (State == RaftState.Diverged)
+        if (State == RaftState.Diverged || part == PartOrder.Larger)
             return Record(candidate, Vote.Abstained);
-        if (last < _log.Last)
+        if (last < _log.Last || part == PartOrder.Smaller)
         {
             NoteShorterLog();
             if (Role == RaftRole.Follower && MayCampaign)

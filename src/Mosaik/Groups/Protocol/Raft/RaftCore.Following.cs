@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
@@ -11,6 +12,8 @@ internal sealed partial class RaftCore
         if (message.Leader != bond.Peer || !RaftWire.IsSane(message.EndIndex) || !_log.IsWellFormed(message.Entries))
             return false;
         bond.HasLog |= !message.EndIndex.IsZero;
+        if (message.Entries.Count == 0)
+            bond.Part = message.Tail.Part;
         if (message.Term < _term)
         {
             _turn.Send(bond, RaftFrames.AppendEntriesResponse(_term, _log.Last.Index, Vote.Denied, default));
@@ -36,7 +39,7 @@ internal sealed partial class RaftCore
     /// <summary>The sender, if it is the leader of this term from now on.</summary>
     private AcceptedLeader? TryAccept(BondView bond, in AppendEntries message)
     {
-        if (Refuses(message))
+        if (Refuses(bond, message))
         {
             _turn.Raise(new RaftEvent.RefusedLeader(bond.Peer, message.Term, EndOf(message), _log.Committed));
             BecomeFollower(message.Term);
@@ -71,9 +74,11 @@ internal sealed partial class RaftCore
         return _following = _lastFollowed = new AcceptedLeader(bond.Member, _term) { IsBehind = isBehind };
     }
 
-    // A leader that lacks committed entries of this node and is not ahead of it would take them back.
-    private bool Refuses(in AppendEntries message)
+    // A leader that lacks committed entries of this node and is not ahead of it would take them back. So would that of a smaller part.
+    private bool Refuses(BondView bond, in AppendEntries message)
     {
+        if (_parts.Compare(bond.Part, message.Tail.Lineage) is var part and not PartOrder.None)
+            return part == PartOrder.Smaller && MayLead && !_electorate.NeverLeads;
         if (_settings.IsMajority || !MayLead || message.EndIndex >= _log.Committed.Index)
             return false;
         return !_electorate.NeverLeads && EndOf(message) < _log.Last;

@@ -53,6 +53,8 @@ internal sealed partial class RaftCore : ISyncHost
 
     void ISyncHost.Repeat(BondView to, LogCursor cursor) => _leading?.Repeat(to, cursor);
 
+    LogCursor? ISyncHost.KeptBefore(LogCursor anchor, UniqueId? lineage, LogCursor? shared) => _log.KeptBefore(anchor, lineage, shared);
+
     void ISyncHost.Install(
         BondView leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, RosterEntry Entry)? roster, LogCursor? shared)
     {

@@ -53,6 +53,7 @@ internal sealed partial class RaftCore
     private readonly RaftLog _log;
     private readonly Electorate _electorate;
     private readonly ElectionTimer _timer;
+    private readonly Parts _parts;
 
     private Term _term;
     private GroupMember? _vote;
@@ -86,6 +87,7 @@ internal sealed partial class RaftCore
             ? new RosterElectorate(settings, _turn, _bonds, _log.Rosters, machine)
             : new PresentElectorate(settings, _bonds, machine, random);
         _timer = new ElectionTimer(settings, _turn, machine, _electorate, random);
+        _parts = new Parts(settings, _turn, _bonds, _log, _founding);
         _provider = _sync.CreateProvider(this);
     }
 
@@ -225,7 +227,7 @@ internal sealed partial class RaftCore
     {
         Enter(now, effects);
         if (State != RaftState.Terminated && member.PeerId != _settings.Self)
-            AddBond(new BondView(number, member, isExtended, isVoter));
+            AddBond(new BondView(number, member, isExtended, isVoter) { MadeAt = now });
         Leave();
     }
 
@@ -375,6 +377,7 @@ internal sealed partial class RaftCore
     {
         if (_bonds.Remove(peer) is not { } bond)
             return;
+        bond.HasDeparted = departed;
         _electorate.OnGone(bond.Member, departed);
         _leading?.OnGone(bond);
         _provider.BondDown(bond);

@@ -173,14 +173,16 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>The last committed entry that a state from elsewhere keeps; null when none is lost, as far as is known.</summary>
-    private LogCursor? KeptBefore(LogCursor anchor, UniqueId? lineage, LogCursor? shared)
+    public LogCursor? KeptBefore(LogCursor anchor, UniqueId? lineage, LogCursor? shared)
     {
         var from = Committed;
 
         // Nothing of what was founded apart is in the leader's log, however far that goes.
         if (_founding.IsOther(lineage) && !from.Index.IsZero)
             return LogCursor.Zero;
-        if (shared is { } theirs && LogParting.LastShared(_store, theirs) is { } last && last.Index < from.Index)
+
+        // A log that does not go back so far cannot say better than the leader.
+        if (shared is { } theirs && (LogParting.LastShared(_store, theirs) ?? theirs) is var last && last.Index < from.Index)
             return last;
         return anchor.Index < from.Index || (anchor.Index == from.Index && anchor.Term != from.Term) ? anchor : null;
     }

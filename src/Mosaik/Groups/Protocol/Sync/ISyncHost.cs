@@ -92,6 +92,11 @@ internal interface ISyncHost
     void Repeat(BondView to, LogCursor cursor);
 
     /// <summary>
+    /// The last committed entry that <see cref="Install"/> with these values would keep; null when none is lost, as far as is known.
+    /// </summary>
+    LogCursor? KeptBefore(LogCursor anchor, UniqueId? lineage, LogCursor? shared);
+
+    /// <summary>
     /// The machine's state was replaced by that at a cursor of the leader's log: the log begins there, and the cursor is committed.
     /// In Majority own entries behind it stay if the one at it is the same. Raises a divergence when committed entries are
     /// known to be lost.

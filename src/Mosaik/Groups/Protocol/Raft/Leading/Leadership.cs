@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
@@ -25,12 +26,13 @@ internal sealed class Leadership
     /// <param name="log">The log and the machine.</param>
     /// <param name="pending">Calls of this node.</param>
     /// <param name="committee">Who counts.</param>
+    /// <param name="parts">Describes this part of the network.</param>
     /// <param name="term">The term.</param>
     public Leadership(
-        RaftSettings settings, Turn turn, BondTable bonds, RaftLog log, PendingCalls pending, Committee committee, Term term)
+        RaftSettings settings, Turn turn, BondTable bonds, RaftLog log, PendingCalls pending, Committee committee, Parts parts, Term term)
     {
         (_turn, _bonds, _log, _term, _committee) = (turn, bonds, log, term, committee);
-        _replicator = new Replicator(settings, turn, bonds, log, term);
+        _replicator = new Replicator(settings, turn, bonds, log, parts, term);
         _calls = new QueuedCalls(settings, turn, pending);
         _reads = new QueuedReads(turn, log);
     }

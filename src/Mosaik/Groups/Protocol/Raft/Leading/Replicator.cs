@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Networking.Frames;
 using Mosaik.Primitives;
 
@@ -7,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <summary>
 /// What a leader says to its members: every entry once, and heartbeats (docs/protocol/groups.md#leading).
 /// </summary>
-internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bonds, RaftLog log, Term term)
+internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bonds, RaftLog log, Parts parts, Term term)
 {
     private ulong _announcedCommit = log.Committed.Index.Value;
     private bool _isWanted;
@@ -90,7 +91,11 @@ internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bon
     private SharedFrame Message(
         ulong round, LogCursor previous, ReadOnlySpan<LogEntry> entries, long bytes, PeerId? successor = null)
     {
-        var tail = new MessageTail(log.LineageToSend, settings.IsMajority ? round : null) { Successor = successor };
+        var tail = new MessageTail(log.LineageToSend, settings.IsMajority ? round : null)
+        {
+            Successor = successor,
+            Part = entries.IsEmpty ? parts.Describe() : null,
+        };
         return RaftFrames.AppendEntries(term, settings.Self, previous, entries, bytes, log.Committed.Index, tail);
     }
 }

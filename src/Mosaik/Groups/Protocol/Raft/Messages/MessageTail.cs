@@ -16,12 +16,16 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     private const ulong LineageType = 0x10;
     private const ulong RoundType = 0x11;
     private const ulong SuccessorType = 0x14;
+    private const ulong PartType = 0x16;
 
     /// <summary>The most bytes <see cref="Write"/> takes.</summary>
-    public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length;
+    public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartInfo.MaxLength;
 
     /// <summary>Who is to lead instead of a leader that leaves.</summary>
     public PeerId? Successor { get; init; }
+
+    /// <summary>The sender's part of the network. Never behind entries.</summary>
+    public PartInfo? Part { get; init; }
 
     public void Write(ref PostcardWriter writer)
     {
@@ -44,6 +48,12 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
         {
             writer.WriteUInt64(SuccessorType);
             writer.WriteBytes(successor.AsSpan());
+        }
+
+        if (Part is { } part)
+        {
+            writer.WriteUInt64(PartType);
+            part.Write(ref writer);
         }
     }
 
@@ -90,6 +100,12 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
             if (value.Length != PeerId.Length)
                 return false;
             tail = this with { Successor = PeerId.FromRawUnchecked(value) };
+        }
+        else if (type == PartType)
+        {
+            if (PartInfo.Read(value) is not { } part)
+                return false;
+            tail = this with { Part = part };
         }
 
         return true;

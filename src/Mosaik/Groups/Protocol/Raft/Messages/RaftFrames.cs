@@ -48,14 +48,15 @@ internal static class RaftFrames
         return Seal(frame, ref writer);
     }
 
-    public static SharedFrame RequestVote(Term term, PeerId candidate, LogCursor last, bool isSuccessor = false)
+    public static SharedFrame RequestVote(
+        Term term, PeerId candidate, LogCursor last, bool isSuccessor = false, PartInfo? part = null, UniqueId? lineage = null)
     {
         var frame = SharedFrame.Rent(MaxSmall);
         var writer = Begin(frame, RaftMessageKind.RequestVote);
         term.Write(ref writer);
         writer.WriteRaw(candidate.AsSpan());
         last.Write(ref writer);
-        new MessageTail(null, null) { Successor = isSuccessor ? candidate : null }.Write(ref writer);
+        new MessageTail(part is null ? null : lineage, null) { Successor = isSuccessor ? candidate : null, Part = part }.Write(ref writer);
         return Seal(frame, ref writer);
     }
 

@@ -12,6 +12,12 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct RequestVote(Term Term, PeerId Candidate, LogCursor Last, bool IsSuccessor = false)
 {
+    /// <summary>Its part of the network, while parts may be meeting.</summary>
+    public PartInfo? Part { get; init; }
+
+    /// <summary>Its founding; said together with its part.</summary>
+    public UniqueId? Lineage { get; init; }
+
     public static bool TryRead(ReadOnlySpan<byte> message, bool isExtended, out RequestVote value)
     {
         value = default;
@@ -22,7 +28,11 @@ internal readonly record struct RequestVote(Term Term, PeerId Candidate, LogCurs
             || !LogCursor.TryRead(ref reader, out var last)
             || !MessageTail.TryRead(ref reader, isExtended, out var tail))
             return false;
-        value = new RequestVote(term, PeerId.FromRawUnchecked(candidate), last, tail.Successor is not null);
+        value = new RequestVote(term, PeerId.FromRawUnchecked(candidate), last, tail.Successor is not null)
+        {
+            Part = tail.Part,
+            Lineage = tail.Lineage,
+        };
         return !term.IsZero && RaftWire.IsSane(term) && RaftWire.IsSane(last) && last.Term <= term;
     }
 }

@@ -1,0 +1,45 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Primitives;
+
+namespace Mosaik.Simulation.Raft.Oracle;
+
+// Parts that meet: where both have committed what the other lacks, the larger one goes on.
+internal sealed partial class RaftOracle
+{
+    private const int NamedTerms = 8;
+    private static readonly TimeSpan MeetingTime = TimeSpan.FromSeconds(10);
+
+    private static int PartSizeOf(NodeView view) => 1 + view.Bonds.Keys.Count(p => view.Node.Now >= view.BondedAt[p] + MeetingTime);
+
+    /// <summary>The last entry of each of the latest terms up to an index, the newest first.</summary>
+    private static LogCursor[] TermEndsOf(NodeView view, ulong last) =>
+    [
+        .. view.Log.Take((int)last).Select(static (e, i) => new LogCursor(e.Term, new LogIndex((ulong)i + 1))).Prepend(LogCursor.Zero)
+            .Reverse().DistinctBy(static c => c.Term).Take(NamedTerms),
+    ];
+
+    /// <summary>Above 0: the sender's part is to go on; below 0: that of the receiver; 0: the logs decide.</summary>
+    private int Precedence(NodeView view, PartInfo? part, UniqueId? lineage)
+    {
+        if (isMajority || view.HasMetPlain || part is null || view.Committed.Index.IsZero)
+            return 0;
+        var own = TermEndsOf(view, view.Committed.Index.Value);
+        ulong? shared = lineage is not null && view.Founding is not null && lineage != view.Founding
+            ? 0
+            : own.Join(part.TermEnds, static c => c.Term, static c => c.Term, static (a, b) => (ulong?)Math.Min(a.Index.Value, b.Index.Value))
+                .FirstOrDefault();
+        return shared < own[0].Index.Value && shared < part.TermEnds[0].Index.Value ? part.Size.CompareTo((ulong)PartSizeOf(view)) : 0;
+    }
+
+    // Said exactly while a bond is new, and true.
+    private void CheckPart(NodeView view, PartInfo? part, LogIndex committed)
+    {
+        if (view.Inputs > 1 || view.IsTruncated)
+            return;
+        var isDue = !isMajority && !view.HasMetPlain && !committed.IsZero && PartSizeOf(view) <= view.Bonds.Count;
+        Require(part is not null == isDue, "larger-part", view, isDue ? "does not describe its part" : "describes its part without cause");
+        Require(part is null || (part.Size == (ulong)PartSizeOf(view) && part.TermEnds.SequenceEqual(TermEndsOf(view, committed.Value))),
+            "larger-part", view, $"says that its part has {part?.Size} members and the terms {string.Join(' ', part?.TermEnds ?? [])}");
+    }
+}
