@@ -40,8 +40,8 @@ public sealed class RepeatedCallTests : IDisposable
     });
 
     [Theory]
-    [InlineData(false), InlineData(true)]
-    public void What_the_group_has_forgotten_meanwhile_is_not_executed_again(bool hasSnapshots) => _world.Run(async () =>
+    [InlineData(false, true), InlineData(true, true), InlineData(true, false)]
+    public void What_the_group_has_forgotten_meanwhile_is_not_executed_again(bool hasSnapshots, bool bondsEnd) => _world.Run(async () =>
     {
         var (nodes, groups) = await ClusterAsync(GroupOptions.Replicas(3) with { RememberedCalls = 10 }, hasSnapshots);
         var leader = Array.FindIndex(groups, static g => g.IsLeader);
@@ -52,11 +52,13 @@ public sealed class RepeatedCallTests : IDisposable
         await _world.UntilAsync(() => next.Leader is { } id && id != nodes[leader].Local.Id, 30, "another leader");
         for (var i = 0; i < 30; i++)
             await next.ExecuteOnceAsync($"{i}");
-        Assert.False(call.IsCompleted);
+        if (bondsEnd)
+            await _world.UntilAsync(() => groups[leader].Bonds.Count == 0, 10, "the bonds of the old leader end");
+        Assert.Equal((false, bondsEnd ? 0 : 2), (call.IsCompleted, groups[leader].Bonds.Count));
         _world.Transports.Links.Heal();
 
-        // The entries tell what became of the call; a snapshot does not, and then nobody can.
-        if (hasSnapshots)
+        // The entries tell what became of the call, and bonds that last bring them all; a snapshot does not, and then nobody can.
+        if (hasSnapshots && bondsEnd)
         {
             var error = await Assert.ThrowsAsync<GroupOfflineException<string>>(() => call.WaitAsync(TimeSpan.FromSeconds(60), _world.Time));
             Assert.Equal((OfflineOutcome.Unknown, OfflineReason.Overwritten), (error.Outcome, error.Reason));
