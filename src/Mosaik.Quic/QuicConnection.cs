@@ -96,6 +96,15 @@ public sealed class QuicConnection : IAsyncDisposable
         QuicStreamDirection direction, CancellationToken cancellationToken = default) =>
         _driver.AcceptStreamAsync(direction, cancellationToken);
 
+    /// <summary>Lets the peer have more streams open on this connection than the options allow on all. The limit never falls.</summary>
+    /// <param name="direction">Who sends.</param>
+    /// <param name="count">How many at a time.</param>
+    public void AllowStreams(QuicStreamDirection direction, int count)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(count);
+        _driver.AllowStreams(direction, count);
+    }
+
     /// <summary>
     /// Bytes of the largest datagram that can be sent now: it follows the path. 0 if this side or the peer wants none
     /// (<see cref="QuicOptions.DatagramQueueLength"/>).

@@ -23,6 +23,7 @@ internal sealed class InMemoryConnection : ITransportConnection
     private readonly List<Acceptor> _acceptors = [];
     private readonly List<(TransportStreamDirection Direction, Completion<bool> Turn)> _openers = [];
     private readonly int[] _openCount = new int[2];
+    private readonly int[] _openLimit = [StreamsPerDirection, StreamsPerDirection];
     private long _nextStream;
     private bool _silent;
     private int _silence;
@@ -92,8 +93,12 @@ internal sealed class InMemoryConnection : ITransportConnection
         lock (_network.Lock)
         {
             ThrowIfClosed();
-            if (_openCount[(int)direction] < StreamsPerDirection)
+            if (_openCount[(int)direction] < _openLimit[(int)direction])
+            {
+                _openCount[(int)direction]++;
                 return Open(direction);
+            }
+
             turn = new Completion<bool>(Transport.Options.Scheduler);
             _openers.Add((direction, turn));
         }
@@ -107,7 +112,7 @@ internal sealed class InMemoryConnection : ITransportConnection
             lock (_network.Lock)
             {
                 if (_openers.RemoveAll(o => ReferenceEquals(o.Turn, turn)) == 0)
-                    LetNextOpen(direction); // the turn had come: pass it on
+                    GivePlaceBack(direction); // the turn had come: pass it on
             }
 
             throw;
@@ -153,6 +158,20 @@ internal sealed class InMemoryConnection : ITransportConnection
             }
 
             throw;
+        }
+    }
+
+    public void AllowStreams(TransportStreamDirection direction, int count)
+    {
+        lock (_network.Lock)
+        {
+            if (CloseInfo is not null)
+                return;
+            _network.Deliver(this, () =>
+            {
+                Other._openLimit[(int)direction] = Math.Max(Other._openLimit[(int)direction], count);
+                Other.LetNextOpen(direction);
+            });
         }
     }
 
@@ -273,8 +292,7 @@ internal sealed class InMemoryConnection : ITransportConnection
         _streams.Remove(stream);
         if (!stream.IsLocal || CloseInfo is not null)
             return;
-        _openCount[(int)stream.Direction]--;
-        LetNextOpen(stream.Direction);
+        GivePlaceBack(stream.Direction);
     }
 
     internal TransportException Closed() => new(
@@ -303,7 +321,6 @@ internal sealed class InMemoryConnection : ITransportConnection
 
     private InMemoryStream Open(TransportStreamDirection direction)
     {
-        _openCount[(int)direction]++;
         var stream = new InMemoryStream(_network, this, _nextStream, direction, isLocal: true);
         var far = new InMemoryStream(_network, Other, _nextStream, direction, isLocal: false) { Other = stream };
         stream.Other = far;
@@ -313,16 +330,21 @@ internal sealed class InMemoryConnection : ITransportConnection
         return stream;
     }
 
+    private void GivePlaceBack(TransportStreamDirection direction)
+    {
+        _openCount[(int)direction]--;
+        LetNextOpen(direction);
+    }
+
     private void LetNextOpen(TransportStreamDirection direction)
     {
-        if (_openCount[(int)direction] >= StreamsPerDirection)
-            return;
-        var next = _openers.FindIndex(o => o.Direction == direction);
-        if (next < 0)
-            return;
-        var turn = _openers[next].Turn;
-        _openers.RemoveAt(next);
-        turn.TrySetResult(true);
+        while (_openCount[(int)direction] < _openLimit[(int)direction] && _openers.FindIndex(o => o.Direction == direction) is >= 0 and var next)
+        {
+            var turn = _openers[next].Turn;
+            _openers.RemoveAt(next);
+            _openCount[(int)direction]++;
+            turn.TrySetResult(true);
+        }
     }
 
     private void Offer(InMemoryStream stream, bool first)

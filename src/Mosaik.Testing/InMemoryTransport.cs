@@ -58,16 +58,22 @@ internal sealed class InMemoryTransport : ITransport
             _alpn = [.. protocols];
     }
 
-    public async ValueTask<ITransportConnection> ConnectAsync(
+    public ValueTask<ITransportConnection> ConnectAsync(
         PeerId peer,
         IReadOnlyList<TransportAddress> addresses,
         string alpn,
+        CancellationToken cancellationToken = default) => ConnectAnyAsync(peer, addresses, [alpn], cancellationToken);
+
+    public async ValueTask<ITransportConnection> ConnectAnyAsync(
+        PeerId peer,
+        IReadOnlyList<TransportAddress> addresses,
+        IReadOnlyList<string> protocols,
         CancellationToken cancellationToken = default)
     {
         var targets = addresses.OfType<TransportAddress.Ip>().Select(static a => a.ToEndPoint()).Distinct().ToArray();
         if (targets.Length == 0)
             throw new TransportException(TransportErrorKind.ConnectFailed, $"No usable address of {peer:S}.");
-        var dial = new Dial(peer, alpn, targets.Length, Options.Scheduler);
+        var dial = new Dial(peer, protocols, targets.Length, Options.Scheduler);
         lock (_network.Lock)
         {
             ThrowIfClosed();
@@ -137,8 +143,9 @@ internal sealed class InMemoryTransport : ITransport
                 return;
             }
 
+            var alpn = Array.Find(remote._alpn, name => dial.Protocols.Contains(name, StringComparer.Ordinal));
             var refusal = remote.LocalId != dial.Peer ? Refusal(BadCertificate, "the peer proved another key")
-                : !remote._alpn.Contains(dial.Alpn, StringComparer.Ordinal) ? Refusal(NoApplicationProtocol, "no common protocol")
+                : alpn is null ? Refusal(NoApplicationProtocol, "no common protocol")
                 : remote._accepted.Count >= InMemoryTransportNetwork.AcceptQueue ? Refusal(ConnectionRefused, "accept queue full")
                 : null;
             if (refusal is not null)
@@ -147,17 +154,17 @@ internal sealed class InMemoryTransport : ITransport
                 return;
             }
 
-            _network.Actions.After(back, () => Complete(dial, remote));
+            _network.Actions.After(back, () => Complete(dial, remote, alpn!)); // refused without one
         }
     }
 
-    private void Complete(Dial dial, InMemoryTransport remote)
+    private void Complete(Dial dial, InMemoryTransport remote, string alpn)
     {
         lock (_network.Lock)
         {
             if (_closed || remote._closed || dial.Result.IsCompleted)
                 return;
-            var (near, far) = _network.Join(this, remote, dial.Alpn);
+            var (near, far) = _network.Join(this, remote, alpn);
             near.WatchSilence();
             far.WatchSilence();
 
@@ -207,14 +214,14 @@ internal sealed class InMemoryTransport : ITransport
         new(TransportCloseKind.Protocol, true, new CloseCode(code), reason);
 
     /// <summary>One call to connect, with all its attempts.</summary>
-    private sealed class Dial(PeerId peer, string alpn, int attempts, TaskScheduler scheduler)
+    private sealed class Dial(PeerId peer, IReadOnlyList<string> protocols, int attempts, TaskScheduler scheduler)
     {
         private readonly HashSet<IPEndPoint> _reached = [];
         private int _left = attempts;
 
         public PeerId Peer { get; } = peer;
 
-        public string Alpn { get; } = alpn;
+        public IReadOnlyList<string> Protocols { get; } = protocols;
 
         public Completion<ITransportConnection> Result { get; } = new(scheduler);
 

@@ -66,6 +66,15 @@ internal sealed partial class QuicConnectionCore
         Check();
     }
 
+    /// <summary>Lets the peer have more streams at a time.</summary>
+    public void AllowStreams(bool bidirectional, ulong count)
+    {
+        if (!IsOpen)
+            return;
+        _streams.Allow(bidirectional, count);
+        Touch();
+    }
+
     /// <summary>Asks the peer to stop sending.</summary>
     public void StopSending(ulong id, ulong code)
     {

@@ -85,6 +85,10 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         return Driver.Start(new AcceptOperation(this, direction), cancellationToken);
     }
 
+    public void AllowStreams(QuicStreamDirection direction, int count) => Driver.Turns.Run(
+        static state => state.Core.AllowStreams(state.IsBidirectional, (ulong)state.Count),
+        (Core, IsBidirectional: direction == QuicStreamDirection.Bidirectional, Count: count));
+
     public ValueTask CloseAsync(ulong code, string reason)
     {
         CheckClose(code, reason);

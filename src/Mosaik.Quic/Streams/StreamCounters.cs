@@ -55,7 +55,7 @@ internal sealed class LocalStreams
 /// </summary>
 internal sealed class RemoteStreams
 {
-    private readonly ulong _window;
+    private ulong _window;
 
     /// <summary>A kind of which the peer may have <paramref name="window"/> streams at a time.</summary>
     public RemoteStreams(ulong window)
@@ -83,6 +83,9 @@ internal sealed class RemoteStreams
     public bool IsUpdateDue => UpdateWanted
         || NextLimit - Limit >= Math.Max(1, _window / StreamLimits.StreamUpdateFraction)
         || (Opened == Limit && NextLimit > Limit);
+
+    /// <summary>The peer may have so many at a time from now on, if that is more.</summary>
+    public void Widen(ulong window) => _window = Math.Max(_window, window);
 
     /// <summary>Notes that <see cref="NextLimit"/> is announced.</summary>
     public void Announce()

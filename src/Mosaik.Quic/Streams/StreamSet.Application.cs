@@ -28,6 +28,13 @@ internal sealed partial class StreamSet
         return new StreamResult(StreamStatus.Open, accepted);
     }
 
+    /// <summary>Lets the peer have so many streams of a kind at a time, if that is more than before.</summary>
+    public void Allow(bool bidirectional, ulong count)
+    {
+        _remoteStreams[KindIndex(bidirectional)].Widen(count);
+        _connectionFramesMayBeDue = true;
+    }
+
     /// <summary>Ends the sending half with FIN behind what was written.</summary>
     public void Finish(ulong id)
     {

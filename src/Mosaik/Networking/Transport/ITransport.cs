@@ -47,6 +47,22 @@ public interface ITransport : IAsyncDisposable
     ValueTask<ITransportConnection> ConnectAsync(
         PeerId peer, IReadOnlyList<TransportAddress> addresses, string alpn, CancellationToken cancellationToken = default);
 
+    /// <summary>
+    /// Connects for one of several protocols, of which the peer chooses. A transport that cannot offer several takes the last one.
+    /// </summary>
+    /// <param name="peer">The id that the other end must prove.</param>
+    /// <param name="addresses">Where it may be, in order of preference.</param>
+    /// <param name="protocols">ALPN names, the one that all peers know last.</param>
+    /// <param name="cancellationToken">Abandons the attempt.</param>
+    /// <returns>A connection whose handshake is complete.</returns>
+    /// <exception cref="TransportException">No address worked.</exception>
+    ValueTask<ITransportConnection> ConnectAnyAsync(
+        PeerId peer, IReadOnlyList<TransportAddress> addresses, IReadOnlyList<string> protocols, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(protocols);
+        return ConnectAsync(peer, addresses, protocols[^1], cancellationToken);
+    }
+
     /// <summary>The next incoming connection whose handshake is complete.</summary>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>The connection; the caller owns it.</returns>

@@ -48,6 +48,14 @@ public interface ITransportConnection
     ValueTask<ITransportStream> AcceptStreamAsync(
         TransportStreamDirection direction, CancellationToken cancellationToken = default);
 
+    /// <summary>Lets the peer have more streams open at a time. The limit never falls; a transport may keep one of its own.</summary>
+    /// <param name="direction">Who sends.</param>
+    /// <param name="count">How many.</param>
+    void AllowStreams(TransportStreamDirection direction, int count)
+    {
+        // It stays as it is.
+    }
+
     /// <summary>
     /// Closes with a code; completes when this end is closed. Bytes not yet acknowledged may be lost. Closing a closed
     /// connection does nothing.

@@ -88,10 +88,17 @@ public sealed partial class QuicTransport : ITransport
     public void SetAcceptedAlpn(IReadOnlyList<string> protocols) => _endpoint.SetAcceptedAlpn(protocols);
 
     /// <inheritdoc/>
-    public async ValueTask<ITransportConnection> ConnectAsync(
+    public ValueTask<ITransportConnection> ConnectAsync(
         PeerId peer,
         IReadOnlyList<TransportAddress> addresses,
         string alpn,
+        CancellationToken cancellationToken = default) => ConnectAnyAsync(peer, addresses, [alpn], cancellationToken);
+
+    /// <inheritdoc/>
+    public async ValueTask<ITransportConnection> ConnectAnyAsync(
+        PeerId peer,
+        IReadOnlyList<TransportAddress> addresses,
+        IReadOnlyList<string> protocols,
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(addresses);
@@ -101,7 +108,7 @@ public sealed partial class QuicTransport : ITransport
             throw new TransportException(TransportErrorKind.ConnectFailed, $"No usable address of {peer:S}.");
         var key = peer.ToByteArray();
         var race = new AddressRace(
-            (endPoint, token) => _endpoint.ConnectAsync(endPoint, key, [alpn], token),
+            (endPoint, token) => _endpoint.ConnectAsync(endPoint, key, protocols, token),
             _options.TimeProvider,
             _options.Scheduler);
         try

@@ -53,6 +53,8 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
         }
     }
 
+    public void AllowStreams(TransportStreamDirection direction, int count) => connection.AllowStreams(Translate(direction), count);
+
     public ValueTask CloseAsync(CloseCode code, string reason) => connection.CloseAsync(code.Value, reason);
 
     public void Abort(CloseCode code, string reason) => connection.Abort(code.Value, reason);
