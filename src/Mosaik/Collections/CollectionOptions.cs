@@ -7,8 +7,8 @@ namespace Mosaik.Collections;
 
 /// <summary>Settings of a collection on one node. Immutable; <c>with</c> makes a changed copy.</summary>
 /// <remarks>
-/// All members must agree on everything but <see cref="Preference"/>, <see cref="MaxCommandBytes"/> and the last six settings of
-/// <see cref="Sync"/>: with other values they form another collection of the same name, and neither sees the other.
+/// All members must agree on everything but <see cref="Preference"/>, <see cref="MaxCommandBytes"/>, <see cref="WriteTimeout"/> and the last
+/// six settings of <see cref="Sync"/>: with other values they form another collection of the same name, and neither sees the other.
 /// </remarks>
 public sealed record CollectionOptions
 {
@@ -39,6 +39,12 @@ public sealed record CollectionOptions
     /// <summary>Largest encoded write in bytes; default 16 MiB. A larger one is refused at the call.</summary>
     public int MaxCommandBytes { get; init; } = 16 * 1024 * 1024;
 
+    /// <summary>
+    /// How long a write waits for a leader, be it the first one or the next; default 15 s, zero = it fails at once. Meanwhile it is sent
+    /// again if it is known to be lost, in its place among the writes of this node. It does not limit a write that moves.
+    /// </summary>
+    public TimeSpan WriteTimeout { get; init; } = TimeSpan.FromSeconds(15);
+
     /// <summary>For tests and the simulation: a member that neither sends nor reads extensions, as one of Rust.</summary>
     internal bool IsPlain { get; init; }
 
@@ -49,5 +55,13 @@ public sealed record CollectionOptions
         OptionCheck.NotNull(Sync);
         Sync.Validate();
         OptionCheck.AtLeast(MaxCommandBytes, 1);
+        OptionCheck.NotNegative(WriteTimeout);
+        OptionCheck.Require(WriteTimeout <= TimeSpan.FromDays(1), nameof(WriteTimeout), "must be a day at most");
     }
+
+    /// <summary>The settings, and of the secret only whether there is one.</summary>
+    /// <returns>The text.</returns>
+    public override string ToString() =>
+        $"{nameof(CollectionOptions)} {{ Safety = {Safety}, Preference = {Preference}, Secret = {(Secret is null ? "none" : "(hidden)")}, "
+        + $"Tickets = {Tickets?.Count ?? 0}, MaxCommandBytes = {MaxCommandBytes}, WriteTimeout = {WriteTimeout}, Sync = {Sync} }}";
 }

@@ -60,7 +60,7 @@ public abstract class CollectionReader : IAsyncDisposable
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken)
     {
         var command = Encode(encode, arguments);
-        return ObserveAsync(arguments, Instance.Group.ExecuteEncodedAsync(command, command, cancellationToken));
+        return ObserveAsync(arguments, Instance.Group.ExecuteEncodedAsync(command, command, _handle.Options.WriteTimeout, cancellationToken));
     }
 
     /// <summary>The same for a caller that wants to know whether the write did what it was for.</summary>
@@ -68,7 +68,7 @@ public abstract class CollectionReader : IAsyncDisposable
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken)
     {
         var command = Encode(encode, arguments);
-        return ObserveAsync(arguments, Instance.Group.AskEncodedAsync(command, command, cancellationToken));
+        return ObserveAsync(arguments, Instance.Group.AskEncodedAsync(command, command, _handle.Options.WriteTimeout, cancellationToken));
     }
 
     /// <summary>The same for a list; nothing is submitted where there is nothing to write.</summary>

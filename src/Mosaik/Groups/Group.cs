@@ -101,11 +101,11 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     /// </summary>
     /// <param name="command">The command, as an error carries it.</param>
     /// <param name="encoded">Its bytes, within the limits. The log keeps them; nobody copies or checks them again.</param>
-    /// <param name="cancellationToken">Stops the observation, not the command.</param>
-    internal ValueTask<LogIndex> ExecuteEncodedAsync(TCommand command, byte[] encoded, CancellationToken cancellationToken)
+    /// <param name="patience">How long it waits for a leader, and is submitted again when it is known to be lost.</param>
+    /// <param name="cancellationToken">Stops the observation and the repetition, not the command.</param>
+    internal ValueTask<LogIndex> ExecuteEncodedAsync(TCommand command, byte[] encoded, TimeSpan patience, CancellationToken cancellationToken)
     {
-        ThrowIfDisposed();
-        var call = Submit(new CommandCall([encoded], encoded.Length, SubmitMode.Execute, Scheduler));
+        var call = Submit(new CommandCall([encoded], encoded.Length, SubmitMode.Execute, Scheduler), patience, cancellationToken);
         return Traced(call, FirstAsync(command, call, cancellationToken));
     }
 
@@ -231,6 +231,14 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
         ThrowIfDisposed();
         var (encoded, total) = CommandEncoder.Encode(_instance.Machine.Commands, commands, Options, id);
         return Submit(CallOf(encoded, total, mode));
+    }
+
+    private protected TCall Submit<TCall>(TCall call, TimeSpan patience, CancellationToken cancellationToken)
+        where TCall : CommandCall
+    {
+        ThrowIfDisposed();
+        call.WaitForLeader(patience, _groups.Context.Now, cancellationToken);
+        return Submit(call);
     }
 
     private protected TCall Submit<TCall>(TCall call)

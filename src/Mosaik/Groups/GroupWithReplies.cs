@@ -69,10 +69,9 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     }
 
     /// <summary>As <see cref="Group{TCommand, TQuery, TResult}.ExecuteEncodedAsync"/>, and yields what the machine replied.</summary>
-    internal ValueTask<ReplyAt<TReply>> AskEncodedAsync(TCommand command, byte[] encoded, CancellationToken cancellationToken)
+    internal ValueTask<ReplyAt<TReply>> AskEncodedAsync(TCommand command, byte[] encoded, TimeSpan patience, CancellationToken cancellationToken)
     {
-        ThrowIfDisposed();
-        var call = Submit(new ReplyCall<TReply>([encoded], encoded.Length, Scheduler));
+        var call = Submit(new ReplyCall<TReply>([encoded], encoded.Length, Scheduler), patience, cancellationToken);
         return Traced(call, FirstReplyAsync(command, call, cancellationToken));
     }
 

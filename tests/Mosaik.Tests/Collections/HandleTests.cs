@@ -98,7 +98,7 @@ public sealed class HandleTests : IDisposable
     public void Errors_carry_the_arguments() => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(1);
-        await using var map = nodes[0].Collections.Map<string, string>("m", new() { MaxCommandBytes = 100 });
+        await using var map = nodes[0].Collections.Map<string, string>("m", new() { MaxCommandBytes = 100, WriteTimeout = TimeSpan.Zero });
         var offline = await Assert.ThrowsAsync<CollectionOfflineException<KeyValuePair<string, string>>>(
             async () => await map.SetAsync("a", "b"));
         Assert.Equal(new("a", "b"), offline.Arguments);

@@ -27,11 +27,7 @@ internal sealed partial class GroupDriver
     }
 
     /// <summary>Submits commands.</summary>
-    public void Submit(CommandCall call)
-    {
-        _calls.Open(call);
-        _core.Submit(call, call.Commands, call.Mode, _context.Now, _batches.Filling);
-    }
+    public void Submit(CommandCall call) => _calls.Submit(call, _batches.Filling);
 
     /// <summary>Asks a strong query.</summary>
     public void Ask(StrongQueryCall call)

@@ -49,7 +49,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _failed = failed;
         _core = new RaftCore(settings, log, machine, context.Random, sync);
         _bonds = new BondManager(context, this);
-        _calls = new GroupCalls(context);
+        _calls = new GroupCalls(context, _core);
         _teller = new GroupTeller(context, log is InMemoryLogStore memory
             ? new LogGauge(memory, sync is { KeepsHistory: false }, context.Metrics, context.Logger, context.GroupId)
             : null);
@@ -140,6 +140,9 @@ internal sealed partial class GroupDriver : IBondObserver
         _core.SetAuthorized(isAuthorized, _context.Now, _batches.Filling);
     }
 
+    /// <inheritdoc/>
+    void IBondObserver.OnShutOut(bool isShutOut) => _core.SetShutOut(isShutOut, _context.Now, _batches.Filling);
+
     private async Task RunAsync()
     {
         Exception? cause = null;
@@ -197,7 +200,7 @@ internal sealed partial class GroupDriver : IBondObserver
                 _bonds.Renew(GroupRole.Voter);
             }
 
-            _calls.Begin(this, _calls.MustHold(_core, _promotion));
+            _calls.Begin(this, _calls.MustHold(_core, _promotion), _batches.Filling);
             NoteSignsOfLife();
             _bonds.Advance();
             _core.Advance(_context.Now, _batches.Filling);
@@ -270,6 +273,8 @@ internal sealed partial class GroupDriver : IBondObserver
         {
             for (var i = 0; i < MessagesPerTurn && bond.TryTake(out var message); i++)
                 Receive(bond, message);
+            if (bond.TakeProgress())
+                _core.Moving(bond.PeerId, _context.Now, _batches.Filling);
         }
     }
 

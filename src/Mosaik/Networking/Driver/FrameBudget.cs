@@ -5,7 +5,8 @@ namespace Mosaik.Networking.Driver;
 
 /// <summary>
 /// The memory that large inbound frames of one protocol may take together: a frame above
-/// <see cref="FreeBytes"/> needs a permit for its full claim before more than that is read. One permit per peer.
+/// <see cref="FreeBytes"/> needs a permit for its full claim before more than that is read. A peer has one permit, or
+/// as many as fit into its share.
 /// </summary>
 /// <remarks>
 /// Permits are granted in order of request; a request that only waits for its own peer's other permit does not hold up
@@ -18,13 +19,15 @@ internal sealed class FrameBudget
 
     private readonly Lock _lock = new();
     private readonly TaskScheduler _scheduler;
-    private readonly HashSet<PeerId> _holders = [];
+    private readonly long _share;
+    private readonly Dictionary<PeerId, long> _held = [];
     private readonly LinkedList<Request> _requests = [];
     private long _available;
 
-    /// <summary>A budget of so many bytes.</summary>
-    public FrameBudget(long capacity, TaskScheduler scheduler)
+    /// <summary>A budget of so many bytes, of which a peer may have a share in several permits.</summary>
+    public FrameBudget(long capacity, TaskScheduler scheduler, long share = 0)
     {
+        _share = share;
         Capacity = _available = capacity;
         _scheduler = scheduler;
     }
@@ -83,7 +86,8 @@ internal sealed class FrameBudget
         lock (_lock)
         {
             _available += request.Bytes;
-            _holders.Remove(request.Peer);
+            if ((_held[request.Peer] -= request.Bytes) == 0)
+                _held.Remove(request.Peer);
             Grant();
         }
     }
@@ -94,12 +98,12 @@ internal sealed class FrameBudget
         while (node is not null)
         {
             var (request, next) = (node.Value, node.Next);
-            if (!_holders.Contains(request.Peer))
+            if (!_held.TryGetValue(request.Peer, out var held) || held + request.Bytes <= _share)
             {
                 if (request.Bytes > _available)
                     return; // the first in line that memory is short for is not overtaken
                 _available -= request.Bytes;
-                _holders.Add(request.Peer);
+                _held[request.Peer] = held + request.Bytes;
                 _requests.Remove(node);
                 request.Granted.TrySetResult();
             }

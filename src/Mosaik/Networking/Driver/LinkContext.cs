@@ -34,7 +34,7 @@ internal sealed class LinkContext
         _limiter = new LogLimiter(timeProvider);
         _sync = new FrameBudget(SyncBudget, scheduler);
         _streams = new FrameBudget(LargeBudget, scheduler);
-        _groups = new FrameBudget(LargeBudget, scheduler);
+        _groups = new FrameBudget(LargeBudget, scheduler, share: LargeBudget / 2); // a bond that is not read looks dead
     }
 
     /// <summary>The node's clock.</summary>

@@ -37,6 +37,9 @@ internal sealed class LinkReceiver : IDisposable
     /// </summary>
     public Action<uint>? TooLargeSkipped { get; set; }
 
+    /// <summary>Told whenever bytes have come that leave a message incomplete. Quick, must not throw.</summary>
+    public Action? PartReceived { get; set; }
+
     /// <summary>
     /// When bytes came last, also in the middle of a message: a timestamp of the node's clock; 0 before the first.
     /// </summary>
@@ -198,6 +201,8 @@ internal sealed class LinkReceiver : IDisposable
                 _frames.Advance(read);
                 Volatile.Write(ref _lastReadAt, State.Context.TimeProvider.GetTimestamp());
                 deadline?.OnProgress(read);
+                if (PartReceived is { } told && _frames.Claim > _frames.Buffered - FrameBuffer.HeaderLength)
+                    told();
             }
         }
         catch (Exception e) when (e is not LinkException)

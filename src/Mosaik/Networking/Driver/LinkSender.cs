@@ -45,7 +45,7 @@ internal sealed class LinkSender : IDisposable
     /// copy.
     /// </summary>
     /// <param name="frames">Headers and payloads; must not change until the task completes.</param>
-    /// <param name="count">How many frames they are.</param>
+    /// <param name="count">How many frames they are; 0 for a first part of one.</param>
     /// <param name="cancellationToken">Cancels and closes the link with 102.</param>
     public ValueTask SendFramedAsync(ReadOnlyMemory<byte> frames, int count, CancellationToken cancellationToken = default)
     {

@@ -15,6 +15,17 @@ internal sealed partial class RaftOracle
     // What was forwarded and is not acknowledged: to whom, by whom, which call.
     private readonly Dictionary<(ClusterNode Node, PeerId Asker, ulong Request), string[]> _forwardedCommands = [];
 
+    // When a node has got something last that its calls may have waited behind: entries, or an answer.
+    private readonly Dictionary<ClusterNode, TimeSpan> _movedAt = [];
+
+    private void NoteForward(NodeView view, ClusterNode from, ForwardMessage? message)
+    {
+        if (message is ForwardMessage.CommandAck or ForwardMessage.QueryResponse)
+            _movedAt[view.Node] = view.Node.Now;
+        else if (message is ForwardMessage.Command call && view.Candidacy is { ElectedAtIndex: not null } led && call.Term == led.Term)
+            led.HeardAt[view.Seen(from)] = view.Node.Now;
+    }
+
     private void CheckCalls(NodeView view, in ClusterInput input, int inputs)
     {
         var node = view.Node;
@@ -46,7 +57,7 @@ internal sealed partial class RaftOracle
             Require(!hasLeft, "call-outcome", view, $"keeps the call {open.What} under another leader than it was made under");
             Require(core.State != RaftState.Diverged, "DIVERGED", view, $"keeps the call {open.What}");
             if (input.Kind == InputKind.Timer && open.Timeout(node.Settings) is { } most)
-                Require(node.Now < open.At + most, "calls-end", view, $"lets the call {open.What} wait for ever");
+                Require(node.Now < Later(open.At, _movedAt.GetValueOrDefault(node, open.At)) + most, "calls-end", view, $"lets the call {open.What} wait for ever");
         }
     }
 
@@ -113,6 +124,9 @@ internal sealed partial class RaftOracle
         var leads = core.Role == RaftRole.Leader && view.Role == RaftRole.Leader && core.Term == view.Term;
         switch (ForwardMessage.Read(input.Message, true))
         {
+            case ForwardMessage.Command { Term: { } meant } when meant != view.Term:
+                Require(view.Log.Count == view.Kept, "CALL", view, $"appends what was meant for the leader of term {meant}");
+                break;
             case ForwardMessage.Command { RequestId: { } id } command:
                 string[] commands = [.. command.Commands.Select(c => JournalMachine.Decode(c.Span))];
                 _forwardedCommands[(view.Node, input.From!.Peer, id)] = commands;

@@ -166,7 +166,8 @@ internal sealed partial class RaftOracle
         if (input.Kind == InputKind.Submit)
             view.Called.AddRange(input.Commands);
         else if (input.Kind == InputKind.Message && (RaftMessageKind)input.Message![0] == RaftMessageKind.Forward
-            && ForwardMessage.Read(input.Message, true) is ForwardMessage.Command forwarded)
+            && ForwardMessage.Read(input.Message, true) is ForwardMessage.Command forwarded
+            && (forwarded.Term is not { } meant || meant == view.Node.Core.Term))
             view.Called.AddRange(forwarded.Commands.Select(static c => JournalMachine.Decode(c.Span)));
         if (view.Called.Count > before)
             view.CallSizes.Add(view.Called.Count - before);

@@ -32,6 +32,11 @@ internal sealed partial class RaftOracle
                 if (entries.Entries.Count == 0)
                     view.Parts[from.Peer] = entries.Tail.Part;
                 view.Precedence = view.Inputs > 1 ? 0 : Precedence(view, view.Parts.GetValueOrDefault(from.Peer), entries.Tail.Lineage);
+                if (entries.Entries.Count > 0)
+                    _movedAt[view.Node] = view.Node.Now;
+                break;
+            case RaftMessageKind.Forward:
+                NoteForward(view, from, ForwardMessage.Read(message, view.IsExtended(from)));
                 break;
             case RaftMessageKind.RequestVoteResponse when RequestVoteResponse.TryRead(message, true, out var vote):
                 Require(vote.Vote != Vote.Granted || view.Campaigns.Contains(vote.Term), "ANSWER", view,

@@ -26,6 +26,7 @@ internal sealed partial class BondConnection
         {
             var payload = await _link.Receiver.ReceiveAsync(CancellationToken.None).ConfigureAwait(false);
             var delivered = false;
+            _reading.OnWhole();
             do
             {
                 _context.Metrics.Bonds.Received(payload.Length);
@@ -66,6 +67,8 @@ internal sealed partial class BondConnection
                     Send(BondMessage.PongFrame, FrameKind.Message);
                 return true;
             case BondMessage.Pong:
+                if (IsExtended && payload.Span.SequenceEqual(BondMessage.Receipt))
+                    OnMoved();
                 return true;
             case BondMessage.Departure:
                 HasDeparted = true;
@@ -82,6 +85,21 @@ internal sealed partial class BondConnection
             default:
                 return false;
         }
+    }
+
+    private void OnPartReceived()
+    {
+        if (!_reading.OnPart(_context.Now))
+            return;
+        OnMoved();
+        if (IsExtended && IsIdle)
+            Send(BondMessage.ReceiptFrame, FrameKind.Message);
+    }
+
+    private void OnMoved()
+    {
+        Volatile.Write(ref _hasMoved, 1);
+        _owner.OnMessage();
     }
 
     private async Task WriteAsync()
@@ -122,7 +140,16 @@ internal sealed partial class BondConnection
     {
         try
         {
-            await _link.Sender.SendFramedAsync(batch.Join(), batch.Count, CancellationToken.None).ConfigureAwait(false);
+            var rest = batch.Join();
+            for (var isLong = rest.Length > LongMessageBytes; isLong && rest.Length > 2 * MaxBatchBytes; rest = rest[MaxBatchBytes..])
+            {
+                await _link.Sender.SendFramedAsync(rest[..MaxBatchBytes], 0, CancellationToken.None).ConfigureAwait(false);
+                if (_writing.OnPart(_context.Now))
+                    OnMoved();
+            }
+
+            await _link.Sender.SendFramedAsync(rest, batch.Count, CancellationToken.None).ConfigureAwait(false);
+            _writing.OnWhole();
             _heartbeat.OnWritten();
             _context.Metrics.Bonds.Sent(batch.Count, batch.PayloadLength);
         }

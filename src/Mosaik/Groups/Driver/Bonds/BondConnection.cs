@@ -24,6 +24,9 @@ internal sealed partial class BondConnection
 {
     private const int MaxBatchBytes = 64 * 1024;
 
+    /// <summary>A message that is longer is written in parts: that the transport takes them shows that it moves.</summary>
+    private const int LongMessageBytes = 512 * 1024;
+
     private readonly GroupContext _context;
     private readonly IBondOwner _owner;
     private readonly Link _link;
@@ -32,7 +35,10 @@ internal sealed partial class BondConnection
     private readonly BondHeartbeat _heartbeat;
     private readonly Signal _work;
     private readonly Completion _flushed;
+    private readonly MessageProgress _reading;
+    private readonly MessageProgress _writing;
     private SignedPeerEntry _peer;
+    private int _hasMoved;
     private bool _isLeaving;
 
     public BondConnection(
@@ -52,6 +58,9 @@ internal sealed partial class BondConnection
         _flushed = new Completion(context.Scheduler);
         Ended = new Completion<CloseCode>(context.Scheduler);
         _heartbeat = new BondHeartbeat(context, this);
+        _reading = new MessageProgress(context.Options.Consensus);
+        _writing = new MessageProgress(context.Options.Consensus);
+        link.Receiver.PartReceived = OnPartReceived;
         link.Receiver.State.ViolationCode = CloseCode.ProtocolViolation; // the handshake is over
         link.Receiver.MaxPayload = BondMessage.MaxPayload;
     }
@@ -108,6 +117,9 @@ internal sealed partial class BondConnection
 
     /// <summary>Takes a message; to be released.</summary>
     public bool TryTake([MaybeNullWhen(false)] out InboundMessage message) => _inbox.TryTake(out message);
+
+    /// <summary>Whether a long message has moved since the last time, in either direction.</summary>
+    public bool TakeProgress() => Volatile.Read(ref _hasMoved) != 0 && Interlocked.Exchange(ref _hasMoved, 0) != 0;
 
     /// <summary>Queues a frame; the caller keeps its own reference. What cannot be queued is skipped or ends the bond.</summary>
     public void Send(SharedFrame frame, FrameKind kind)

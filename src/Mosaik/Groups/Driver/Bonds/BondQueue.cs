@@ -16,8 +16,8 @@ internal sealed class BondQueue(bool isExtended = true)
     /// <summary>Above this the bond is given up.</summary>
     internal const long MaxBytes = 64L * 1024 * 1024;
 
-    /// <summary>As above, in messages.</summary>
-    internal const int MaxMessages = 65_536;
+    /// <summary>As above, in messages. Each call that a member has under way may be one, and so may its acknowledgement.</summary>
+    internal const int MaxMessages = 262_144;
 
     private readonly Lock _lock = new();
     private readonly Queue<SharedFrame> _frames = [];

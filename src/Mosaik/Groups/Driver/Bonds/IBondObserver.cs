@@ -11,4 +11,7 @@ internal interface IBondObserver
 
     /// <summary>Whether this node's own tickets satisfy the group.</summary>
     void OnAuthorized(bool isAuthorized);
+
+    /// <summary>Whether this node is alone only because members have no room for it.</summary>
+    void OnShutOut(bool isShutOut);
 }

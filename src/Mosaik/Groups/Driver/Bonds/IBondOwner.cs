@@ -3,7 +3,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// <summary>Whom a bond's loops report to. Called from those loops.</summary>
 internal interface IBondOwner
 {
-    /// <summary>A message of the consensus protocol waits in the bond's inbox. Must not block.</summary>
+    /// <summary>A message of the consensus protocol waits in the bond's inbox, or a long one has moved. Must not block.</summary>
     void OnMessage();
 
     /// <summary>The entry of some peer came over the bond; not verified, a copy of its own. Must not block.</summary>

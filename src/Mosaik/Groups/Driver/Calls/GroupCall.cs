@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Waiting;
 
@@ -39,7 +40,17 @@ internal class CommandCall(
     /// <summary>Its span; null = nobody listens. Set before it is queued.</summary>
     public CallTrace? Trace { get; set; }
 
+    /// <summary>What sees it through a time without a leader; null = it fails then.</summary>
+    public Repetition? Repetition { get; private set; }
+
     public Completion<CommandCompletion> Result { get; } = new(scheduler);
+
+    /// <summary>Lets a call with one command wait for a leader, for a time and while its caller does. Before it is queued.</summary>
+    public void WaitForLeader(TimeSpan patience, TimeSpan now, CancellationToken cancellationToken)
+    {
+        if (patience > TimeSpan.Zero)
+            Repetition = new Awaited(this, now, patience, cancellationToken);
+    }
 
     public override void Begin(GroupDriver driver)
     {
@@ -48,6 +59,12 @@ internal class CommandCall(
     }
 
     public override void Fail(Exception error) => Result.TrySetException(error);
+
+    private sealed class Awaited(CommandCall call, TimeSpan now, TimeSpan patience, CancellationToken cancellationToken)
+        : Repetition(call, call.Commands[0], now, patience)
+    {
+        public override bool IsAbandoned => cancellationToken.IsCancellationRequested;
+    }
 }
 
 /// <summary>Commands to execute, whose caller wants to know what the machine replied.</summary>

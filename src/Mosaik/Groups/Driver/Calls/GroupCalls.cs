@@ -1,5 +1,6 @@
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Waiting;
 
@@ -16,13 +17,16 @@ internal sealed class GroupCalls
     private readonly HashSet<GroupCall> _open = [];
     private readonly List<GroupCall> _taken = [];
     private readonly EarlyQueries _early;
+    private readonly RaftCore _core;
+    private readonly RepeatedCalls _repeated;
     private readonly FedCommands _fed = new();
     private readonly BatchPace _pace = new();
     private bool _isHeld;
 
-    public GroupCalls(GroupContext context)
+    public GroupCalls(GroupContext context, RaftCore core)
     {
-        _context = context;
+        (_context, _core) = (context, core);
+        _repeated = new RepeatedCalls(core, isCommitFinal: context.CountsVoters);
         _early = new EarlyQueries(context.Options);
         Queue = new CallQueue(context.Options.CommandQueueCapacity, context.Loop.Wake);
     }
@@ -33,15 +37,16 @@ internal sealed class GroupCalls
     /// <summary>When calls are taken that are held back, or one has waited long enough.</summary>
     public TimeSpan NextDeadline(VoterPromotion promotion)
     {
-        var next = _early.NextDeadline;
+        var next = _early.NextDeadline < _repeated.NextDeadline ? _early.NextDeadline : _repeated.NextDeadline;
         var opensAt = promotion.RenewedBy ?? _pace.OpensAt;
         return _isHeld && opensAt < next ? opensAt : next;
     }
 
     /// <summary>Begins a share of the calls in line.</summary>
-    public void Begin(GroupDriver driver, bool isHeld)
+    public void Begin(GroupDriver driver, bool isHeld, RaftEffects effects)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
+        _repeated.Advance(_context.Now, effects);
         Queue.Take(_taken, CallsPerTurn, isHeld);
         foreach (var call in _taken)
             call.Begin(driver);
@@ -54,7 +59,7 @@ internal sealed class GroupCalls
         || (core.Role == RaftRole.Leader && !_pace.IsOpen(core.Committed.Index, _context.Now));
 
     /// <summary>Whether a call can be taken now.</summary>
-    public bool HasWork(bool isHeld) => Queue.HasWork(_isHeld = isHeld);
+    public bool HasWork(bool isHeld) => Queue.HasWork(_isHeld = isHeld) || _repeated.HasWork;
 
     /// <summary>The log of the leader has grown by a batch.</summary>
     public void OnBatch(LogIndex end) => _pace.OnBatch(end, _context.Now);
@@ -64,6 +69,16 @@ internal sealed class GroupCalls
     {
         Invariant.Holds(_context.Loop.IsCurrent);
         _open.Add(call);
+    }
+
+    /// <summary>Hands commands to the core.</summary>
+    public void Submit(CommandCall call, RaftEffects effects)
+    {
+        Open(call);
+        if (call.Repetition is { } repetition)
+            _repeated.Submit(repetition, _context.Now, effects);
+        else
+            _core.Submit(call, call.Commands, call.Mode, _context.Now, effects);
     }
 
     /// <summary>The query has to wait until the node has been online.</summary>
@@ -110,12 +125,18 @@ internal sealed class GroupCalls
     }
 
     /// <summary>What became of the commands of a call that the core had, or was about to get.</summary>
-    private static OfflineOutcome? OutcomeOf(GroupCall call) => call.CommandCount > 0 ? OfflineOutcome.Unknown : null;
+    private static OfflineOutcome? OutcomeOf(GroupCall call) => call switch
+    {
+        CommandCall { Repetition: { Phase: RepetitionPhase.Waiting } held } => held.Failure.Outcome,
+        _ => call.CommandCount > 0 ? OfflineOutcome.Unknown : null,
+    };
 
     /// <returns>The call, if its commands are no longer under way.</returns>
     private CommandCall? Complete(in CommandCompletion completion, in RaftStatus status, GroupTraces traces)
     {
         var call = (CommandCall)completion.Token; // as submitted
+        if (call.Repetition is { } repetition && !_repeated.TryEnd(repetition, completion, _context.Now))
+            return null;
         if (!_open.Remove(call))
             return null;
         if (call is { Mode: SubmitMode.Feed, Trace: { } trace } && completion is { IsDone: true, Assigned: { } fed })

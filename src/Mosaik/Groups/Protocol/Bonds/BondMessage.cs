@@ -18,10 +18,15 @@ internal static class BondMessage
     /// <summary>Largest message of a bond.</summary>
     public const int MaxPayload = 64 * 1024 * 1024;
 
+    /// <summary>A Pong which says that a long message of the receiver is arriving. Who does not know it sees a Pong.</summary>
+    public static ReadOnlySpan<byte> Receipt => [Pong, 1];
+
     // Their own reference is never given up, so they are never returned to the pool.
     public static SharedFrame PingFrame { get; } = OfTag(Ping);
 
     public static SharedFrame PongFrame { get; } = OfTag(Pong);
+
+    public static SharedFrame ReceiptFrame { get; } = OfEntry(Pong, Receipt[1..].ToArray());
 
     public static SharedFrame DepartureFrame { get; } = OfTag(Departure);
 

@@ -33,8 +33,11 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// <summary>What it will be told at the end of the turn.</summary>
     public Answer? Pending { get; private set; }
 
+    /// <summary>The index of the last answer: the end of its log, as far as it is verified here.</summary>
+    public ulong Told { get; private set; }
+
     /// <summary>Answers are cumulative: the last one of a turn says everything.</summary>
-    public void Tell(BondView bond, ulong index, Vote vote) => Pending = new Answer(bond, index, vote);
+    public void Tell(BondView bond, ulong index, Vote vote) => Pending = new Answer(bond, Told = index, vote);
 
     /// <summary>It is told now.</summary>
     public void OnTold() => Pending = null;

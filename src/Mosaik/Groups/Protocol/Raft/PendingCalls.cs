@@ -8,7 +8,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// </summary>
 /// <remarks>
 /// Executes are kept in the order of their indices: indices of one term are assigned in order, and a change of term
-/// empties everything. All forwarded calls wait equally long, so the oldest one is due first.
+/// empties everything. All forwarded calls wait equally long, so the oldest one is due first; none is due while what is before it on
+/// the bond moves.
 /// </remarks>
 internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bool isCommitFinal)
 {
@@ -18,6 +19,9 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private readonly Dictionary<ulong, Forwarded> _forwarded = [];
     private readonly Queue<(ulong Id, TimeSpan Deadline)> _commandDeadlines = new();
     private readonly Queue<(ulong Id, TimeSpan Deadline)> _queryDeadlines = new();
+    private readonly Grace _commandGrace = new();
+    private readonly Grace _queryGrace = new();
+    private long _sent;
 
     /// <summary>How many there are.</summary>
     public int Count => _executes.Count - _head + _forwarded.Count;
@@ -27,8 +31,8 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     {
         get
         {
-            var commands = Head(_commandDeadlines);
-            var queries = Head(_queryDeadlines);
+            var commands = _commandGrace.Of(Head(_commandDeadlines));
+            var queries = _queryGrace.Of(Head(_queryDeadlines));
             return commands < queries ? commands : queries;
         }
     }
@@ -37,22 +41,34 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     public void AddExecute(object token, LogRange assigned, Term term) => _executes.Add(new Execute(token, assigned, term));
 
     /// <summary>A call that was sent to the leader; the result is its request id.</summary>
-    public ulong AddForward(object token, int count, SubmitMode mode, TimeSpan deadline)
+    public ulong AddForward(object token, int count, SubmitMode mode, BondView bond, TimeSpan deadline)
     {
         var id = NewId();
-        _forwarded.Add(id, new Forwarded(token, count, mode, IsQuery: false));
+        _forwarded.Add(id, new Forwarded(token, count, mode, IsQuery: false, bond.Number, ++_sent));
         _commandDeadlines.Enqueue((id, deadline));
         return id;
     }
 
     /// <summary>A query that was sent to the leader; the result is its request id.</summary>
-    public ulong AddQuery(object token, TimeSpan deadline)
+    public ulong AddQuery(object token, BondView bond, TimeSpan deadline)
     {
         var id = NewId();
-        _forwarded.Add(id, new Forwarded(token, 0, SubmitMode.Execute, IsQuery: true));
+        _forwarded.Add(id, new Forwarded(token, 0, SubmitMode.Execute, IsQuery: true, bond.Number, ++_sent));
         _queryDeadlines.Enqueue((id, deadline));
         return id;
     }
+
+    /// <summary>The place of a call among all that were sent; null = none with this id waits.</summary>
+    public long? PlaceOf(ulong id) => _forwarded.TryGetValue(id, out var call) ? call.Place : null;
+
+    /// <summary>Something has moved on a bond: the commands that were sent there behind it are not due before a time.</summary>
+    /// <param name="bond">The bond.</param>
+    /// <param name="place">That of the call that has moved; 0 = it was none.</param>
+    /// <param name="until">The time.</param>
+    public void PutOffCommands(BondView bond, long place, TimeSpan until) => PutOff(_commandDeadlines, _commandGrace, bond, place, until);
+
+    /// <summary>The same for queries.</summary>
+    public void PutOffQueries(BondView bond, long place, TimeSpan until) => PutOff(_queryDeadlines, _queryGrace, bond, place, until);
 
     /// <summary>The leader appended a forwarded call; false when its answer does not fit the call.</summary>
     public bool TryAcknowledge(ulong id, LogRange assigned, Term term, RaftEffects effects)
@@ -146,7 +162,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// <summary>Ends what is due.</summary>
     public void Expire(TimeSpan now, RaftEffects effects)
     {
-        while (_commandDeadlines.TryPeek(out var oldest) && oldest.Deadline <= now)
+        while (_commandDeadlines.TryPeek(out var oldest) && _commandGrace.Of(oldest.Deadline) <= now)
         {
             _commandDeadlines.Dequeue();
             if (_forwarded.Remove(oldest.Id, out var call))
@@ -154,7 +170,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
                     call.Token, new(OfflineOutcome.Unknown, OfflineReason.ForwardTimeout), null));
         }
 
-        while (_queryDeadlines.TryPeek(out var oldest) && oldest.Deadline <= now)
+        while (_queryDeadlines.TryPeek(out var oldest) && _queryGrace.Of(oldest.Deadline) <= now)
         {
             _queryDeadlines.Dequeue();
             if (_forwarded.Remove(oldest.Id, out var call))
@@ -192,6 +208,19 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private static TimeSpan Head(Queue<(ulong Id, TimeSpan Deadline)> queue) =>
         queue.TryPeek(out var oldest) ? oldest.Deadline : TimeSpan.MaxValue;
 
+    // A call that was overtaken, or sent on another bond, is lost: nothing that moves is before it.
+    private void PutOff(Queue<(ulong Id, TimeSpan Deadline)> waiting, Grace grace, BondView bond, long place, TimeSpan until)
+    {
+        for (; waiting.TryPeek(out var next); waiting.Dequeue())
+        {
+            if (!_forwarded.TryGetValue(next.Id, out var call))
+                continue;
+            if (call.Bond == bond.Number && call.Place > place)
+                grace.Extend(until);
+            return;
+        }
+    }
+
     private void DropDone()
     {
         const int Few = 1024;
@@ -214,7 +243,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private readonly record struct Execute(object Token, LogRange Assigned, Term Term);
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Forwarded(object Token, int Count, SubmitMode Mode, bool IsQuery);
+    private readonly record struct Forwarded(object Token, int Count, SubmitMode Mode, bool IsQuery, long Bond, long Place);
 }
 
 /// <summary>What the caller of a command waits for.</summary>

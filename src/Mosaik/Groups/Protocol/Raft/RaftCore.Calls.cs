@@ -7,6 +7,28 @@ namespace Mosaik.Groups.Protocol.Raft;
 // Commands and queries: of this node, and forwarded ones (docs/protocol/groups.md#calls).
 internal sealed partial class RaftCore
 {
+    /// <summary>When the leader that this node follows was heard last; <see cref="TimeSpan.MinValue"/> = there is none.</summary>
+    public TimeSpan LeaderHeardAt => _following?.HeardAt ?? TimeSpan.MinValue;
+
+    /// <summary>
+    /// What has stayed of all that was appended up to a term: the entries of this log up to an index. Null while that is not known. In
+    /// Available it holds for the history that this node has now.
+    /// </summary>
+    public EntrySearch? RemainsOf(Term term)
+    {
+        if (_settings.IsMajority)
+            return Committed.Term > term ? new EntrySearch(_log.Store, Committed.Index, hasKinds: true) : null;
+        if (!Online || _term <= term)
+            return null;
+        return new EntrySearch(_log.Store, _following is { } leader ? new LogIndex(leader.Told) : _log.Last.Index, hasKinds: false);
+    }
+
+    /// <summary>Waits once more for commands that an earlier leader has appended, and that are not committed yet.</summary>
+    /// <param name="token">The call. No other one waits for later entries.</param>
+    /// <param name="assigned">Where they are.</param>
+    /// <param name="term">In which they were appended.</param>
+    public void Await(object token, LogRange assigned, Term term) => _pending.AddExecute(token, assigned, term);
+
     /// <summary>
     /// Submits commands that stay together and in order. Ends with exactly one <see cref="CommandCompletion"/>, at once
     /// or later.
@@ -37,7 +59,7 @@ internal sealed partial class RaftCore
             _turn.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.TooLarge);
         else
             _turn.Send(bond, RaftFrames.ForwardCommand(
-                commands, _pending.AddForward(token, commands.Length, mode, now + _settings.ForwardTimeout)));
+                commands, _pending.AddForward(token, commands.Length, mode, bond, now + _settings.ForwardTimeout), bond.IsExtended ? _term : null));
         Leave();
     }
 
@@ -60,7 +82,7 @@ internal sealed partial class RaftCore
         else if (_leading is { } leading)
             leading.Take(new Read(token, null, 0, query, deadline));
         else if (_following is { } leader && _bonds.Find(leader.Member) is { } bond && State == RaftState.Running)
-            _turn.Send(bond, RaftFrames.ForwardQuery(query.Span, _pending.AddQuery(token, deadline)));
+            _turn.Send(bond, RaftFrames.ForwardQuery(query.Span, _pending.AddQuery(token, bond, deadline)));
         else
             effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
         Leave();
@@ -72,7 +94,7 @@ internal sealed partial class RaftCore
             return OnForwarded(leading, bond, message);
 
         // Only the current leader answers calls, and only it is believed.
-        return _following?.Member != bond.Member || OnAnswered(message);
+        return _following?.Member != bond.Member || OnAnswered(bond, message);
     }
 
     private bool OnForwarded(Leadership leading, BondView bond, ForwardMessage message)
@@ -81,6 +103,12 @@ internal sealed partial class RaftCore
             leading.Take(new Read(null, bond, query.RequestId, query.Bytes, _turn.Now + _settings.QueryTimeout));
         if (message is not ForwardMessage.Command call)
             return true;
+
+        // Its caller may have seen that term end without it, and sent it again.
+        if (call.Term is { } meant && meant != _term)
+            return true;
+        if (call.Term is not null)
+            leading.Committee.OnSignOfLife(bond); // its answers wait behind its calls
         foreach (var command in call.Commands)
         {
             if (!_log.IsCommand(command.Span))
@@ -91,14 +119,21 @@ internal sealed partial class RaftCore
         return true;
     }
 
-    private bool OnAnswered(ForwardMessage message)
+    private bool OnAnswered(BondView bond, ForwardMessage message)
     {
-        if (message is ForwardMessage.QueryResponse response)
+        if (message is ForwardMessage.QueryResponse response && _pending.PlaceOf(response.RequestId) is { } asked)
+        {
             _pending.Answer(response.RequestId, response.Result, response.Position, _turn.Effects);
+            PutOffCalls(bond, asked);
+        }
+
         if (message is not ForwardMessage.CommandAck ack)
             return true;
+        var sent = _pending.PlaceOf(ack.RequestId);
         if (!_pending.TryAcknowledge(ack.RequestId, ack.Assigned, _term, _turn.Effects))
             return false;
+        if (sent is { } place)
+            PutOffCalls(bond, place);
         _pending.Commit(_log.Store, Committed.Index, _turn.Effects);
         return true;
     }

@@ -9,7 +9,7 @@ internal sealed partial class RaftCore
 {
     private bool MayLead => State == RaftState.Running && _authorized && _electorate.IsVoter;
 
-    private bool MayCampaign => MayLead && _electorate.IsCandidate;
+    private bool MayCampaign => MayLead && _electorate.IsCandidate && !_isShutOut;
 
     private bool HearsLeader => _following is { } leader && _bonds.Contains(leader.Member.PeerId)
         && _turn.Now < leader.HeardAt + _settings.ElectionTimeout;

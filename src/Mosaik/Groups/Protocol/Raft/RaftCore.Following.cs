@@ -25,6 +25,8 @@ internal sealed partial class RaftCore
             return true;
         leader.HeardAt = _turn.Now;
         _timer.Restart();
+        if (message.Entries.Count > 0)
+            _pending.PutOffCommands(bond, 0, _turn.Now + _settings.ForwardTimeout); // acknowledgements wait behind entries
         if (message.Tail.Round is { } round && round > leader.HighestRound)
             leader.HighestRound = round;
         if (State != RaftState.Running)

@@ -52,6 +52,12 @@ internal abstract class Committee
         // Those of a roster count by what they have.
     }
 
+    /// <summary>A member is there, though its answers cannot get through yet.</summary>
+    public virtual void OnSignOfLife(BondView bond)
+    {
+        // Nobody is waited for.
+    }
+
     /// <summary>A bond has ended.</summary>
     public abstract void OnGone(BondView bond);
 

@@ -90,6 +90,13 @@ internal sealed class Leadership
         _committee.OnAnswer(bond, answer.Vote, index, Math.Min(answer.Tail.Round ?? 0, _replicator.Round));
     }
 
+    /// <summary>A long message moves on a bond. Reads, whose round waits behind it, are not due before a time.</summary>
+    public void OnMoving(BondView bond, TimeSpan until)
+    {
+        _committee.OnSignOfLife(bond);
+        _reads.Grace.Extend(until);
+    }
+
     /// <summary>A bond was made.</summary>
     public void OnCome(BondView bond) => _replicator.Greet(bond);
 

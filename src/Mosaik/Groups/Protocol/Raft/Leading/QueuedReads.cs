@@ -16,8 +16,11 @@ internal sealed class QueuedReads(Turn turn, RaftLog log)
 
     public int Count => _reads.Count;
 
+    /// <summary>Puts all of them off.</summary>
+    public Grace Grace { get; } = new();
+
     /// <summary>When the oldest one is due.</summary>
-    public TimeSpan Deadline => _reads.Count > 0 ? _reads[0].Deadline : TimeSpan.MaxValue;
+    public TimeSpan Deadline => _reads.Count > 0 ? Grace.Of(_reads[0].Deadline) : TimeSpan.MaxValue;
 
     public void Add(Read read)
     {
@@ -68,7 +71,7 @@ internal sealed class QueuedReads(Turn turn, RaftLog log)
     public void Expire()
     {
         var due = 0;
-        while (due < _reads.Count && _reads[due].Deadline <= turn.Now)
+        while (due < _reads.Count && Grace.Of(_reads[due].Deadline) <= turn.Now)
             Fail(_reads[due++]);
         _reads.RemoveRange(0, due);
     }

@@ -63,6 +63,8 @@ internal sealed class RosterCommittee : Committee
             _progress.Acknowledge(bond.Member, index);
     }
 
+    public override void OnSignOfLife(BondView bond) => _progress.Heard(bond.Member, _turn.Now, round: 0);
+
     public override void OnGone(BondView bond)
     {
         if (_rosters.Current?.Contains(bond.Member) != true)

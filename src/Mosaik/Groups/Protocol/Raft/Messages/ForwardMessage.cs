@@ -2,7 +2,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>A call on its way to the leader, or its answer. Carries no term.</summary>
+/// <summary>A call on its way to the leader, or its answer.</summary>
 internal abstract record ForwardMessage
 {
     private ForwardMessage()
@@ -39,7 +39,11 @@ internal abstract record ForwardMessage
             Kind.QueryResponse => ReadResponse(ref reader, message),
             _ => null,
         };
-        return value is not null && MessageTail.TryRead(ref reader, isExtended, out _) ? value : null;
+        if (value is null || !MessageTail.TryRead(ref reader, isExtended, out var tail))
+            return null;
+        if (value is Command command)
+            command.Term = tail.Term;
+        return value;
     }
 
     private static Command? ReadCommand(scoped ref PostcardReader reader, ReadOnlyMemory<byte> message)
@@ -82,7 +86,11 @@ internal abstract record ForwardMessage
     }
 
     /// <summary>Commands to append, without kind bytes; an id when an acknowledgement is wanted.</summary>
-    internal sealed record Command(List<ReadOnlyMemory<byte>> Commands, ulong? RequestId) : ForwardMessage;
+    internal sealed record Command(List<ReadOnlyMemory<byte>> Commands, ulong? RequestId) : ForwardMessage
+    {
+        /// <summary>The only term in which they may be appended; null = any.</summary>
+        public Term? Term { get; set; }
+    }
 
     /// <summary>Where they were appended.</summary>
     internal sealed record CommandAck(ulong RequestId, LogRange Assigned) : ForwardMessage;

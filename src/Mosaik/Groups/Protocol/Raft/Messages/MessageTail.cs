@@ -17,15 +17,19 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     private const ulong RoundType = 0x11;
     private const ulong SuccessorType = 0x14;
     private const ulong PartType = 0x16;
+    private const ulong TermType = 0x18;
 
     /// <summary>The most bytes <see cref="Write"/> takes.</summary>
-    public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartInfo.MaxLength;
+    public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartInfo.MaxLength + 2 + 10;
 
     /// <summary>Who is to lead instead of a leader that leaves.</summary>
     public PeerId? Successor { get; init; }
 
     /// <summary>The sender's part of the network. Never behind entries.</summary>
     public PartInfo? Part { get; init; }
+
+    /// <summary>The term whose leader a forwarded call is meant for.</summary>
+    public Term? Term { get; init; }
 
     public void Write(ref PostcardWriter writer)
     {
@@ -36,13 +40,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
         }
 
         if (Round is { } round)
-        {
-            Span<byte> room = stackalloc byte[10];
-            var value = new PostcardWriter(room);
-            value.WriteUInt64(round);
-            writer.WriteUInt64(RoundType);
-            writer.WriteBytes(value.Written);
-        }
+            WriteNumber(ref writer, RoundType, round);
 
         if (Successor is { } successor)
         {
@@ -55,6 +53,9 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
             writer.WriteUInt64(PartType);
             part.Write(ref writer);
         }
+
+        if (Term is { } term)
+            WriteNumber(ref writer, TermType, term.Value);
     }
 
     /// <summary>Reads what is left of a message.</summary>
@@ -79,6 +80,15 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
         return true;
     }
 
+    private static void WriteNumber(ref PostcardWriter writer, ulong type, ulong number)
+    {
+        Span<byte> room = stackalloc byte[10];
+        var value = new PostcardWriter(room);
+        value.WriteUInt64(number);
+        writer.WriteUInt64(type);
+        writer.WriteBytes(value.Written);
+    }
+
     private bool TryTake(ulong type, ReadOnlySpan<byte> value, out MessageTail tail)
     {
         tail = this;
@@ -88,12 +98,12 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
                 return false;
             tail = this with { Lineage = lineage };
         }
-        else if (type == RoundType)
+        else if (type is RoundType or TermType)
         {
             var reader = new PostcardReader(value);
-            if (!reader.TryReadUInt64(out var round) || !reader.IsAtEnd)
+            if (!reader.TryReadUInt64(out var number) || !reader.IsAtEnd)
                 return false;
-            tail = this with { Round = round };
+            tail = type == RoundType ? this with { Round = number } : this with { Term = new Term(number) };
         }
         else if (type == SuccessorType)
         {

@@ -69,7 +69,7 @@ internal static class RaftFrames
         return Seal(frame, ref writer);
     }
 
-    public static SharedFrame ForwardCommand(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ulong? requestId)
+    public static SharedFrame ForwardCommand(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ulong? requestId, Term? term = null)
     {
         long size = MaxSmall;
         foreach (var command in commands)
@@ -83,6 +83,7 @@ internal static class RaftFrames
         writer.WriteOption(requestId is not null);
         if (requestId is { } id)
             writer.WriteUInt64(id);
+        new MessageTail { Term = term }.Write(ref writer);
         return Seal(frame, ref writer);
     }
 
