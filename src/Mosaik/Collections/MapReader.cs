@@ -51,6 +51,15 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
         }
     }
 
+    /// <summary>
+    /// From this call on, every time this node was in a part of a divided network whose history has given way, once its changes are merged:
+    /// what both parts have changed, and is not as this node had it any more.
+    /// </summary>
+    /// <param name="cancellationToken">Ends the enumeration.</param>
+    /// <returns>The divergences; can be enumerated once. Ends when the collection was left.</returns>
+    public IAsyncEnumerable<MapDivergence<TKey, TValue>> DivergencesAsync(CancellationToken cancellationToken = default) =>
+        Instance.Merger.ReportsAsync(static (report, missed) => new MapDivergence<TKey, TValue>(report, missed), cancellationToken);
+
     /// <summary>The entries of the state as it is now; later writes do not show.</summary>
     /// <returns>The entries.</returns>
     public IEnumerator<KeyValuePair<TKey, TValue>> GetEnumerator() => Snapshot().GetEnumerator();

@@ -25,6 +25,13 @@ public sealed partial class NetworkCollections
         return instance is null ? null : (instance.StoreId, _kinds.GetValue(instance, KindOf), instance.Types, instance.State.Items.Count);
     }
 
+    /// <summary>Whether a collection has changes of a history that has ended here, which are still to be written.</summary>
+    internal bool IsMerging(GroupId group)
+    {
+        lock (_lock)
+            return _open.TryGetValue(group, out var instance) && instance.Merger.IsMerging;
+    }
+
     /// <summary>Where the number of types does not tell the kind the machine's signature does, which follows from it.</summary>
     private string KindOf(CollectionInstance instance)
     {

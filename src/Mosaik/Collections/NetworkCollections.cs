@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol;
@@ -54,6 +55,7 @@ public sealed partial class NetworkCollections
         }
 
         await leaving.ConfigureAwait(false);
+        await instance.Merger.WhenEndedAsync().ConfigureAwait(false);
     }
 
     private CollectionHandle Open(
@@ -86,9 +88,11 @@ public sealed partial class NetworkCollections
                 {
                     Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name),
                 };
+                instance.Merger = new Merger(instance, rules, _context, _logger);
                 instance.Count(wish, 1);
-                instance.Group = _groups.Join(key, MachineOf(instance, rules(), signature, sync, capacity), group);
+                instance.Group = _groups.Join(key, MachineOf(instance, rules, signature, sync, capacity), group);
                 instance.Notice = new OfflineNotice(instance, _logger, _context.TimeProvider);
+                instance.Merger.Start();
                 _open[id] = instance;
                 CollectionsLog.Opened(_logger, kind.Name, store, string.Join(", ", names), id);
             }
@@ -111,12 +115,15 @@ public sealed partial class NetworkCollections
     }
 
     private CollectionMachine MachineOf(
-        CollectionInstance instance, CollectionCore rules, UniqueId signature, UniqueId sync, ulong? capacity)
+        CollectionInstance instance, Func<CollectionCore> rules, UniqueId signature, UniqueId sync, ulong? capacity)
     {
         const int ReplayGuard = 10;
         var options = instance.Options.Sync;
-        var replica = new Replica(rules, _context.LocalId, _context.TimeProvider.GetUtcNow, ReplayGuard * options.SnapshotTtl)
+        var replica = new Replica(rules(), _context.LocalId, _context.TimeProvider.GetUtcNow, ReplayGuard * options.SnapshotTtl)
         {
+            History = instance.Options is { Safety.Digest: null, IsPlain: false }
+                ? new History(rules, _context.LocalId, options, instance.Merger)
+                : null,
             Publish = instance.Publish,
             Watch = instance.Metrics,
         };

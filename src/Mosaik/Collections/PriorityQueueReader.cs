@@ -83,6 +83,10 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
         }
     }
 
+    /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
+    public IAsyncEnumerable<PriorityQueueDivergence<TPriority, TKey, TValue>> DivergencesAsync(CancellationToken cancellationToken = default) =>
+        Instance.Merger.ReportsAsync(static (report, missed) => new PriorityQueueDivergence<TPriority, TKey, TValue>(report, missed), cancellationToken);
+
     /// <summary>The entries of the state as it is now, the lowest priority first; later writes do not show.</summary>
     /// <returns>The entries.</returns>
     public IEnumerator<PriorityEntry<TPriority, TKey, TValue>> GetEnumerator() => Snapshot().GetEnumerator();

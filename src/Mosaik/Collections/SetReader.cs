@@ -50,6 +50,10 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
         }
     }
 
+    /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
+    public IAsyncEnumerable<CollectionDivergence> DivergencesAsync(CancellationToken cancellationToken = default) =>
+        Instance.Merger.ReportsAsync(static (report, missed) => new CollectionDivergence(report, missed), cancellationToken);
+
     /// <summary>The elements of the state as it is now; later writes do not show.</summary>
     /// <returns>The elements.</returns>
     public IEnumerator<T> GetEnumerator() => Snapshot().GetEnumerator();

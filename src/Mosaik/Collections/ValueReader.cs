@@ -41,6 +41,10 @@ public abstract class ValueReader<T> : CollectionReader
         }
     }
 
+    /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
+    public IAsyncEnumerable<ValueDivergence<T>> DivergencesAsync(CancellationToken cancellationToken = default) =>
+        Instance.Merger.ReportsAsync(static (report, missed) => new ValueDivergence<T>(report, missed), cancellationToken);
+
     private protected static Optional<T> ValueOf(CollectionState state) =>
         state.Items.Count > 0 ? new Optional<T>(Stored.Value<T>(state.Items[0], 0)) : default;
 }

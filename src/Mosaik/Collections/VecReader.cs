@@ -57,6 +57,10 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
         }
     }
 
+    /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
+    public IAsyncEnumerable<VecDivergence<T>> DivergencesAsync(CancellationToken cancellationToken = default) =>
+        Instance.Merger.ReportsAsync(static (report, missed) => new VecDivergence<T>(report, missed), cancellationToken);
+
     /// <summary>The elements of the state as it is now; later writes do not show.</summary>
     /// <returns>The elements.</returns>
     public IEnumerator<T> GetEnumerator() => Snapshot().GetEnumerator();

@@ -48,6 +48,9 @@ internal sealed class CollectionNode
     /// <summary>What its handle showed last.</summary>
     public CollectionState? LastSeen { get; set; }
 
+    /// <summary>Whether it has changes of a history that has ended, and they are not written again yet.</summary>
+    public bool IsMerging => Handle is { } handle && Network?.Collections.IsMerging(handle.GroupId) == true;
+
     /// <summary>Whether something is being done to it.</summary>
     public bool IsBusy { get; set; }
 

@@ -105,7 +105,7 @@ internal sealed class CollectionsWorld : NodeWorld
     {
         CollectionNode[] members = [.. Members];
         var first = new Sight("", members[0].Handle!.State, Plan.Subject.See(members[0].Handle!)); // members have it
-        return Array.TrueForAll(members, m => m.Handle!.When.Online().IsMet && m.Handle.State.Revision == first.State.Revision) // as above
+        return Array.TrueForAll(members, m => m.Handle!.When.Online().IsMet && !m.IsMerging && m.Handle.State.Revision == first.State.Revision) // as above
             && Array.TrueForAll(members, m => first.IsSame(m.Handle!.State)); // as above
     }
 

@@ -24,7 +24,7 @@ public sealed class MeetingTests
             await world.DelayAsync(TimeSpan.FromMinutes(2));
             await first.When.Online();
             await second.When.Reaches(await first.SetAsync("carl", 1));
-            Assert.Equal(2, first.Count);
+            Assert.Equal(["ann", "bob", "carl"], first.Keys.Order());
             Assert.Equal(first, second);
         });
     }

@@ -71,7 +71,7 @@ public sealed class PartitionTests
             await world.DelayAsync(60);
             Assert.True(next.IsCompleted && updated.IsMet);
             Assert.Equal(("lost, too", "kept"), (updates.Current.Old.Value, updates.Current.Value.Value));
-            Assert.Equal(revision, lost.Revision); // the fetched state has the request for it behind the other write
+            Assert.Equal(revision, updates.Current.Revision); // the fetched state has the request for it behind the other write
         });
     }
 
@@ -93,7 +93,7 @@ public sealed class PartitionTests
             await world.Nodes.DiscoverAsync(first, second);
             await world.DelayAsync(60);
             await world.OnlineAsync(few);
-            Assert.DoesNotContain("lost", few);
+            Assert.Equal("lost", few[^1]); // appended again
             Assert.Single(log.Lines, l => l.Id == 4038);
         });
     }
@@ -125,7 +125,7 @@ public sealed class PartitionTests
             world.Nodes.Transports.Links.Heal();
             await world.DelayAsync(60);
             await world.OnlineAsync(few);
-            Assert.DoesNotContain("lost", few);
+            Assert.Equal(["lost", "lost, too"], few.TakeLast(2)); // appended again
             var (_, _, text) = Assert.Single(log.Lines, l => l.Id == 4038);
             Assert.Matches($@"from \(\d+,{common.Value + 2}\) to \(\d+,{common.Value}\),", text);
         });

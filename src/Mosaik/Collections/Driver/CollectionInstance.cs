@@ -41,6 +41,9 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     /// <summary>Its metrics. Set before anybody sees the instance.</summary>
     public CollectionMetrics Metrics { get; set; } = null!; // see the summary
 
+    /// <summary>Merges what parts of a divided network have written. Set before anybody sees the instance.</summary>
+    public Merger Merger { get; set; } = null!; // see the summary
+
     /// <summary>What it says about itself. Set before anybody sees the instance.</summary>
     public OfflineNotice Notice { get; set; } = null!; // see the summary
 

@@ -14,6 +14,8 @@ internal sealed class CollectionMetrics : ISyncWatch
     private readonly GuardedCounter _served;
     private readonly GuardedCounter _sessions;
     private readonly GuardedCounter _bytes;
+    private readonly GuardedCounter _merged;
+    private readonly GuardedCounter _contested;
     private readonly GuardedHistogram _duration;
     private readonly TagList _labels;
     private readonly ILogger _logger;
@@ -27,12 +29,21 @@ internal sealed class CollectionMetrics : ISyncWatch
         _served = meter.CreateCounter<long>("mosaik.collections.syncs.started", null, "Snapshots offered to other members.");
         _sessions = meter.CreateCounter<long>("mosaik.collections.sync.sessions", null, "Times this node was behind and asked for one.");
         _bytes = meter.CreateCounter<long>("mosaik.collections.sync.bytes", "By", "Items received in snapshots.");
+        _merged = meter.CreateCounter<long>("mosaik.collections.merged", null, "Changes of this part of a divided network that were merged.");
+        _contested = meter.CreateCounter<long>("mosaik.collections.contested", null, "Those that gave way to changes of another part.");
         _duration = meter.CreateHistogram(
             "mosaik.collections.sync.duration", "s", "From the request to the state.", tags: null, GuardedHistogram.Seconds);
     }
 
     /// <summary>A state was published.</summary>
     public void Size(int items) => _size.Record(items, _labels);
+
+    /// <summary>A merge has ended.</summary>
+    public void Merged(int merged, int contested)
+    {
+        _merged.Add(merged, _labels);
+        _contested.Add(contested, _labels);
+    }
 
     /// <inheritdoc/>
     public void Offered() => _served.Add(1, _labels);

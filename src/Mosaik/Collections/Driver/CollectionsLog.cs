@@ -34,4 +34,23 @@ internal static partial class CollectionsLog
         "{Type}.{Member} can be changed, and all readers share the keys they read: who changes one hides its entry from the "
         + "others. Make it init-only.")]
     public static partial void MutableKey(ILogger logger, string type, string member);
+
+    [LoggerMessage(5007, LogLevel.Warning,
+        "{Store:S}: the network was divided, and the history of the others goes on. {Merged} changes made in this part are merged into it; "
+        + "{Contested} gave way, because the others have changed the same.")]
+    public static partial void Merged(ILogger logger, StoreId store, int merged, int contested);
+
+    [LoggerMessage(5008, LogLevel.Information,
+        "{Store:S}: this node has found no other member, and begins the collection alone. If others have it, what is written here is merged "
+        + "with theirs when they meet.")]
+    public static partial void BeganAlone(ILogger logger, StoreId store);
+
+    [LoggerMessage(5009, LogLevel.Warning,
+        "{Store:S}: this node cannot tell how the collection was when the network was divided. Earlier changes of its part are lost, unless "
+        + "another member of it has merged them.")]
+    public static partial void MergedInPart(ILogger logger, StoreId store);
+
+    [LoggerMessage(5010, LogLevel.Warning,
+        "{Store:S} was left in the middle of a merge. The remaining changes of this part are lost, unless another member of it goes on.")]
+    public static partial void LeftWhileMerging(ILogger logger, StoreId store);
 }

@@ -5,4 +5,8 @@ namespace Mosaik.Collections.Persistent;
 /// <param name="Before">What was there; null = nothing.</param>
 /// <param name="After">What is there; null = nothing.</param>
 internal readonly record struct TreeChange<T>(T? Before, T? After)
-    where T : class;
+    where T : class
+{
+    /// <summary>One that is there.</summary>
+    public T Either => After ?? Before!; // they differ
+}

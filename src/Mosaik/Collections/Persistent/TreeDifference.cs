@@ -9,9 +9,13 @@ internal static class TreeDifference
     /// <param name="order">The order of items with equal ranks; 0 = one takes the place of the other.</param>
     /// <typeparam name="T">The items.</typeparam>
     public static List<TreeChange<T>> Between<T>(Tree<T> before, Tree<T> after, Comparison<T> order)
+        where T : class => [.. Enumerate(before, after, order)];
+
+    /// <summary>The same one by one.</summary>
+    /// <inheritdoc cref="Between"/>
+    public static IEnumerable<TreeChange<T>> Enumerate<T>(Tree<T> before, Tree<T> after, Comparison<T> order)
         where T : class
     {
-        var changes = new List<TreeChange<T>>();
         var (old, now) = (new TreeWalk<T>(before), new TreeWalk<T>(after));
         while (!old.IsAtEnd || !now.IsAtEnd)
         {
@@ -30,10 +34,8 @@ internal static class TreeDifference
             else if (place >= 0 && now.Height > 0)
                 now.Open();
             else
-                Take(ref old, ref now, place, changes);
+                yield return Take(ref old, ref now, place);
         }
-
-        return changes;
     }
 
     /// <summary>The first position at which two trees differ; null = nowhere.</summary>
@@ -86,13 +88,14 @@ internal static class TreeDifference
             now.Open();
     }
 
-    private static void Take<T>(ref TreeWalk<T> old, ref TreeWalk<T> now, int place, List<TreeChange<T>> changes)
+    private static TreeChange<T> Take<T>(ref TreeWalk<T> old, ref TreeWalk<T> now, int place)
         where T : class
     {
-        changes.Add(new TreeChange<T>(place <= 0 ? old.First : null, place >= 0 ? now.First : null));
+        var change = new TreeChange<T>(place <= 0 ? old.First : null, place >= 0 ? now.First : null);
         if (place <= 0)
             old.Skip();
         if (place >= 0)
             now.Skip();
+        return change;
     }
 }

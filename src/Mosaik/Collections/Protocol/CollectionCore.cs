@@ -9,7 +9,7 @@ namespace Mosaik.Collections.Protocol;
 /// Nothing but commands has an influence: no clock, no hash code, no culture. Changes are made in place until
 /// <see cref="Freeze"/>, which costs nothing; so a batch of commands is one new state.
 /// </remarks>
-internal abstract class CollectionCore
+internal abstract partial class CollectionCore
 {
     /// <summary>The items as they are now.</summary>
     protected TreeEditor<StoredItem> Items { get; } = new();

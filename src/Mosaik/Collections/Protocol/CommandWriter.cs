@@ -77,6 +77,17 @@ internal ref struct CommandWriter : IDisposable
             Value(value.Value!); // a nullable number may be null, and has a form for that
     }
 
+    /// <summary>A part of an item, as it is.</summary>
+    public void Part(StoredItem item, int part) => _writer.WriteBytes(item.Part(part));
+
+    /// <summary>The same, or none where there is no item.</summary>
+    public void OptionalPart(StoredItem? item, int part)
+    {
+        _writer.WriteOption(item is not null);
+        if (item is not null)
+            Part(item, part);
+    }
+
     /// <summary>Who asks for a snapshot, and when: to the millisecond.</summary>
     public void Request(SnapshotRequest request)
     {

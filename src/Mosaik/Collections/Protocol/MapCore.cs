@@ -39,6 +39,15 @@ internal sealed class MapCore(ValueForm keys, ValueForm values) : KeyedCore(keys
     }
 
     /// <inheritdoc/>
+    public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
+        CommandWriter.Encode((uint)Command.CompareExchange, (expected, replacement), static (ref w, a) =>
+        {
+            w.Part((a.expected ?? a.replacement)!, 0); // they differ
+            w.OptionalPart(a.expected, 1);
+            w.OptionalPart(a.replacement, 1);
+        });
+
+    /// <inheritdoc/>
     protected override bool Run(uint variant, ref CommandReader command)
     {
         switch ((Command)variant)

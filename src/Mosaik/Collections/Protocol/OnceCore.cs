@@ -26,6 +26,10 @@ internal sealed class OnceCore(ValueForm values) : CollectionCore
     }
 
     /// <inheritdoc/>
+    public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
+        CommandWriter.Encode((uint)Command.Write, (replacement ?? expected)!, static (ref w, item) => w.Part(item, 0)); // they differ
+
+    /// <inheritdoc/>
     protected override bool Run(uint variant, ref CommandReader command)
     {
         var item = ReadItem(ref command, out _);

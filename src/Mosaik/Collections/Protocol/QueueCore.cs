@@ -88,6 +88,44 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
     }
 
     /// <inheritdoc/>
+    public override void Restore(CollectionState state)
+    {
+        base.Restore(state);
+        _byPriority.Reset(state.ByPriority);
+    }
+
+    /// <inheritdoc/>
+    public override void Put(StoredItem key, StoredItem? item)
+    {
+        if (item is QueueItem entry)
+            Set(entry);
+        else if (Find(key.KeyBytes) is { } gone)
+            Remove(gone);
+    }
+
+    /// <inheritdoc/>
+    public override byte[] Exchange(StoredItem? expected, StoredItem? replacement)
+    {
+        if (expected is not null && (replacement is null || expected.Part(0).SequenceEqual(replacement.Part(0))))
+        {
+            return CommandWriter.Encode((uint)Command.CompareExchangeValue, (expected, replacement), static (ref w, a) =>
+            {
+                w.Part(a.expected, 1);
+                w.Part(a.expected, 2);
+                w.OptionalPart(a.replacement, 2);
+            });
+        }
+
+        // No command compares priorities, or asks that a key is new.
+        return CommandWriter.Encode((uint)Command.Set, replacement!, static (ref w, item) => // they differ
+        {
+            w.Part(item, 0);
+            w.Part(item, 1);
+            w.Part(item, 2);
+        });
+    }
+
+    /// <inheritdoc/>
     protected override bool Run(uint variant, ref CommandReader command)
     {
         switch ((Command)variant)

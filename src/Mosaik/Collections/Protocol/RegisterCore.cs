@@ -32,6 +32,14 @@ internal sealed class RegisterCore(ValueForm values) : CollectionCore
     }
 
     /// <inheritdoc/>
+    public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
+        CommandWriter.Encode((uint)Command.CompareExchange, (expected, replacement), static (ref w, a) =>
+        {
+            w.OptionalPart(a.expected, 0);
+            w.OptionalPart(a.replacement, 0);
+        });
+
+    /// <inheritdoc/>
     protected override bool Run(uint variant, ref CommandReader command)
     {
         switch ((Command)variant)

@@ -1,4 +1,5 @@
 using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Collections.Protocol.Sync;
 using Mosaik.Groups;
 using Mosaik.Primitives;
@@ -19,6 +20,9 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
     /// <summary>The rules.</summary>
     public CollectionCore Core => core;
 
+    /// <summary>What merging needs; null where nothing is ever taken back, or nothing merged.</summary>
+    public History? History { get; init; }
+
     /// <summary>Is told about snapshots.</summary>
     public ISyncWatch? Watch { get; set; }
 
@@ -34,16 +38,23 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
         var index = first.Index.Value;
         for (var i = 0; i < commands.Length; i++)
         {
+            var asked = core.Apply(commands[i]);
+            History?.OnCommand(commands[i], asked, core);
+
             // The state right after the request, whatever else is in the batch: so all members offer the same.
-            if (core.Apply(commands[i]) is { } request && request.Requester != self
-                && (clock() - request.RequestedAt).Duration() <= replayGuard)
-                _taken.Add(new TakenSnapshot(
-                    request.Requester, new LogCursor(first.Term, new LogIndex(index)), core.Freeze(index).Items));
+            if (asked is { } request && request.Requester != self && (clock() - request.RequestedAt).Duration() <= replayGuard)
+            {
+                var anchor = new LogCursor(first.Term, new LogIndex(index));
+                _taken.Add(new TakenSnapshot(request.Requester, anchor, core.FreezeItems(), History?.Ancestry.At(anchor)));
+            }
+
             areDone[i] = core.IsDone;
             index++;
         }
 
-        Publish?.Invoke(core.Freeze(index - 1));
+        var state = core.Freeze(index - 1);
+        state = History?.OnState(state, first.Term) ?? state;
+        Publish?.Invoke(state);
     }
 
     /// <summary>The snapshots since the last call.</summary>
@@ -59,9 +70,14 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
     public byte[] Ask(PeerId requester) => core.Encode(new SnapshotRequest(requester, clock()));
 
     /// <summary>Replaces the state by that of a snapshot.</summary>
-    public void Install(Tree<StoredItem> items, LogIndex index)
+    /// <param name="items">Its items.</param>
+    /// <param name="anchor">Its place in the log.</param>
+    /// <param name="installation">What <see cref="History"/> has made of it.</param>
+    public void Install(Tree<StoredItem> items, LogCursor anchor, Installation? installation = null)
     {
         core.Load(items);
-        Publish?.Invoke(core.Freeze(index.Value));
+        var state = core.Freeze(anchor.Index.Value);
+        state = History?.OnInstalled(state, anchor, installation) ?? state;
+        Publish?.Invoke(state);
     }
 }

@@ -35,6 +35,11 @@ internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
     }
 
     /// <inheritdoc/>
+    public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) => replacement is null
+        ? CommandWriter.EncodeMany<StoredItem>((uint)Command.Remove, [expected!], static (ref w, item) => w.Part(item, 0)) // they differ
+        : CommandWriter.Encode((uint)Command.Add, replacement, static (ref w, item) => w.Part(item, 0));
+
+    /// <inheritdoc/>
     protected override bool Run(uint variant, ref CommandReader command)
     {
         switch ((Command)variant)

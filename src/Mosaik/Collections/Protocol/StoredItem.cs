@@ -26,6 +26,10 @@ internal abstract class StoredItem
     /// <summary>The order of items whose keys have the same rank.</summary>
     public static int CompareKeys(StoredItem one, StoredItem other) => one.KeyBytes.SequenceCompareTo(other.KeyBytes);
 
+    /// <summary>Whether two have the same bytes, or both are nothing.</summary>
+    public static bool AreSame(StoredItem? one, StoredItem? other) =>
+        ReferenceEquals(one, other) || (one is not null && other is not null && one.Bytes.SequenceEqual(other.Bytes));
+
     /// <summary>A part without its length.</summary>
     public ReadOnlySpan<byte> Part(int index)
     {

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 
@@ -9,5 +10,6 @@ namespace Mosaik.Collections.Protocol;
 /// <param name="Requester">Who asked for them.</param>
 /// <param name="Anchor">The place: that of the request itself, which is contained.</param>
 /// <param name="Items">The items.</param>
+/// <param name="Ancestry">What they have come from, where that is kept.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct TakenSnapshot(PeerId Requester, LogCursor Anchor, Tree<StoredItem> Items);
+internal readonly record struct TakenSnapshot(PeerId Requester, LogCursor Anchor, Tree<StoredItem> Items, Ancestry? Ancestry);

@@ -81,10 +81,14 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
     }
 
     /// <summary>What differs from an earlier state, or from nothing.</summary>
-    internal IReadOnlyList<EntryChange<TKey, TValue>> ChangesSince(MapSnapshot<TKey, TValue>? before)
+    internal IReadOnlyList<EntryChange<TKey, TValue>> ChangesSince(MapSnapshot<TKey, TValue>? before) =>
+        ChangesOf(TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys));
+
+    /// <summary>Differences with their types.</summary>
+    internal static IReadOnlyList<EntryChange<TKey, TValue>> ChangesOf(IEnumerable<TreeChange<StoredItem>> differences)
     {
         var changes = new List<EntryChange<TKey, TValue>>();
-        foreach (var (old, now) in TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys))
+        foreach (var (old, now) in differences)
         {
             if (old is not null && now is not null && old.Part(1).SequenceEqual(now.Part(1)))
                 continue; // written again

@@ -77,10 +77,14 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
 
     /// <summary>What differs from an earlier state, or from nothing.</summary>
     internal IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> ChangesSince(
-        PriorityQueueSnapshot<TPriority, TKey, TValue>? before)
+        PriorityQueueSnapshot<TPriority, TKey, TValue>? before) =>
+        ChangesOf(TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys));
+
+    /// <summary>Differences with their types.</summary>
+    internal static IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> ChangesOf(IEnumerable<TreeChange<StoredItem>> differences)
     {
         var changes = new List<PriorityChange<TPriority, TKey, TValue>>();
-        foreach (var (old, now) in TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys))
+        foreach (var (old, now) in differences)
         {
             if (old is not null && now is not null && old.Bytes.SequenceEqual(now.Bytes))
                 continue; // written again

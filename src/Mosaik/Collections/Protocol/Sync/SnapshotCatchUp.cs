@@ -1,3 +1,4 @@
+using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Messages;
@@ -37,6 +38,9 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
     private TimeSpan _wait = FirstWait;
     private bool _isDone;
 
+    // All items of the chosen snapshot, while they are compared with the own ones.
+    private Installation? _fetched;
+
     public SnapshotCatchUp(
         ISyncHost host, Replica replica, SnapshotSyncOptions options, BondView leader, in AppendEntries first)
     {
@@ -49,7 +53,7 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
     }
 
     /// <inheritdoc/>
-    public TimeSpan NextDeadline => _chosen is null ? _askAt : _parts.NextDeadline(_host.Now);
+    public TimeSpan NextDeadline => _fetched is not null ? _host.Now : _chosen is null ? _askAt : _parts.NextDeadline(_host.Now);
 
     /// <inheritdoc/>
     public void Buffer(in AppendEntries message)
@@ -78,6 +82,13 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
     {
         if (_isDone)
             return;
+        if (_fetched is not null)
+        {
+            // Entries of an honest leader may stand anywhere where there is no roster, and only there the comparison takes turns.
+            _ = TryFinish();
+            return;
+        }
+
         ExpireFetches(now);
         if (_chosen is null && now >= _askAt)
         {
@@ -95,7 +106,7 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
     {
         var isGood = SnapshotMessage.Read(message, sender.IsExtended) switch
         {
-            _ when _isDone => true,
+            _ when _isDone || _fetched is not null => true,
             SnapshotMessage.Offer offer => OnOffer(sender, offer),
             SnapshotMessage.Chunk chunk => OnChunk(sender, chunk),
             SnapshotMessage.Unavailable gone => OnUnavailable(sender, gone),
@@ -131,6 +142,7 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
         else if (known.Count != offer.Count || !RosterAt.AreSame(known.Roster, offer.Roster))
             return true; // another state under the same place; the first one counts
         known.Sources.Add(sender.Peer);
+        known.Ancestry ??= offer.Ancestry;
         if (_chosen is null || (_chosen.IsOfRust && sender.IsExtended))
             Choose(known); // from many at once, and checked
         return _chosen != known || known.Count > 0 || TryInstall();
@@ -157,7 +169,7 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
 
     private void Choose(SnapshotOffer? offer)
     {
-        _chosen = offer;
+        (_chosen, _fetched) = (offer, null);
         BeginFetching();
     }
 
@@ -173,7 +185,7 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
 
     private void ReplaceIfDead()
     {
-        if (_chosen is { Sources.Count: 0 })
+        if (_chosen is { Sources.Count: 0 } && _fetched is null)
             ChooseAgain();
     }
 
@@ -197,10 +209,22 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
             return true;
         }
 
+        // A Rust member names no founding, but who leads the first term has founded.
+        var lineage = _lineage ?? (!_leader.IsExtended && _host.Term == Term.One ? Lineage.Of(_leader.Member) : null);
+        _fetched = _replica.History?.Prepare(_host, state, chosen.Anchor, chosen.Ancestry, lineage, _shared)
+            ?? new Installation(state, []) { Shared = _shared };
+        return TryFinish();
+    }
+
+    private bool TryFinish()
+    {
+        if (_chosen is not { } chosen || _fetched is not { } fetched || !fetched.TryFinish())
+            return true;
         _isDone = true;
-        _replica.Install(state, chosen.Anchor.Index);
+        _replica.History?.Leave(_host, fetched);
+        _replica.Install(fetched.Items, chosen.Anchor, fetched);
         _replica.Watch?.Installed(_host.Now - _beganAt, chosen.Count);
-        _host.Install(_leader, chosen.Anchor, _lineage, chosen.Roster?.In(_host.Settings.Voters), _shared);
+        _host.Install(_leader, chosen.Anchor, _lineage, chosen.Roster?.In(_host.Settings.Voters), fetched.Shared);
         return _host.TryComplete(
             _leader, chosen.Anchor.Index, _buffer.Messages.Where(m => m.EndIndex > chosen.Anchor.Index), _buffer.LeaderCommit);
     }

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking.Frames;
@@ -11,6 +12,7 @@ namespace Mosaik.Collections.Protocol.Sync;
 internal abstract record SnapshotMessage
 {
     private const ulong RosterType = 0x13;
+    private const ulong AncestryType = 0x15;
     private const int MaxSmall = 96;
 
     private SnapshotMessage()
@@ -39,9 +41,10 @@ internal abstract record SnapshotMessage
         switch ((Kind)kind)
         {
             case Kind.Offer:
-                RosterAt? roster = null;
-                return reader.TryReadUInt64(out var count) && count <= int.MaxValue && (!isExtended || TryReadRoster(ref reader, out roster))
-                    ? new Offer(anchor, (int)count, roster)
+                var (roster, ancestry) = (default(RosterAt), default(Ancestry));
+                return reader.TryReadUInt64(out var count) && count <= int.MaxValue
+                    && (!isExtended || TryReadTail(ref reader, anchor, out roster, out ancestry))
+                    ? new Offer(anchor, (int)count, roster, ancestry)
                     : null;
             case Kind.Fetch:
                 return reader.TryReadUInt64(out var start) && reader.TryReadUInt64(out var end)
@@ -71,10 +74,11 @@ internal abstract record SnapshotMessage
     }
 
     /// <summary>Offers a snapshot.</summary>
-    public static SharedFrame OfferFrame(LogCursor anchor, int count, RosterAt? roster)
+    public static SharedFrame OfferFrame(LogCursor anchor, int count, RosterAt? roster, Ancestry? ancestry = null)
     {
         var entry = roster?.Encode() ?? default;
-        var frame = SharedFrame.Rent(MaxSmall + entry.Length);
+        var terms = ancestry?.Encode() ?? default;
+        var frame = SharedFrame.Rent(MaxSmall + entry.Length + terms.Length);
         var writer = Begin(frame, Kind.Offer);
         anchor.Write(ref writer);
         writer.WriteCount(count);
@@ -82,6 +86,12 @@ internal abstract record SnapshotMessage
         {
             writer.WriteUInt64(RosterType);
             writer.WriteBytes(entry.Span);
+        }
+
+        if (ancestry is not null)
+        {
+            writer.WriteUInt64(AncestryType);
+            writer.WriteBytes(terms.Span);
         }
 
         return RaftFrames.Seal(frame, ref writer);
@@ -138,14 +148,16 @@ internal abstract record SnapshotMessage
             : null;
     }
 
-    private static bool TryReadRoster(scoped ref PostcardReader reader, out RosterAt? roster)
+    private static bool TryReadTail(scoped ref PostcardReader reader, LogCursor anchor, out RosterAt? roster, out Ancestry? ancestry)
     {
-        roster = null;
+        (roster, ancestry) = (null, null);
         while (!reader.IsAtEnd)
         {
             if (!reader.TryReadUInt64(out var type) || !reader.TryReadBytes(out var value))
                 return false;
             if (type == RosterType && (roster is not null || !RosterAt.TryRead(value, out roster)))
+                return false;
+            if (type == AncestryType && (ancestry is not null || (ancestry = Ancestry.Read(value))?.Last != anchor))
                 return false;
         }
 
@@ -156,7 +168,7 @@ internal abstract record SnapshotMessage
     internal sealed record Request(LogCursor? Last, UniqueId? Lineage) : SnapshotMessage;
 
     /// <summary>Here is one.</summary>
-    internal sealed record Offer(LogCursor Anchor, int Count, RosterAt? Roster) : SnapshotMessage;
+    internal sealed record Offer(LogCursor Anchor, int Count, RosterAt? Roster, Ancestry? Ancestry = null) : SnapshotMessage;
 
     /// <summary>Give me these items of it; the end is not included.</summary>
     internal sealed record Fetch(LogCursor Anchor, ulong Start, ulong End) : SnapshotMessage;

@@ -1,3 +1,4 @@
+using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 
@@ -19,6 +20,9 @@ internal sealed class SnapshotOffer(LogCursor anchor, int count, RosterAt? roste
 
     /// <summary>The roster it stands on.</summary>
     public RosterAt? Roster => roster;
+
+    /// <summary>What it has come from, if a member has said so.</summary>
+    public Ancestry? Ancestry { get; set; }
 
     /// <summary>The members that offer it, ascending.</summary>
     public SortedSet<PeerId> Sources { get; } = [];

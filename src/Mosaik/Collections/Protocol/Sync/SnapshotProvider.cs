@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
@@ -65,7 +66,8 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     public void Committed(LogCursor committed)
     {
         _tail.Advance(committed.Index);
-        foreach (var (requester, anchor, items) in replica.TakeSnapshots())
+        replica.History?.OnCommitted(host, _tail.SafeToPrune);
+        foreach (var (requester, anchor, items, ancestry) in replica.TakeSnapshots())
         {
             var roster = host.CommittedRosterEntry;
             if (roster?.Index > anchor.Index)
@@ -75,21 +77,20 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             if (host.Bonds.Find(requester) is not { } bond || (!bond.IsExtended && !CanServeRust(snapshot, bond)))
                 continue;
             snapshot.IsForRust |= !bond.IsExtended;
-            Offer(requester, snapshot, roster);
+            Offer(requester, snapshot, roster, bond.IsExtended ? ancestry : null);
         }
     }
 
     /// <inheritdoc/>
-    public void BondUp(BondView bond)
-    {
-        // Members that are behind ask.
-    }
+    public void BondUp(BondView bond) => replica.History?.Checkpoints.OnBack(bond.Peer, host.Now);
 
     /// <inheritdoc/>
     public void BondDown(BondView bond)
     {
         _askedAt.Remove(bond.Peer);
         _asked.Forget(bond);
+        if (!bond.HasDeparted)
+            replica.History?.Checkpoints.OnLost(bond.Peer, host.Now);
     }
 
     /// <inheritdoc/>
@@ -139,9 +140,9 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         Offer(requester.Peer, Retain(anchor, replica.Core.Freeze(anchor.Index.Value).Items), host.CommittedRosterEntry);
     }
 
-    private void Offer(PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, RosterEntry Entry)? roster)
+    private void Offer(PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, RosterEntry Entry)? roster, Ancestry? ancestry = null)
     {
-        host.Send(requester, SnapshotMessage.OfferFrame(snapshot.Anchor, snapshot.Count, RosterAt.Of(roster)));
+        host.Send(requester, SnapshotMessage.OfferFrame(snapshot.Anchor, snapshot.Count, RosterAt.Of(roster), ancestry));
         replica.Watch?.Offered();
     }
 

@@ -1,0 +1,151 @@
+using Mosaik.Collections.Persistent;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Primitives;
+
+namespace Mosaik.Collections.Protocol.Merging;
+
+/// <summary>
+/// What a replica remembers of its past, where parts of a divided network go on by themselves: so that its changes outlive its log when
+/// that of another part takes its place (docs/protocol/collections.md#merging).
+/// </summary>
+/// <param name="rules">Makes a core of the kind.</param>
+/// <param name="self">This node.</param>
+/// <param name="options">How much of the log is retained.</param>
+/// <param name="watch">Carries merges out.</param>
+internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotSyncOptions options, IMergeWatch watch)
+{
+    private CollectionState _state = CollectionState.Empty;
+    private long _bytes;
+    private Merge? _merge;
+
+    /// <summary>What the state has come from.</summary>
+    public Ancestry Ancestry { get; private set; } = Ancestry.Since(LogCursor.Zero);
+
+    /// <summary>States of the past.</summary>
+    public Checkpoints Checkpoints { get; } = new(options);
+
+    /// <summary>A command was applied to the replica's core.</summary>
+    public void OnCommand(byte[] command, SnapshotRequest? request, CollectionCore core)
+    {
+        _bytes += command.Length;
+        if (request is null)
+        {
+            if (_merge is { IsOver: false })
+                _merge.OnCommand(command, core.FreezeItems());
+        }
+        else if (MergeMarker.Of(request.Value, command) is { } marker)
+        {
+            Ancestry.Note(marker);
+            _merge?.OnMarker(marker, Ancestry.Merged);
+        }
+    }
+
+    /// <summary>Commands of a term have led to a state; returns what readers are to see.</summary>
+    public CollectionState OnState(CollectionState state, Term term)
+    {
+        Ancestry.Advance(new LogCursor(term, new LogIndex(state.Revision)));
+        return Show(state);
+    }
+
+    /// <summary>The log is about to be pruned up to an entry.</summary>
+    public void OnCommitted(ISyncHost host, LogIndex pruned) => Checkpoints.Advance(_state, _bytes, host.Log, pruned, host.Now);
+
+    /// <summary>Finds out what the own history has that a fetched state lacks.</summary>
+    /// <param name="host">The group, still with the own log.</param>
+    /// <param name="items">The state.</param>
+    /// <param name="anchor">Its place in the leader's log.</param>
+    /// <param name="theirs">What it has come from, if a member has said so.</param>
+    /// <param name="lineage">Its founding.</param>
+    /// <param name="bound">The last entry that both logs can have, if the leader has said so.</param>
+    public Installation Prepare(
+        ISyncHost host, Tree<StoredItem> items, LogCursor anchor, Ancestry? theirs, UniqueId? lineage, LogCursor? bound)
+    {
+        var founding = host.LineageToSend;
+        var isApart = founding is not null && lineage is not null && founding != lineage;
+        var found = isApart ? LogCursor.Zero : theirs is null ? null : Ancestry.LastShared(theirs);
+        var isCertain = isApart || (found is not null && !host.IsMixed);
+        var shared = found is null || bound?.Index < found.Value.Index ? bound : found;
+        var kept = host.KeptBefore(anchor, lineage, shared)?.Index;
+        var (parting, certain) = (kept ?? host.Committed.Index, isCertain ? (kept ?? host.Committed.Index).Value : default(ulong?));
+        if (kept is null && _merge is null)
+            return new Installation(items, []) { Ancestry = theirs, Shared = shared, Certain = certain };
+
+        // Where terms do not name entries nobody can say what is merged already.
+        var told = host.IsMixed ? null : theirs;
+        var unfinished = _merge is not null && told?.Merged.Covers(_merge.Scope.Lost) != true ? _merge : null;
+        var scope = ScopeOf(parting, founding, told, lineage, unfinished, isCertain || kept is null);
+        var merged = Math.Max(parting.Value, told is null ? 0 : Ancestry.LastIn(told.Merged, founding));
+        var core = rules();
+        Merge merge = core is VecCore ? new ElementMerge(core, self, scope) : new EntryMerge(core, self, scope);
+        var replay = new Replay(rules(), parting.Value, merged, items);
+        var steps = Compare(merge, replay, Checkpoints.From(parting.Value, host.Log, _state), items, unfinished);
+        return new Installation(items, steps) { Ancestry = theirs, Shared = shared, Certain = certain, Merge = merge };
+    }
+
+    /// <summary>The own log is about to be replaced.</summary>
+    public void Leave(ISyncHost host, Installation installation)
+    {
+        if (installation.Certain is { } shared)
+            Checkpoints.Rewind(shared, host.Log, host.Now);
+        else
+            Checkpoints.Clear();
+    }
+
+    /// <summary>The replica has another state; returns what readers are to see.</summary>
+    /// <param name="state">The state.</param>
+    /// <param name="anchor">Its place in the log.</param>
+    /// <param name="installation">What <see cref="Prepare"/> has made of it; null = nothing is known of its past, or of the own one.</param>
+    public CollectionState OnInstalled(CollectionState state, LogCursor anchor, Installation? installation)
+    {
+        if (installation is null)
+            Checkpoints.Clear();
+        Ancestry = installation?.Ancestry?.At(anchor) ?? Ancestry.Since(anchor);
+        if (installation?.Merge is { } merge)
+        {
+            if (_merge is { } earlier)
+            {
+                earlier.Overtake();
+                merge.Report.Include(earlier.Report);
+            }
+
+            watch.Began(_merge = merge);
+        }
+
+        return Show(state);
+    }
+
+    private MergeScope ScopeOf(LogIndex parting, UniqueId? founding, Ancestry? theirs, UniqueId? lineage, Merge? unfinished, bool isCertain)
+    {
+        if (theirs is null)
+            return new MergeScope(new(), new(), IsClaimed: false, isCertain);
+        var known = VersionVector.Union(theirs.Merged, theirs.After(default, lineage));
+        var lost = VersionVector.Union(Ancestry.Merged, unfinished?.Scope.Lost ?? new(), Ancestry.After(parting, founding)).Beyond(known);
+        var touched = VersionVector.Union(Ancestry.Claimed.Beyond(Ancestry.Merged).Beyond(known), lost);
+        return new MergeScope(lost, touched, theirs.Claimed.Beyond(theirs.Merged).Overlaps(lost), isCertain);
+    }
+
+    private IEnumerable<int> Compare(Merge merge, Replay replay, List<Stretch> stretches, Tree<StoredItem> theirs, Merge? unfinished)
+    {
+        foreach (var steps in replay.Run(stretches))
+            yield return steps;
+        merge.Report.IsComplete = merge.Scope.IsCertain && replay.IsExact;
+        foreach (var steps in merge.Compare(replay, _state, theirs, unfinished))
+            yield return steps;
+
+        // Entries that have changed nothing in the end are marked, too: a member that has only the first of them would bring their changes.
+        if (!merge.HasWork && merge.Scope.Lost.IsEmpty)
+            merge.End();
+    }
+
+    private CollectionState Show(CollectionState state)
+    {
+        _state = state;
+        if (_merge is not { } merge)
+            return state;
+        var preview = merge.IsOver ? null : merge.Preview(state.Revision);
+        watch.Previewed(state.Items, preview);
+        _merge = merge.IsOver ? null : merge;
+        return preview ?? state;
+    }
+}

@@ -1,0 +1,63 @@
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Collections.Protocol.Merging;
+
+/// <summary>
+/// An entry of the log by which members that merge take turns, and by which late ones know what is merged already
+/// (docs/protocol/collections.md#markers).
+/// </summary>
+/// <remarks>
+/// It is the one command that changes nothing in any kind: a request for a snapshot, too old to be answered. So members that know nothing
+/// of merging pass over it.
+/// </remarks>
+/// <param name="Kind">What it says.</param>
+/// <param name="Member">Who says so.</param>
+/// <param name="Entries">Which entries of other histories it is about; none where terms do not name them.</param>
+internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionVector Entries)
+{
+    private const ulong EntriesType = 0x17;
+
+    /// <summary>The marker that a request is; null for a true request.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="command">All of its command.</param>
+    public static MergeMarker? Of(SnapshotRequest request, ReadOnlySpan<byte> command)
+    {
+        var seconds = request.RequestedAt.ToUnixTimeSeconds();
+        if (seconds is < 0 or > (long)MergeMarkerKind.Done)
+            return null;
+        var fields = new CommandReader(command, isCheck: true);
+        _ = fields.Number();
+        _ = fields.Request();
+
+        // What follows a command is nobody's fault, and a Rust leader drops it.
+        var reader = new PostcardReader(command[fields.Position..]);
+        var entries = reader.TryReadUInt64(out var type) && type == EntriesType ? VersionVector.Read(ref reader) : null;
+        return new MergeMarker((MergeMarkerKind)seconds, request.Requester, entries ?? new VersionVector());
+    }
+
+    /// <summary>The command.</summary>
+    public byte[] Encode(CollectionCore rules)
+    {
+        var request = rules.Encode(new SnapshotRequest(Member, DateTimeOffset.FromUnixTimeSeconds((long)Kind)));
+        if (Entries.IsEmpty)
+            return request;
+        var writer = new PostcardWriter(new byte[1 + VersionVector.MaxLength]);
+        writer.WriteUInt64(EntriesType);
+        Entries.Write(ref writer);
+        return [.. request, .. writer.Written];
+    }
+}
+
+/// <summary>What a marker says; the numbers are on the wire.</summary>
+internal enum MergeMarkerKind
+{
+    /// <summary>It is this member's turn, unless it is another one's.</summary>
+    Claim = 0,
+
+    /// <summary>It is this member's turn, whoever had it.</summary>
+    Takeover = 1,
+
+    /// <summary>It has written everything.</summary>
+    Done = 2,
+}

@@ -1,0 +1,29 @@
+using Mosaik.Collections.Driver;
+using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Merging;
+using Mosaik.Postcard;
+
+namespace Mosaik.Collections;
+
+/// <summary>What has become of a single value that was written in a part of a divided network.</summary>
+/// <typeparam name="T">The value.</typeparam>
+public sealed class ValueDivergence<T> : CollectionDivergence
+{
+    internal ValueDivergence(MergeReport report, long missed)
+        : base(report, missed)
+    {
+        if (report.Contested is [.., var last])
+            (IsContested, Old, New) = (true, ValueOf(last.Before), ValueOf(last.After));
+    }
+
+    /// <summary>Whether both parts have changed the value.</summary>
+    public bool IsContested { get; }
+
+    /// <summary>If so, what this part had.</summary>
+    public Optional<T> Old { get; }
+
+    /// <summary>If so, what has taken its place.</summary>
+    public Optional<T> New { get; }
+
+    private static Optional<T> ValueOf(StoredItem? item) => item is null ? default : new Optional<T>(Stored.Value<T>(item, 0));
+}

@@ -1,0 +1,235 @@
+using Mosaik.Collections;
+using Mosaik.Tests.Networking;
+
+namespace Mosaik.Tests.Collections;
+
+/// <summary>What one part of a divided network alone has changed is there afterwards; what both have changed keeps the larger part's value.</summary>
+public sealed class MergeTests
+{
+    [Theory]
+    [InlineData(0), InlineData(1), InlineData(2)]
+    public void A_map_has_the_changes_of_both_parts_and_the_smaller_one_is_told_what_gave_way(int cut) => Split(
+        n => n.Collections.Map<string, int>("m"), cut,
+        before: map => map.SetManyAsync(Enumerable.Range(0, 9).Select(i => KeyValuePair.Create($"{i}", i))).AsTask(),
+        async (small, large, heal) =>
+        {
+            var (told, untold) = (FirstAsync(small.DivergencesAsync()), FirstAsync(large.DivergencesAsync()));
+            await small.SetManyAsync([new("small", 1), new("0", 10), new("4", 14), new("5", 15), new("7", 77), new("8", 8)]);
+            await small.RemoveManyAsync(["1", "6"]);
+            await large.SetManyAsync([new("large", 2), new("2", 22), new("4", 24), new("6", 26), new("7", 77), new("8", 28)]);
+            await large.RemoveManyAsync(["3", "5"]);
+            await heal();
+
+            Assert.All([small, large], map => Assert.Equal(
+                "0=10 2=22 4=24 5=15 6=26 7=77 8=28 large=2 small=1", string.Join(' ', map.Select(e => $"{e.Key}={e.Value}").Order())));
+            var divergence = await told;
+            Assert.Equal((5, true), (divergence.Merged, divergence.IsComplete));
+            Assert.Equal([new("4", 14, 24), new EntryChange<string, int>("6", default, 26)], divergence.Contested.OrderBy(c => c.Key));
+            Assert.False(untold.IsCompleted);
+        });
+
+    [Fact]
+    public void A_set_has_what_either_part_has_added_and_not_what_either_has_removed() => Split(
+        n => n.Collections.Set<int>("s"), 0, before: set => set.AddManyAsync([1, 2, 3]).AsTask(),
+        async (small, large, heal) =>
+        {
+            var told = FirstAsync(small.DivergencesAsync());
+            await small.AddManyAsync([4, 6]);
+            await small.RemoveAsync(1);
+            await large.AddManyAsync([5, 6]);
+            await large.RemoveAsync(2);
+            await heal();
+            Assert.All([small, large], set => Assert.Equal([3, 4, 5, 6], set.Order()));
+            Assert.Equal(3, (await told).Merged);
+        });
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void A_register_has_the_value_of_the_smaller_part_unless_the_larger_one_has_written(bool isContested) => Split(
+        n => n.Collections.Register<string>("r"), 1, before: register => register.WriteAsync("before").AsTask(),
+        async (small, large, heal) =>
+        {
+            var told = FirstAsync(small.DivergencesAsync());
+            await small.WriteAsync("small");
+            await large.WriteAsync(isContested ? "large" : "before");
+            await heal();
+            Assert.All([small, large], register => Assert.Equal(isContested ? "large" : "small", register.Value.Value));
+            var divergence = await told;
+            Assert.Equal(isContested ? (true, "small", "large") : (false, null, null), (divergence.IsContested, divergence.Old.Value, divergence.New.Value));
+        });
+
+    [Fact]
+    public void A_value_that_is_written_once_in_each_part_is_that_of_the_larger_one() => Split(
+        n => n.Collections.Once<string>("o"), 2, before: _ => Task.CompletedTask,
+        async (small, large, heal) =>
+        {
+            var told = FirstAsync(small.DivergencesAsync());
+            Assert.True(await small.TryWriteAsync("small") && await large.TryWriteAsync("large"));
+            await heal();
+            Assert.All([small, large], once => Assert.Equal("large", once.Value.Value));
+            Assert.Equal("small", (await told).Old.Value);
+        });
+
+    [Fact]
+    public void A_queue_has_the_entries_of_both_parts_as_far_as_there_is_room() => Split(
+        n => n.Collections.PriorityQueue<int, string, string>("q", capacity: 5), 0,
+        before: queue => queue.SetManyAsync([new(10, "gone", ""), new(20, "moved", ""), new(30, "changed", ""), new(40, "both", "")]).AsTask(),
+        async (small, large, heal) =>
+        {
+            var told = FirstAsync(small.DivergencesAsync());
+            await small.RemoveAsync("gone");
+            await small.UpdatePriorityAsync("moved", 25);
+            await small.UpdateValueAsync("changed", "small");
+            await small.UpdateValueAsync("both", "small");
+            await small.SetManyAsync([new(1, "low", ""), new(50, "high", "")]);
+            await large.UpdateValueAsync("both", "large");
+            await large.SetAsync(5, "other", "");
+            await heal();
+            Assert.All([small, large], queue => Assert.Equal(
+                "5:other: 25:moved: 30:changed:small 40:both:large 50:high:", string.Join(' ', queue.Select(e => $"{e.Priority}:{e.Key}:{e.Value}"))));
+            Assert.Equal("both", Assert.Single((await told).Contested).Key);
+        });
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void What_was_appended_to_a_sequence_is_appended_again_also_where_it_equals_what_the_others_have(bool isRearranged) => Split(
+        n => n.Collections.Vec<string>("v"), 1, before: vec => vec.PushBackManyAsync(["a", "b"]).AsTask(),
+        async (small, large, heal) =>
+        {
+            var told = FirstAsync(small.DivergencesAsync());
+            if (isRearranged)
+                await small.PopFrontAsync();
+            await small.PushBackManyAsync(["x", "ok", "ok", "y"]);
+            await large.PushBackManyAsync(["ok", "z"]);
+            await heal();
+            Assert.All([small, large], vec => Assert.Equal("a b ok z x ok ok y", string.Join(' ', vec)));
+            Assert.Equal(isRearranged ? "b x ok ok y" : null, (await told).Contested is { } lost ? string.Join(' ', lost) : null);
+        });
+
+    [Fact]
+    public void A_split_with_more_writes_than_the_log_retains_is_merged() => Split(
+        n => n.Collections.Map<int, int>("m", new CollectionOptions { Sync = new() { RetainedWrites = 40 } }), 0,
+        before: async map =>
+        {
+            for (var i = 0; i < 100; i++)
+                await map.SetAsync(i, 0);
+        },
+        async (small, large, heal) =>
+        {
+            var told = FirstAsync(small.DivergencesAsync());
+            await small.RemoveAsync(0);
+            await large.RemoveAsync(1);
+            for (var i = 0; i < 200; i++)
+            {
+                await small.SetAsync(2 + (i % 20), i);
+                if (i < 20)
+                    await large.SetAsync(50 + i, 1);
+            }
+
+            await heal();
+            Assert.Equal((21, true, 0), await told is var d ? (d.Merged, d.IsComplete, d.Contested.Count) : default);
+            Assert.All([small, large], map => Assert.Equal((98, Enumerable.Range(180, 20).Sum() + 20), (map.Count, map.Values.Sum())));
+        });
+
+    [Fact]
+    public void Readers_of_a_part_that_gives_way_never_miss_one_of_its_many_writes()
+    {
+        const int Count = 20_000;
+        Split(n => n.Collections.Set<int>("s"), 0, before: set => set.AddAsync(-1).AsTask(), async (small, large, heal) =>
+        {
+            await small.AddManyAsync(Enumerable.Range(0, Count));
+            await large.AddAsync(-2);
+            var healing = heal();
+            await foreach (var update in small.WatchAsync())
+            {
+                Assert.True(update.Snapshot.Count > Count);
+                if (large.Count == Count + 2)
+                    break;
+            }
+
+            await healing;
+            Assert.Equal(Count + 2, small.Count);
+        });
+    }
+
+    [Fact]
+    public void A_member_that_comes_back_late_does_not_undo_what_was_written_since_its_part_was_merged()
+    {
+        using var world = new CollectionWorld();
+        world.Run(async () =>
+        {
+            var nodes = await world.StartAsync(5);
+            var jobs = nodes.Select(n => n.Collections.Map<string, int>("jobs")).ToArray();
+            await world.OnlineAsync(jobs);
+            await world.ReachAsync(await jobs[0].SetAsync("switch", 0), jobs);
+            await world.DelayAsync(10);
+            world.Nodes.Cut(nodes[..2], nodes[2..]);
+            await world.DelayAsync(20);
+            await world.ReachAsync(await jobs[0].SetManyAsync([new("job", 1), new("switch", 1), new("again", 1)]), jobs[1]);
+            await jobs[2].SetAsync("other", 1);
+            world.Nodes.Transports.Links.Heal();
+            world.Nodes.Cut([nodes[0]], nodes[1..]);
+            await world.DelayAsync(40);
+
+            Assert.True(await jobs[2].TryRemoveAsync("job") && await jobs[2].TryCompareExchangeAsync("switch", 1, 0));
+            await jobs[0].SetAsync("again", 2);
+            world.Nodes.Transports.Links.Heal();
+            await world.DelayAsync(60);
+            Assert.All(jobs, map => Assert.Equal("again=2 other=1 switch=0", string.Join(' ', map.Select(e => $"{e.Key}={e.Value}").Order())));
+        });
+    }
+
+    [Fact]
+    public void A_newcomer_that_was_alone_at_first_says_so_and_takes_nothing_away()
+    {
+        using var world = new CollectionWorld();
+        world.Run(async () =>
+        {
+            var nodes = await world.StartAsync(2);
+            await using var many = nodes[0].Collections.Map<int, int>("m");
+            await using var view = nodes[1].Collections.MapReader<int, int>("m");
+            await world.OnlineAsync(many, view);
+            await many.SetManyAsync(Enumerable.Range(0, 5000).Select(i => KeyValuePair.Create(i, i)));
+            await world.DelayAsync(10);
+            var untold = FirstAsync(many.DivergencesAsync());
+
+            using var log = new ListLogger();
+            var newcomer = await world.JoinAsync(log);
+            await using var few = newcomer.Collections.Map<int, int>("m");
+            await world.OnlineAsync(few);
+            for (var i = 1; i <= 6; i++)
+                await few.SetAsync(-i, 0);
+            await world.Nodes.DiscoverAsync([.. nodes, newcomer]);
+            await world.DelayAsync(5);
+
+            Assert.All([many, view, few], map => Assert.Equal(5006, map.Count));
+            Assert.False(untold.IsCompleted);
+            Assert.Equal([5008, 4038, 5007], log.Lines.Select(l => l.Id).Where(id => id is 4038 or (>= 5007 and <= 5010)));
+        });
+    }
+
+    /// <summary>One of three members is cut off; the scenario gets it, one of the others, and what heals the network.</summary>
+    private static void Split<T>(Func<Network, T> open, int cut, Func<T, Task> before, Func<T, T, Func<Task>, Task> scenario)
+        where T : CollectionReader
+    {
+        using var world = new CollectionWorld();
+        world.Run(async () =>
+        {
+            var nodes = await world.StartAsync(3);
+            var members = nodes.Select(open).ToArray();
+            await world.OnlineAsync(members);
+            await before(members[0]);
+            await world.DelayAsync(10);
+            world.Nodes.Cut([nodes[cut]], nodes.Where((_, i) => i != cut));
+            await world.DelayAsync(20);
+            await world.OnlineAsync(members);
+            await scenario(members[cut], members[(cut + 1) % 3], async () =>
+            {
+                world.Nodes.Transports.Links.Heal();
+                await world.DelayAsync(60);
+            });
+        });
+    }
+
+    private static async Task<T> FirstAsync<T>(IAsyncEnumerable<T> divergences) => (await divergences.FirstOrDefaultAsync())!;
+}
