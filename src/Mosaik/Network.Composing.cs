@@ -18,6 +18,8 @@ using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
+using Mosaik.Protocols;
+using Mosaik.Protocols.Driver;
 using Mosaik.Streams.Driver;
 
 namespace Mosaik;
@@ -62,7 +64,10 @@ public sealed partial class Network
 
     /// <summary>The same with another gossip, or (null) without: then peers are kept alive by syncs.</summary>
     internal static IEnumerable<ISubsystem> Compose(Network network, Func<Network, IGossip?> makeGossip) =>
-        [network.AddDiscovery(makeGossip(network)), .. network.AddSearches(), network.AddStreams(), network.AddGroups()];
+    [
+        network.AddDiscovery(makeGossip(network)), .. network.AddSearches(), network.AddStreams(), network.AddGroups(),
+        network.AddProtocols(),
+    ];
 
     private ILogger LoggerOf(string room) =>
         (ILogger?)_loggers?.CreateLogger("Mosaik." + room) ?? NullLogger.Instance;
@@ -139,6 +144,13 @@ public sealed partial class Network
         };
         var subsystem = new StreamsSubsystem(Local, context);
         _streams = subsystem.Streams;
+        return subsystem;
+    }
+
+    private ProtocolsSubsystem AddProtocols()
+    {
+        var subsystem = new ProtocolsSubsystem(Local, Discovery, LoggerOf("Protocols"));
+        _protocols = new NetworkProtocols(subsystem);
         return subsystem;
     }
 

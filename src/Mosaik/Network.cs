@@ -11,6 +11,7 @@ using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
+using Mosaik.Protocols;
 using Mosaik.Streams;
 using Mosaik.Waiting;
 
@@ -41,6 +42,7 @@ public sealed partial class Network : IAsyncDisposable
     private readonly MetricsEndpoint.Share? _metricsEndpoint;
     private NetworkDiscovery? _discovery;
     private NetworkStreams? _streams;
+    private NetworkProtocols? _protocols;
     private NetworkGroups? _groups;
     private NetworkCollections? _collections;
     private NetworkMonitor? _monitor;
@@ -77,6 +79,10 @@ public sealed partial class Network : IAsyncDisposable
     /// <summary>Typed data from producers to consumers.</summary>
     public NetworkStreams Streams =>
         _streams ?? throw new InvalidOperationException("This node was started without streams.");
+
+    /// <summary>Protocols of the application's own: typed messages both ways between two nodes.</summary>
+    public NetworkProtocols Protocols =>
+        _protocols ?? throw new InvalidOperationException("This node was started without protocols of its own.");
 
     /// <summary>Replicated state machines and leader election among the nodes that hold a key.</summary>
     public NetworkGroups Groups =>

@@ -31,6 +31,7 @@ internal static class Rooms
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Diagnostics",
             "Mosaik.Networking", "Mosaik.Discovery",
         ],
+        ["Mosaik.Protocols"] = ["Mosaik.Waiting", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery"],
         ["Mosaik.Storage"] = [],
         ["Mosaik.Groups"] =
         [
@@ -52,7 +53,7 @@ internal static class Rooms
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Mdns", "Mosaik.Mainline", "Mosaik.Relay", "Mosaik.Primitives",
             "Mosaik.Diagnostics", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups", "Mosaik.Collections",
-            "Mosaik.Monitoring",
+            "Mosaik.Monitoring", "Mosaik.Protocols",
         ],
         ["Mosaik.Hosting"] =
         [

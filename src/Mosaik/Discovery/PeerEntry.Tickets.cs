@@ -1,3 +1,4 @@
+using System.Globalization;
 using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
@@ -5,6 +6,8 @@ namespace Mosaik.Discovery;
 // Reading tickets.
 public sealed partial class PeerEntry
 {
+    private const int MostExplained = 3;
+
     /// <summary>The tickets of a class, ascending by id.</summary>
     /// <param name="ticketClass">The class.</param>
     /// <returns>The tickets.</returns>
@@ -60,5 +63,24 @@ public sealed partial class PeerEntry
             expiration = one < expiration ? one : expiration;
         }
         return true;
+    }
+
+    /// <summary>Why <see cref="ValidateTickets"/> says no, in words for people.</summary>
+    /// <param name="validators">The validators.</param>
+    /// <param name="now">The current time.</param>
+    /// <returns>What the first validator that accepts no ticket has against them; null if all accept one.</returns>
+    public string? ExplainTickets(IEnumerable<ITicketValidator> validators, DateTimeOffset now)
+    {
+        ArgumentNullException.ThrowIfNull(validators);
+        if (validators.FirstOrDefault(v => !ValidateTicket(v, now, out _)) is not { } refuser)
+            return null;
+        var reasons = TicketsOf(refuser.Class).Take(MostExplained).Select(Reason).Distinct(StringComparer.Ordinal).ToList();
+        return reasons.Count == 0
+            ? $"there is no ticket for {refuser.GetType().Name}"
+            : "the ticket " + string.Join("; another one ", reasons);
+
+        string Reason(Ticket ticket) => refuser.TryValidate(ticket.Data.Span, this, out var end) && end.Time is { } time
+            ? string.Create(CultureInfo.InvariantCulture, $"has expired at {time:u}")
+            : refuser.Explain(ticket.Data.Span, this) ?? $"is refused by {refuser.GetType().Name}";
     }
 }

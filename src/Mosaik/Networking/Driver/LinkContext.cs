@@ -17,6 +17,7 @@ internal sealed class LinkContext
     private readonly FrameBudget _sync;
     private readonly FrameBudget _streams;
     private readonly FrameBudget _groups;
+    private readonly FrameBudget _own;
 
     /// <summary>Makes the context of one node.</summary>
     public LinkContext(
@@ -35,6 +36,7 @@ internal sealed class LinkContext
         _sync = new FrameBudget(SyncBudget, scheduler);
         _streams = new FrameBudget(LargeBudget, scheduler);
         _groups = new FrameBudget(LargeBudget, scheduler, share: LargeBudget / 2); // a bond that is not read looks dead
+        _own = new FrameBudget(LargeBudget, scheduler);
     }
 
     /// <summary>The node's clock.</summary>
@@ -64,6 +66,7 @@ internal sealed class LinkContext
         protocol == WireProtocol.Sync ? _sync
         : protocol == WireProtocol.Streams ? _streams
         : protocol == WireProtocol.Groups ? _groups
+        : protocol.IsOwn ? _own
         : null;
 
     /// <summary>

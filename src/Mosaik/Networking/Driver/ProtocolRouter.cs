@@ -13,10 +13,11 @@ namespace Mosaik.Networking.Driver;
 /// <remarks>
 /// Order: <see cref="Register"/> for every protocol, <see cref="Start"/>, <see cref="StopAccepting"/>, then, when the
 /// node's termination token is cancelled, <see cref="DisposeAsync"/>, which waits for the tasks. It owns all tasks it
-/// starts.
+/// starts. Protocols of the application come and go in between: <see cref="TryAdd"/>, <see cref="Remove"/>.
 /// </remarks>
 internal sealed class ProtocolRouter : IAsyncDisposable
 {
+    private readonly Lock _lock = new();
     private readonly ITransport _transport;
     private readonly LinkContext _context;
     private readonly Action<ITransportConnection, TransportAddress> _opened;
@@ -25,7 +26,8 @@ internal sealed class ProtocolRouter : IAsyncDisposable
     private readonly CancellationTokenSource _accepting = new();
     private readonly Dictionary<WireProtocol, IProtocolHandler> _handlers = [];
     private readonly TaskSet _serving;
-    private FrozenDictionary<string, Route> _routes = FrozenDictionary<string, Route>.Empty;
+    private readonly List<string> _names = []; // as the transport is told them
+    private volatile FrozenDictionary<string, Route> _routes = FrozenDictionary<string, Route>.Empty;
     private Task _loop = Task.CompletedTask;
 
     /// <summary>Makes the router of a node.</summary>
@@ -70,14 +72,50 @@ internal sealed class ProtocolRouter : IAsyncDisposable
                 return h.Key.AcceptedAlpn.Select(alpn => KeyValuePair.Create(alpn, route));
             })
             .ToFrozenDictionary(StringComparer.Ordinal);
-        _transport.SetAcceptedAlpn([.. WireProtocol.All.Where(_handlers.ContainsKey).SelectMany(p => p.AcceptedAlpn)]);
+        _names.AddRange(WireProtocol.All.Where(_handlers.ContainsKey).SelectMany(p => p.AcceptedAlpn));
+        _transport.SetAcceptedAlpn([.. _names]);
         _loop = _context.Scheduler.Start(AcceptAsync);
+    }
+
+    /// <summary>Accepts one more protocol. After <see cref="Start"/>.</summary>
+    /// <returns>False if its name is taken.</returns>
+    /// <exception cref="NetworkClosedException">Accepting has stopped.</exception>
+    public bool TryAdd(WireProtocol protocol, IProtocolHandler handler)
+    {
+        lock (_lock)
+        {
+            if (_names.Count == 0)
+                throw new NetworkClosedException();
+            if (_routes.ContainsKey(protocol.Alpn))
+                return false;
+            var route = new Route(protocol, handler, new ConnectionSlots(protocol, _context.Scheduler));
+            _routes = _routes.Append(KeyValuePair.Create(protocol.Alpn, route)).ToFrozenDictionary(StringComparer.Ordinal);
+            _names.Add(protocol.Alpn);
+            _transport.SetAcceptedAlpn([.. _names]);
+            return true;
+        }
+    }
+
+    /// <summary>Undoes <see cref="TryAdd"/>; connections that are being served go on.</summary>
+    public void Remove(WireProtocol protocol)
+    {
+        lock (_lock)
+        {
+            _routes = _routes.Where(route => route.Value.Protocol != protocol).ToFrozenDictionary(StringComparer.Ordinal);
+            if (_names.Remove(protocol.Alpn))
+                _transport.SetAcceptedAlpn([.. _names]);
+        }
     }
 
     /// <summary>Accepts no more; connections that are being served go on.</summary>
     public void StopAccepting()
     {
-        _transport.SetAcceptedAlpn([]);
+        lock (_lock)
+        {
+            _names.Clear();
+            _transport.SetAcceptedAlpn([]);
+        }
+
         _accepting.Cancel();
     }
 

@@ -152,6 +152,20 @@ internal sealed class WireProtocol
     /// <summary>Closes a connection that is refused because of a limit.</summary>
     public CloseCode RefusalCode { get; private init; } = CloseCode.Cancelled;
 
+    /// <summary>Whether the application has made it.</summary>
+    public bool IsOwn { get; private init; }
+
+    /// <summary>A protocol of the application, which chooses its numbers.</summary>
+    public static WireProtocol Own(string alpn, int maxPayload, int connectionsPerPeer = 0, int connectionsInTotal = 0) =>
+        new(alpn, alpn)
+        {
+            IsOwn = true,
+            MaxInboundPayload = maxPayload,
+            ConnectionsPerPeer = connectionsPerPeer,
+            ConnectionsInTotal = connectionsInTotal,
+            RefusalCode = CloseCode.NoCapacity,
+        };
+
     /// <inheritdoc/>
     public override string ToString() => Name;
 }

@@ -1,0 +1,211 @@
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Discovery;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Networking.Transport;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Protocols.Driver;
+
+/// <summary>Serves one protocol of the application: lets peers in, hands their links to its handler, and ends them in order.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and handlers may keep its token beyond the end.")]
+internal sealed class Acceptor(
+    ProtocolsSubsystem room,
+    WireProtocol protocol,
+    ListenerOptions options,
+    TimeSpan drainTimeout,
+    Func<OpenLink, CancellationToken, Task> serve) : IProtocolHandler
+{
+    private readonly Lock _lock = new();
+    private readonly Gate _gate = new(room, protocol.Alpn, options.AcceptIf, options.Tickets);
+    private readonly LinkedList<OpenLink> _links = [];
+    private readonly CancellationTokenSource _closing = new(); // for those that are not in yet
+    private readonly CancellationTokenSource _overdue = new(); // for handlers
+    private readonly Completion _drained = new(room.Scheduler);
+    private Task? _stop;
+
+    public WireProtocol Protocol => protocol;
+
+    public int LinkCount
+    {
+        get
+        {
+            lock (_lock)
+                return _links.Count;
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
+    {
+        var connection = inbound.Connection;
+        if (await AdmitAsync(connection).ConfigureAwait(false) is not { } verdict)
+            return;
+        var watch = _gate.WatchAsync(connection, verdict);
+        try
+        {
+            if (await AcceptAsync(inbound, termination).ConfigureAwait(false) is { } link)
+                await HandleAsync(link).ConfigureAwait(false);
+        }
+        finally
+        {
+            connection.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name); // nothing, if it has ended
+            await watch.ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Ends it in order, once.</summary>
+    public ValueTask StopAsync()
+    {
+        lock (_lock)
+        {
+            if (_stop is null)
+            {
+                room.Node.Router.Remove(protocol);
+                _stop = room.Scheduler.Start(DrainAsync);
+            }
+
+            return new ValueTask(_stop);
+        }
+    }
+
+    /// <summary>The node waits no longer.</summary>
+    public void CancelHandlers()
+    {
+        try
+        {
+            _overdue.Cancel();
+        }
+        catch (AggregateException e)
+        {
+            ProtocolsLog.CancellingFailed(room.Logger, e, protocol.Alpn);
+        }
+    }
+
+    private async ValueTask<Gate.Verdict?> AdmitAsync(ITransportConnection connection)
+    {
+        try
+        {
+            var verdict = await _gate.AdmitAsync(connection.RemoteId, _closing.Token).ConfigureAwait(false);
+            if (verdict.Refusal is null)
+                return verdict;
+            _gate.Refuse(connection, CloseCode.NotAllowed, verdict.Refusal);
+        }
+        catch (DiscoveryException e) when (e.Error == DiscoveryError.DifferentNetwork)
+        {
+            _gate.Refuse(connection, CloseCode.DifferentNetwork, "it is a node of another network");
+        }
+        catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)
+        {
+            connection.Abort(CloseCode.GracefulShutdown, CloseCode.GracefulShutdown.Name);
+        }
+        catch (MosaikException)
+        {
+            _gate.Refuse(connection, CloseCode.UnknownPeer, "it is not in the catalog and answers no ping");
+        }
+
+        return null;
+    }
+
+    private async ValueTask<OpenLink?> AcceptAsync(InboundConnection inbound, CancellationToken termination)
+    {
+        // The link closes without a word when its own deadline is over, so that one never is: these two say why.
+        var connection = inbound.Connection;
+        using var never = inbound.StartDeadline(TimeSpan.MaxValue, termination);
+        using var first = inbound.StartDeadline(options.FirstMessageTimeout, _closing.Token);
+        using var late = first.Token.UnsafeRegister(
+            _ =>
+            {
+                if (first.IsExpired)
+                    _gate.Refuse(connection, CloseCode.Cancelled, "it has sent nothing; the end that dials sends the first message");
+                else
+                    connection.Abort(CloseCode.GracefulShutdown, CloseCode.GracefulShutdown.Name);
+            },
+            null);
+        try
+        {
+            var link = await inbound.AcceptLinkAsync(never, termination).ConfigureAwait(false);
+            return new OpenLink(room, link, protocol.MaxInboundPayload, drainTimeout);
+        }
+        catch (LinkException e)
+        {
+            ProtocolsLog.LinkEnded(room.Logger, protocol.Alpn, inbound.RemoteId, e.Message);
+            return null;
+        }
+    }
+
+    private async Task HandleAsync(OpenLink link)
+    {
+        LinkedListNode<OpenLink>? place;
+        lock (_lock)
+            place = _stop is null ? _links.AddLast(link) : null;
+        var peer = link.Connection.RemoteId;
+        try
+        {
+            if (place is null)
+                await link.DrainAsync().ConfigureAwait(false);
+            else
+                await serve(link, _overdue.Token).ConfigureAwait(false);
+        }
+        catch (Exception e) when (link.Connection.CloseInfo is not null
+            && e is OperationCanceledException or NetworkClosedException or LinkException { Kind: not LinkErrorKind.Encode })
+        {
+            ProtocolsLog.LinkEnded(room.Logger, protocol.Alpn, peer, e.Message);
+        }
+        catch (Exception e)
+        {
+            if (room.LogLimiter.TryPass(nameof(ProtocolsLog.HandlerFailed), out var suppressed))
+                ProtocolsLog.HandlerFailed(room.Logger, e, protocol.Alpn, peer, suppressed);
+            await link.CloseAsync(CloseCode.Cancelled, "the handler has failed; the log of that node says why").ConfigureAwait(false);
+        }
+        finally
+        {
+            await link.DisposeAsync().ConfigureAwait(false);
+            Leave(place);
+        }
+    }
+
+    private void Leave(LinkedListNode<OpenLink>? place)
+    {
+        lock (_lock)
+        {
+            if (place is not null)
+                _links.Remove(place);
+            if (_stop is null || _links.Count > 0)
+                return;
+        }
+
+        _drained.TrySetResult();
+    }
+
+    private OpenLink[] Links()
+    {
+        lock (_lock)
+            return [.. _links];
+    }
+
+    private async Task DrainAsync()
+    {
+        using var deadline = new Deadline(room.Time, drainTimeout, "Draining");
+        var closes = Array.ConvertAll(Links(), static link => link.DrainAsync().AsTask());
+        _closing.Cancel();
+        Leave(null);
+        try
+        {
+            await _drained.WaitAsync(deadline.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            var left = Links();
+            ProtocolsLog.NotDrained(room.Logger, protocol.Alpn, left.Length, drainTimeout);
+            foreach (var link in left)
+                link.Connection.Abort(CloseCode.GracefulShutdown, CloseCode.GracefulShutdown.Name);
+        }
+
+        CancelHandlers();
+        await Task.WhenAll(closes).ConfigureAwait(false);
+        room.Forget(this);
+    }
+}

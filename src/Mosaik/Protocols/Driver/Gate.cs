@@ -1,0 +1,118 @@
+using System.Runtime.InteropServices;
+using Mosaik.Discovery;
+using Mosaik.Networking;
+using Mosaik.Networking.Transport;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Protocols.Driver;
+
+/// <summary>Who may be at the other end of a link: judged before it begins, and whenever the outcome may have changed.</summary>
+/// <remarks>A peer that leaves the catalog is judged by its last known entry. Rules are user code, and run under no lock.</remarks>
+internal sealed class Gate(
+    ProtocolsSubsystem room, string protocol, Func<PeerInfo, bool>? rule, IReadOnlyList<ITicketValidator> tickets)
+{
+    private readonly ITicketValidator[] _tickets = [.. tickets];
+
+    /// <summary>
+    /// Judges a peer by the catalog. Before it is refused it is asked for its entry: a ticket that it has just got may not have
+    /// come by gossip yet.
+    /// </summary>
+    /// <exception cref="MosaikException">It is not in the catalog, and does not show that it is a node of this network.</exception>
+    public async ValueTask<Verdict> AdmitAsync(EndpointAddress peer, CancellationToken cancellationToken)
+    {
+        var known = room.Discovery.Catalog.GetKnown(peer.Id) is { } listed ? Judge(listed.Entry) : (Verdict?)null;
+        if (known is { Refusal: null } allowed)
+            return allowed;
+        try
+        {
+            var answer = await room.Discovery.PingAsync(peer, cancellationToken).ConfigureAwait(false);
+            await room.Discovery.FeedAsync(answer.Entry, cancellationToken).ConfigureAwait(false);
+            return Judge(answer.Entry.Entry);
+        }
+        catch (MosaikException) when (known is { } refused)
+        {
+            return refused;
+        }
+    }
+
+    /// <summary>Closes the connection as soon as its peer may not have it any more. Ends with the connection.</summary>
+    public async Task WatchAsync(ITransportConnection connection, Verdict verdict)
+    {
+        if (rule is null && _tickets.Length == 0)
+            return;
+        var signal = new Signal(room.Scheduler, room.Time);
+        var closed = WakeAtEndAsync();
+        using (var follower = room.Discovery.FollowPeers(signal))
+        {
+            follower.Follow(connection.RemoteId); // before looking at the catalog, so that no entry slips through between
+            var entry = Newer(verdict.Entry, room.Discovery.Catalog.GetKnown(connection.RemoteId)?.Entry);
+            while (connection.CloseInfo is null)
+            {
+                var isDue = verdict.Until.IsExpired(room.Time.GetUtcNow());
+                while (follower.TryTake(out var news))
+                {
+                    entry = Newer(entry, news.Entry);
+                    isDue |= news.RttChanged && verdict.AskedForRtt;
+                }
+
+                if (isDue || !ReferenceEquals(entry, verdict.Entry))
+                    verdict = Judge(entry);
+                if (verdict.Refusal is { } refusal)
+                {
+                    Refuse(connection, CloseCode.NotAllowed, refusal);
+                    break;
+                }
+
+                await signal.WaitAsync(verdict.Until.Remaining(room.Time.GetUtcNow()) ?? Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+            }
+        }
+
+        await closed.ConfigureAwait(false);
+
+        async Task WakeAtEndAsync()
+        {
+            await connection.WaitClosedAsync().ConfigureAwait(false);
+            signal.Set();
+        }
+    }
+
+    /// <summary>Tells the peer and the log.</summary>
+    public void Refuse(ITransportConnection connection, CloseCode code, string reason)
+    {
+        connection.Abort(code, OpenLink.Shorten(reason));
+        if (room.LogLimiter.TryPass(nameof(Refuse), out var suppressed))
+            ProtocolsLog.Refused(room.Logger, protocol, connection.RemoteId, reason, suppressed);
+    }
+
+    private static PeerEntry Newer(PeerEntry entry, PeerEntry? other) => other is not null && other.IsNewerThan(entry) ? other : entry;
+
+    private Verdict Judge(PeerEntry entry)
+    {
+        var peer = new PeerInfo(entry, room.Discovery.RttWith(entry.Id, sample: null));
+        var (now, until) = (room.Time.GetUtcNow(), Expiration.Never);
+        string? refusal;
+        try
+        {
+            refusal = rule?.Invoke(peer) == false ? "the rule for peers says no"
+                : entry.ValidateTickets(_tickets, now, out until) ? null
+                : entry.ExplainTickets(_tickets, now) ?? "the ticket was not good a moment ago";
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            refusal = "the rule for peers has failed";
+            if (room.LogLimiter.TryPass(nameof(Judge), out _))
+                ProtocolsLog.RuleFailed(room.Logger, error, protocol, entry.Id);
+        }
+
+        return new Verdict(entry, refusal, until, peer.RttWasRead);
+    }
+
+    /// <summary>What the rules say of a peer.</summary>
+    /// <param name="Entry">What was judged.</param>
+    /// <param name="Refusal">Why it may not; null if it may.</param>
+    /// <param name="Until">When the first of its required tickets ends.</param>
+    /// <param name="AskedForRtt">Whether the rule looked at the round-trip time.</param>
+    [StructLayout(LayoutKind.Auto)]
+    internal readonly record struct Verdict(PeerEntry Entry, string? Refusal, Expiration Until, bool AskedForRtt);
+}

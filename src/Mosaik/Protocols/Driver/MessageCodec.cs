@@ -1,0 +1,36 @@
+using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Networking.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Protocols.Driver;
+
+/// <summary>The codec of an application's messages, as links want it.</summary>
+/// <param name="codec">Null = that of the type.</param>
+internal sealed class MessageCodec<T>(IDatumCodec<T>? codec) : IFrameCodec<T>
+{
+    private readonly IDatumCodec<T> _codec = codec ?? DatumCodec.Default<T>();
+
+    /// <inheritdoc/>
+    public void Encode(T value, IBufferWriter<byte> destination) => _codec.Encode(value, destination);
+
+    /// <inheritdoc/>
+    public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T value, out DecodeError error)
+    {
+        string problem;
+        try
+        {
+            error = default;
+            if (_codec.TryDecode(payload, out value))
+                return true;
+            problem = (_codec as PostcardDatumCodec<T>)?.Explain(payload) ?? $"The codec refuses it as {typeof(T).Name}.";
+        }
+        catch (Exception e) when (e is not OutOfMemoryException)
+        {
+            problem = $"The codec of {typeof(T).Name} has thrown: {e.Message}";
+        }
+
+        (value, error) = (default, new DecodeError($"{problem} Do both ends have the same types for this protocol?", 0));
+        return false;
+    }
+}

@@ -1,0 +1,157 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Discovery;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Networking.Transport;
+using Mosaik.Primitives;
+
+namespace Mosaik.Protocols.Driver;
+
+/// <summary>Protocols of the application as a part of a node: its listeners and the links it has dialled, which end when it leaves.</summary>
+internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discovery, ILogger logger) : ISubsystem
+{
+    /// <summary>Their names have to fit into one list of TLS.</summary>
+    internal const int MaxListeners = 200;
+
+    /// <summary>The alert no_application_protocol as an error of QUIC (RFC 9001 §8.1).</summary>
+    private const ulong NoApplicationProtocol = 0x178;
+
+    private readonly Lock _lock = new();
+    private readonly List<Acceptor> _acceptors = [];
+    private readonly LinkedList<OpenLink> _dialled = [];
+    private readonly TaskSet _watches = new(node.Links.Scheduler);
+    private bool _isLeaving;
+
+    /// <inheritdoc/>
+    public string Name => "protocols of the application";
+
+    public LocalNode Node => node;
+
+    public NetworkDiscovery Discovery => discovery;
+
+    public ILogger Logger => logger;
+
+    public TimeProvider Time => node.Links.TimeProvider;
+
+    public TaskScheduler Scheduler => node.Links.Scheduler;
+
+    /// <summary>Keeps messages that a peer can cause at will from flooding the log.</summary>
+    public LogLimiter LogLimiter { get; } = new(node.Links.TimeProvider);
+
+    /// <summary>Begins to serve a protocol.</summary>
+    public void Add(Acceptor acceptor)
+    {
+        lock (_lock)
+        {
+            if (_isLeaving)
+                throw new NetworkClosedException(node.Failure);
+            OptionCheck.Require(_acceptors.Count < MaxListeners, "protocol", $"is one too many: a node serves up to {MaxListeners}");
+            OptionCheck.Require(
+                node.Router.TryAdd(acceptor.Protocol, acceptor),
+                nameof(Name),
+                $"is {acceptor.Protocol.Alpn}, which this node serves already; dispose that listener first");
+            _acceptors.Add(acceptor);
+        }
+    }
+
+    /// <summary>A listener has ended.</summary>
+    public void Forget(Acceptor acceptor)
+    {
+        lock (_lock)
+            _acceptors.Remove(acceptor);
+    }
+
+    /// <summary>Opens a link to a peer that the gate lets through.</summary>
+    public async ValueTask<OpenLink> DialAsync(
+        WireProtocol protocol, EndpointAddress peer, Gate gate, TimeSpan drainTimeout, CancellationToken cancellationToken)
+    {
+        if (Volatile.Read(ref _isLeaving))
+            throw new NetworkClosedException(node.Failure);
+
+        // Then the peer knows this node too, and need not find a way back to ask who it is.
+        if (discovery.Catalog.GetKnown(peer.Id) is null)
+            await discovery.MeetAsync(peer, cancellationToken).ConfigureAwait(false);
+        var verdict = await gate.AdmitAsync(peer, cancellationToken).ConfigureAwait(false);
+        if (verdict.Refusal is { } refusal)
+            throw new LinkException(LinkPhase.Open, LinkErrorKind.Unknown, peer.Id, $"{peer.Id:S} is not dialled: {refusal}.");
+        var link = new OpenLink(this, await OpenAsync(protocol, peer, cancellationToken).ConfigureAwait(false), protocol.MaxInboundPayload, drainTimeout);
+        lock (_lock)
+        {
+            if (!_isLeaving)
+            {
+                var place = _dialled.AddLast(link);
+                _watches.Start(() => WatchAsync(place, gate, verdict));
+                return link;
+            }
+        }
+
+        await link.DisposeAsync().ConfigureAwait(false);
+        throw new NetworkClosedException(node.Failure);
+    }
+
+    /// <inheritdoc/>
+    public ValueTask StartAsync(CancellationToken cancellationToken) => ValueTask.CompletedTask;
+
+    /// <inheritdoc/>
+    public void OnOnline()
+    {
+        // Protocols are not announced.
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask LeaveAsync(CancellationToken cancellationToken)
+    {
+        // Handlers may need the dialled links for what they are finishing.
+        await Task.WhenAll(BeginLeaving().Select(static a => a.StopAsync().AsTask())).ConfigureAwait(false);
+        OpenLink[] links;
+        lock (_lock)
+            links = [.. _dialled];
+        await Task.WhenAll(links.Select(static l => l.CloseAsync(CloseCode.GracefulShutdown, "").AsTask())).ConfigureAwait(false);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        // The end of the node has closed all links.
+        foreach (var acceptor in BeginLeaving())
+        {
+            acceptor.CancelHandlers();
+            await acceptor.StopAsync().ConfigureAwait(false);
+        }
+
+        await _watches.WhenEmptyAsync().ConfigureAwait(false);
+    }
+
+    private Acceptor[] BeginLeaving()
+    {
+        lock (_lock)
+        {
+            _isLeaving = true;
+            return [.. _acceptors];
+        }
+    }
+
+    private async ValueTask<Link> OpenAsync(WireProtocol protocol, EndpointAddress peer, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await node.OpenLinkAsync(protocol, peer, node.Termination, cancellationToken).ConfigureAwait(false);
+        }
+        catch (LinkException e) when (
+            e.InnerException is TransportException { CloseInfo: { Kind: TransportCloseKind.Protocol, Code.Value: NoApplicationProtocol } })
+        {
+            var message = $"{peer.Id:S} does not serve {protocol.Alpn}. Does it listen yet, and to this name?";
+            throw new LinkException(LinkPhase.Open, LinkErrorKind.InvalidAlpn, peer.Id, message, null, e) { ExpectedAlpn = protocol.Alpn };
+        }
+    }
+
+    private async Task WatchAsync(LinkedListNode<OpenLink> place, Gate gate, Gate.Verdict verdict)
+    {
+        var connection = place.Value.Connection;
+        await gate.WatchAsync(connection, verdict).ConfigureAwait(false);
+        await connection.WaitClosedAsync().ConfigureAwait(false);
+        lock (_lock)
+            _dialled.Remove(place);
+    }
+}
