@@ -1,6 +1,5 @@
 using System.Buffers;
 using Mosaik.Networking;
-using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 using Mosaik.Protocols;
 using static Mosaik.Tests.Protocols.ProtocolWorld;
@@ -54,12 +53,12 @@ public sealed class OwnLinkTests
     [Fact]
     public void A_close_whose_messages_were_not_taken_is_no_success() => Run(async w =>
     {
-        Task<TransportCloseInfo>? seen = null;
-        await using var listener = w.Server.Protocols.Listen(Lengths, (link, _) => seen = link.Closed);
+        Link<int, string>? served = null;
+        await using var listener = w.Server.Protocols.Listen(Lengths, (link, _) => (served = link).Closed);
         await using var link = await w.DialAsync();
         var sends = Enumerable.Range(0, 64).Select(_ => link.SendAsync(new string('x', 1_000_000)).AsTask()).ToArray();
         Assert.False(await link.CloseAsync(CloseCode.Success));
-        Assert.Equal(CloseCode.Cancelled, (await seen!).Code);
+        Assert.Equal(CloseCode.Cancelled, (await served!.Closed).Code);
         await Assert.ThrowsAsync<LinkException>(() => Task.WhenAll(sends));
     });
 

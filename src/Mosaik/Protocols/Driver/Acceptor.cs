@@ -24,7 +24,8 @@ internal sealed class Acceptor(
     private readonly CancellationTokenSource _closing = new(); // for those that are not in yet
     private readonly CancellationTokenSource _overdue = new(); // for handlers
     private readonly Completion _drained = new(room.Scheduler);
-    private Task? _stop;
+    private readonly Completion _stopped = new(room.Scheduler);
+    private bool _isStopping;
 
     public WireProtocol Protocol => protocol;
 
@@ -61,14 +62,15 @@ internal sealed class Acceptor(
     {
         lock (_lock)
         {
-            if (_stop is null)
+            if (!_isStopping)
             {
+                _isStopping = true;
                 room.Node.Router.Remove(protocol);
-                _stop = room.Scheduler.Start(DrainAsync);
+                room.Scheduler.Post(DrainAsync);
             }
-
-            return new ValueTask(_stop);
         }
+
+        return _stopped.WaitAsync();
     }
 
     /// <summary>The node waits no longer.</summary>
@@ -140,7 +142,7 @@ internal sealed class Acceptor(
     {
         LinkedListNode<OpenLink>? place;
         lock (_lock)
-            place = _stop is null ? _links.AddLast(link) : null;
+            place = _isStopping ? null : _links.AddLast(link);
         var peer = link.Connection.RemoteId;
         try
         {
@@ -173,7 +175,7 @@ internal sealed class Acceptor(
         {
             if (place is not null)
                 _links.Remove(place);
-            if (_stop is null || _links.Count > 0)
+            if (!_isStopping || _links.Count > 0)
                 return;
         }
 
@@ -204,8 +206,15 @@ internal sealed class Acceptor(
                 link.Connection.Abort(CloseCode.GracefulShutdown, CloseCode.GracefulShutdown.Name);
         }
 
-        CancelHandlers();
-        await Task.WhenAll(closes).ConfigureAwait(false);
-        room.Forget(this);
+        try
+        {
+            CancelHandlers();
+            await Task.WhenAll(closes).ConfigureAwait(false);
+        }
+        finally
+        {
+            room.Forget(this);
+            _stopped.TrySetResult();
+        }
     }
 }
