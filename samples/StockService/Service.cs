@@ -1,7 +1,5 @@
 using System.ComponentModel.DataAnnotations;
-using Microsoft.AspNetCore.Diagnostics.HealthChecks;
 using Mosaik.Groups;
-using Mosaik.Primitives;
 using Mosaik.Streams;
 
 namespace StockService;
@@ -20,9 +18,8 @@ public static class Service
         if (builder.Configuration["OTEL_EXPORTER_OTLP_ENDPOINT"] is not null)
             Telemetry.Send(builder.Services, replica);
         var app = builder.Build();
-        app.Use(RefuseWhileUnavailableAsync);
-        app.MapHealthChecks("/live", new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") });
-        app.MapHealthChecks("/ready", new HealthCheckOptions { Predicate = static check => check.Tags.Contains("ready") });
+        app.UseMosaikExceptionHandler(); // 503 has the client send the same request again, to any replica: its id makes that safe
+        app.MapMosaikHealthChecks();
 
         app.MapGet("/stock/{item}", static async (string item, Group<Order, string, int, Receipt> stock, CancellationToken end) =>
             (await stock.QueryAsync(item, Consistency.Strong, end)).Result);
@@ -37,19 +34,6 @@ public static class Service
             return receipt.IsAccepted ? Results.Ok(receipt) : Results.Conflict(receipt);
         });
         return app;
-    }
-
-    /// <summary>503 tells the client to send the same request again, here or to another replica: its id makes that safe.</summary>
-    private static async Task RefuseWhileUnavailableAsync(HttpContext context, RequestDelegate next)
-    {
-        try
-        {
-            await next(context);
-        }
-        catch (MosaikException error) when (error.IsTransient)
-        {
-            await Results.Problem(error.Message, statusCode: StatusCodes.Status503ServiceUnavailable).ExecuteAsync(context);
-        }
     }
 
     public sealed record Parcel([Required] string Item, [Range(1, 1_000_000)] int Count);

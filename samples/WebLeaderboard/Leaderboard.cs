@@ -19,6 +19,7 @@ public static class Leaderboard
         builder.Services.AddValidation();
         builder.Services.AddMosaik("web-leaderboard").AddPriorityQueue<int, string, DateTimeOffset>("scores");
         var app = builder.Build();
+        app.UseMosaikExceptionHandler(); // 503 while no instance leads: to write points twice does no harm
 
         var page = ReadPage();
         app.MapGet("/", () => Results.Content(page, "text/html; charset=utf-8"));
@@ -30,17 +31,8 @@ public static class Leaderboard
         });
         app.MapPut("/scores", static async (Score score, Scores scores, CancellationToken end) =>
         {
-            try
-            {
-                await scores.When.Online().WaitAsync(end);
-                await scores.SetAsync(score.Points, score.Player, DateTimeOffset.UtcNow, end);
-                return Results.NoContent();
-            }
-            catch (CollectionOfflineException error)
-            {
-                // To write it twice does no harm, so the client may send it again, here or to another instance.
-                return Results.Problem(error.Message, statusCode: StatusCodes.Status503ServiceUnavailable);
-            }
+            await scores.SetAsync(score.Points, score.Player, DateTimeOffset.UtcNow, end);
+            return Results.NoContent();
         });
         return app;
     }

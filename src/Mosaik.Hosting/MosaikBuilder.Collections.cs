@@ -76,7 +76,7 @@ public sealed partial class MosaikBuilder
         var options = new CollectionOptions();
         options = options with
         {
-            Secret = section.Value("Secret", static text => (UniqueId?)UniqueId.From(text), null),
+            Secret = section.Value("Secret", static text => (UniqueId?)UniqueId.From(SettingText.Read(text)), null),
             Safety = section.Value("Safety", SafetyText.Parse, options.Safety),
         };
         return configure?.Invoke(options) ?? options;

@@ -9,12 +9,12 @@ public sealed partial class MosaikBuilder
 {
     /// <summary>
     /// Adds a replica of a state machine, injected as <see cref="Group{TCommand, TQuery, TResult}"/>. Its key and how safe it is are
-    /// the settings <c>Mosaik:Groups:NAME:Key</c> and <c>Safety</c> (<c>Available</c>, <c>Majority:3</c>), unless the program says them.
+    /// the settings <c>Mosaik:Groups:NAME:Key</c> and <c>Safety</c> (<c>Available</c>, <c>Majority:3</c>).
     /// </summary>
     /// <param name="name">Names the group in this program and its settings; other nodes do not see it.</param>
     /// <param name="machine">Makes the machine in its initial state; called again when the state is rebuilt.</param>
     /// <param name="configure">Changes the options that the settings gave; null = nothing.</param>
-    /// <param name="key">The group's key; null = from the settings.</param>
+    /// <param name="key">The group's key where the settings have none.</param>
     /// <typeparam name="TCommand">What changes the state.</typeparam>
     /// <typeparam name="TQuery">A question.</typeparam>
     /// <typeparam name="TResult">The answer.</typeparam>
@@ -50,7 +50,7 @@ public sealed partial class MosaikBuilder
     /// <summary>Adds a group without state, whose members elect a leader and nothing else: for <see cref="AddLeaderOnly{TService}"/>.</summary>
     /// <param name="name">Names the group in this program and its settings.</param>
     /// <param name="configure">Changes the options that the settings gave; null = nothing.</param>
-    /// <param name="key">The group's key; null = from the settings.</param>
+    /// <param name="key">The group's key where the settings have none.</param>
     /// <returns>This builder.</returns>
     public MosaikBuilder AddGroup(string name, Func<GroupOptions, GroupOptions>? configure = null, GroupKey? key = null) =>
         Add("group", name, starter => starter.Network.Groups.Join(KeyOf(starter, name, key), OptionsOf(starter, name, configure)), Describe);
@@ -65,11 +65,11 @@ public sealed partial class MosaikBuilder
                 GroupState.Diverged => "has a state that cannot be rebuilt after a partition",
                 _ => group.Leader is null ? "has no leader" : "is catching up",
             },
-            When = provider => find(provider).When,
+            Lead = provider => new GroupLead(find(provider).When, find(provider).StepDownAsync),
         };
 
     private static GroupKey KeyOf(NodeStarter starter, string name, GroupKey? key) =>
-        key ?? SectionOf(starter, name).Value("Key", GroupKey.FromSecret, null)
+        SectionOf(starter, name).Value("Key", GroupKey.FromSecret, null) ?? key
         ?? throw SectionOf(starter, name).Wrong(
             "Key", "is missing: all members need the same; GroupKey.Generate().ToSecretText() makes one");
 

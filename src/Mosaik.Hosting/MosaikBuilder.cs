@@ -28,9 +28,14 @@ public sealed partial class MosaikBuilder
     /// this node becomes the leader, and stopped when it no longer is.
     /// </summary>
     /// <remarks>
-    /// A leader that is cut off learns of its successor late. For a moment two nodes can run the service: what must not happen twice
-    /// belongs into a command of the group.
+    /// <para>A service that throws is logged and made anew after a pause, which grows from a second to a minute; the host goes on. When the
+    /// host stops the service, the node gives the leadership away.</para>
+    /// <para>A leader that is cut off learns of its successor late. For a moment two nodes can run the service: what must not happen twice
+    /// belongs into a command of the group.</para>
     /// </remarks>
+    /// <example>
+    /// <code>builder.Services.AddMosaik("shop").AddGroup("jobs").AddLeaderOnly&lt;NightlyReport&gt;("jobs");</code>
+    /// </example>
     /// <param name="group">The name of the group, as given to <c>AddGroup</c>.</param>
     /// <typeparam name="TService">The service, mostly a <see cref="BackgroundService"/>.</typeparam>
     /// <returns>This builder.</returns>
@@ -38,9 +43,11 @@ public sealed partial class MosaikBuilder
     public MosaikBuilder AddLeaderOnly<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TService>(string group)
         where TService : class, IHostedService
     {
-        var part = _plan.Parts.FirstOrDefault(p => p.When is not null && p.Name == group)
+        var part = _plan.Parts.FirstOrDefault(p => p.Lead is not null && p.Name == group)
             ?? throw new ArgumentException($"No group is called \"{group}\". Add it first, with AddGroup.", nameof(group));
-        Services.AddSingleton<IHostedService>(provider => new LeaderOnlyService<TService>(provider, part));
+        Services.TryAddKeyedSingleton(part, (provider, _) => new LeaderDuty(provider, part));
+        Services.AddSingleton<IHostedService>(provider => new LeaderOnlyService(
+            provider, part, typeof(TService).Name, static scope => ActivatorUtilities.CreateInstance<TService>(scope)));
         return this;
     }
 
@@ -56,7 +63,7 @@ public sealed partial class MosaikBuilder
         var (starter, key) = (_plan.ServiceKey, _plan.Key is null ? name : $"{_plan.Key}:{name}");
         Services.AddKeyedSingleton(key, (provider, _) =>
         {
-            // What is made first is disposed last: services that use the part can still do so when they are disposed.
+            // What is made first is disposed last: the node outlives its parts.
             _ = _plan.FindNode(provider);
             return open(provider.GetRequiredKeyedService<NodeStarter>(starter));
         });

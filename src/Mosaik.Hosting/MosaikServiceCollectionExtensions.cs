@@ -16,11 +16,20 @@ public static class MosaikServiceCollectionExtensions
     /// Adds a node. It starts with the host, is injected as <see cref="Network"/>, and leaves its network when the host has stopped.
     /// </summary>
     /// <remarks>
-    /// Settings come from the section <c>Mosaik</c> of the configuration; what the program says goes first. Two health checks are
-    /// added: <c>mosaik</c> with the tag <c>live</c>, and <c>mosaik-ready</c> with the tag <c>ready</c>.
+    /// <para>Settings come from the section <c>Mosaik</c> of the configuration. The start waits for nobody else: not for peers, relays or
+    /// names of hosts.</para>
+    /// <para>Two health checks are added: <c>mosaik</c> with the tag <c>live</c>, and <c>mosaik-ready</c> with the tag <c>ready</c>. Both
+    /// have the tag <c>mosaik</c>, too.</para>
     /// </remarks>
+    /// <example>
+    /// <code>
+    /// builder.Services.AddMosaik("shop").AddMap&lt;string, int&gt;("stock");
+    ///
+    /// app.MapPut("/stock/{item}", async (string item, int count, Map&lt;string, int&gt; stock) => { await stock.SetAsync(item, count); });
+    /// </code>
+    /// </example>
     /// <param name="services">The services.</param>
-    /// <param name="network">The network's name; null = the setting <c>Mosaik:Network</c>.</param>
+    /// <param name="network">The network's name, unless the setting <c>Mosaik:Network</c> names another one, as for staging or tests.</param>
     /// <param name="configure">Changes the options that the settings gave; null = nothing.</param>
     /// <returns>To add groups, collections and streams.</returns>
     public static MosaikBuilder AddMosaik(
@@ -33,7 +42,7 @@ public static class MosaikServiceCollectionExtensions
     /// </summary>
     /// <param name="services">The services.</param>
     /// <param name="key">Tells the nodes of the process apart.</param>
-    /// <param name="network">The network's name; null = the setting <c>Mosaik:Networks:key:Network</c>, or the key.</param>
+    /// <param name="network">The network's name, unless the setting <c>Mosaik:Networks:key:Network</c> names another one; null = the key.</param>
     /// <param name="configure">Changes the options that the settings gave; null = nothing.</param>
     /// <returns>To add groups, collections and streams.</returns>
     public static MosaikBuilder AddKeyedMosaik(
@@ -66,10 +75,12 @@ public static class MosaikServiceCollectionExtensions
             services.AddKeyedSingleton(plan.Key, (provider, _) => provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey).Network);
 
         services.AddSingleton<IHostedService>(provider => new NodeService(provider, plan));
+        services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(
+            provider => new NodeDeparture(provider, provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey))));
         services.AddHealthChecks()
-            .Add(new HealthCheckRegistration(plan.HealthName, provider => new NodeHealth(provider, plan, isReadiness: false), null, ["live"]))
+            .Add(new HealthCheckRegistration(plan.HealthName, provider => new NodeHealth(provider, plan, isReadiness: false), null, ["live", "mosaik"]))
             .Add(new HealthCheckRegistration(
-                plan.HealthName + "-ready", provider => new NodeHealth(provider, plan, isReadiness: true), null, ["ready"]));
+                plan.HealthName + "-ready", provider => new NodeHealth(provider, plan, isReadiness: true), null, ["ready", "mosaik"]));
         return new MosaikBuilder(services, plan);
     }
 }

@@ -59,6 +59,7 @@ internal static class Rooms
         [
             "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups", "Mosaik.Collections", "Mosaik",
         ],
+        ["Mosaik.AspNetCore"] = ["Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Groups", "Mosaik.Collections"],
         ["Mosaik.Testing"] =
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Networking",
@@ -91,8 +92,9 @@ internal static class Rooms
         "Mosaik/Primitives/Addresses", "Mosaik/Primitives/Datums", "Mosaik/Primitives/Identifiers",
     ];
 
-    /// <summary>Whether a file is in the namespace where .NET programs find all extensions of their services.</summary>
-    public static bool IsExtensionOfHosts(string declaration) => declaration == "namespace Microsoft.Extensions.DependencyInjection;";
+    /// <summary>Whether a file is in the namespace where .NET programs find all extensions of their services or applications.</summary>
+    public static bool IsExtensionOfHosts(string declaration) =>
+        declaration is "namespace Microsoft.Extensions.DependencyInjection;" or "namespace Microsoft.AspNetCore.Builder;";
 
     /// <summary>
     /// Whether a namespace holds protocol logic only: no task, thread, lock, socket, clock or logger. In the runtime these are
@@ -117,6 +119,7 @@ internal static class Rooms
             System.Reflection.Assembly.Load("Mosaik.Relay"),
             System.Reflection.Assembly.Load("Mosaik"),
             System.Reflection.Assembly.Load("Mosaik.Hosting"),
+            System.Reflection.Assembly.Load("Mosaik.AspNetCore"),
             System.Reflection.Assembly.Load("Mosaik.Testing"))
         .Build());
 

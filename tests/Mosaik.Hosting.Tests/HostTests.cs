@@ -101,6 +101,8 @@ public sealed class HostTests
     {
         var lines = new Lines();
         using var stop = new CancellationTokenSource();
+        using var mute = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
+        mute.Start();
         var host = Hosts.Build(
             s =>
             {
@@ -108,31 +110,14 @@ public sealed class HostTests
                 s.AddMosaik("shop", options =>
                 {
                     stop.Cancel();
-                    return options with { OnlineTimeout = TimeSpan.FromMinutes(5) }; // it waits for the relay, which nobody runs
+                    return options with { OnlineTimeout = TimeSpan.FromMinutes(5) }; // it waits for the relay, which says nothing
                 });
             },
-            "Relays:0=http://127.0.0.1:1");
+            $"Relays:0=http://{mute.LocalEndpoint}");
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => host.StartAsync(stop.Token));
         host.Dispose();
 
         Assert.Contains(lines, static line => line.StartsWith("Network ", StringComparison.Ordinal) && line.EndsWith(" stopped", StringComparison.Ordinal));
-    }
-
-    [Fact]
-    public async Task A_service_that_is_disposed_with_the_host_can_still_write()
-    {
-        using var host = Hosts.Build(static s =>
-        {
-            s.AddSingleton<Leaver>();
-            s.AddMosaik("shop").AddMap<string, int>("visitors");
-        });
-        await host.StartAsync(TestContext.Current.CancellationToken);
-        var leaver = host.Services.GetRequiredService<Leaver>();
-        await host.Services.GetRequiredService<Map<string, int>>().When.Online().WaitAsync(TestContext.Current.CancellationToken);
-        Assert.NotNull(host.Services.GetRequiredService<Network>()); // as a web request that needs it later
-        await Hosts.EndAsync(host);
-
-        Assert.True(leaver.HasWritten);
     }
 
     [Fact]

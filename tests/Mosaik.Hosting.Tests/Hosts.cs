@@ -2,6 +2,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Mosaik.Groups;
 
 namespace Mosaik.Hosting.Tests;
 
@@ -15,7 +16,8 @@ internal static class Hosts
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Configuration.AddInMemoryCollection(
-            settings.Prepend("Listen=127.0.0.1:0").Select(s => s.Split('=', 2)).Select(s => KeyValuePair.Create("Mosaik:" + s[0], (string?)s[1])));
+            settings.Prepend("Listen=127.0.0.1:0").Select(s => s.Split('=', 2))
+                .GroupBy(s => s[0], (key, all) => KeyValuePair.Create("Mosaik:" + key, (string?)all.Last()[1])));
         add(builder.Services);
         return builder.Build();
     }
@@ -30,6 +32,16 @@ internal static class Hosts
     /// <summary>What the health checks with a tag say.</summary>
     public static Task<HealthReport> CheckAsync(IHost host, string tag) =>
         host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(r => r.Tags.Contains(tag));
+
+    /// <summary>For a group of one, whose first election nobody needs to wait for.</summary>
+    public static GroupOptions Alone(GroupOptions options) => options with
+    {
+        Consensus = new ConsensusOptions { BootstrapDelay = TimeSpan.FromMilliseconds(1), ElectionTimeout = TimeSpan.FromMilliseconds(700) },
+    };
+
+    /// <summary>For a node to whose goodbye nobody listens.</summary>
+    public static NetworkOptions Curt(NetworkOptions options) =>
+        options with { Discovery = options.Discovery with { GracefulDepartureWindow = TimeSpan.Zero } };
 
     /// <summary>Ends a host as a program does.</summary>
     public static async Task EndAsync(IHost host)

@@ -6,6 +6,18 @@ namespace Mosaik.Hosting.Tests;
 /// <summary>What a host logs.</summary>
 internal sealed class Lines : ConcurrentQueue<string>, ILoggerProvider, ILogger
 {
+    private TaskCompletionSource _next = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Those that are warnings or worse.</summary>
+    public ConcurrentQueue<string> Alarms { get; } = new();
+
+    /// <summary>Waits until so many lines have a text.</summary>
+    public async Task UntilAsync(string text, int count = 1)
+    {
+        while (Volatile.Read(ref _next) is var next && this.Count(line => line.Contains(text, StringComparison.Ordinal)) < count)
+            await next.Task.WaitAsync(BusyMachine.Patience);
+    }
+
     public ILogger CreateLogger(string categoryName) => this;
 
     public IDisposable? BeginScope<TState>(TState state)
@@ -13,8 +25,13 @@ internal sealed class Lines : ConcurrentQueue<string>, ILoggerProvider, ILogger
 
     public bool IsEnabled(LogLevel logLevel) => true;
 
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
+    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    {
+        if (logLevel >= LogLevel.Warning)
+            Alarms.Enqueue(formatter(state, exception));
         Enqueue(formatter(state, exception));
+        Interlocked.Exchange(ref _next, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+    }
 
     public void Dispose()
     {

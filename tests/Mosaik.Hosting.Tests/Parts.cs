@@ -34,16 +34,22 @@ internal sealed class Counting(Group<int, Unit, int, int> group) : BackgroundSer
     }
 }
 
-/// <summary>Says goodbye when the host disposes it.</summary>
-internal sealed class Leaver(Collections.Map<string, int> visitors) : IAsyncDisposable
+/// <summary>A service that does what a test says.</summary>
+internal sealed class Scripted(Func<string, CancellationToken, Task> step) : IHostedLifecycleService, IAsyncDisposable
 {
-    public bool HasWritten { get; private set; }
+    public Task StartingAsync(CancellationToken cancellationToken) => step("starting", cancellationToken);
 
-    public async ValueTask DisposeAsync()
-    {
-        await visitors.SetAsync("nobody", 0);
-        HasWritten = true;
-    }
+    public Task StartAsync(CancellationToken cancellationToken) => step("start", cancellationToken);
+
+    public Task StartedAsync(CancellationToken cancellationToken) => step("started", cancellationToken);
+
+    public Task StoppingAsync(CancellationToken cancellationToken) => step("stopping", cancellationToken);
+
+    public Task StopAsync(CancellationToken cancellationToken) => step("stop", cancellationToken);
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => step("stopped", cancellationToken);
+
+    public ValueTask DisposeAsync() => new(step("dispose", CancellationToken.None));
 }
 
 /// <summary>Where the job runs.</summary>

@@ -1,6 +1,9 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Mosaik.Collections;
+using Mosaik.Groups;
 using Mosaik.Networking;
+using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Tests;
 
@@ -11,7 +14,11 @@ public sealed class SettingsTests
     [InlineData("Listen:1=7001", "Mosaik:Listen:1 cannot be read: \"7001\" is a port without an address; write 0.0.0.0:7001")]
     [InlineData("Listen:1=here", "Mosaik:Listen:1 cannot be read: \"here\" is no IP address with a port")]
     [InlineData("Peers:0=10.0.0.1:7001", "Mosaik:Peers:0 cannot be read")]
-    [InlineData("Mdns=yes", "Mosaik:Mdns cannot be read")]
+    [InlineData("Mdns=perhaps", "Mosaik:Mdns cannot be read: \"perhaps\" is neither true nor false")]
+    [InlineData("Network=\"shop\"", "Mosaik:Network cannot be read: The text is enclosed in quotation marks")]
+    [InlineData("RelayToken='abc'", "Mosaik:RelayToken cannot be read: The text is enclosed in quotation marks")]
+    [InlineData("RelayToken=schlüssel", "Mosaik:RelayToken cannot be read: The text has characters that no header")]
+    [InlineData("ShutdownTimeout=2,5", "Mosaik:ShutdownTimeout cannot be read: \"2,5\" is no duration like")]
     [InlineData("DhtNodes:0=nowhere", "NetworkOptions.DhtNodes contains \"nowhere\"")]
     [InlineData("Relays:0=relay.example", "NetworkOptions.Relay contains \"relay.example\"")]
     [InlineData("RelayOnly=true", "NetworkOptions.RelayOnly is set, but Relay names no relay")]
@@ -25,12 +32,55 @@ public sealed class SettingsTests
     {
         using var host = Hosts.Build(
             static s => s.AddMosaik("shop")
-                .AddGroup("counter", static _ => new Counter(), key: Groups.GroupKey.Generate()),
+                .AddGroup("counter", static _ => new Counter(), key: GroupKey.Generate()),
             setting);
 
         var error = await Assert.ThrowsAsync<MosaikConfigurationException>(() => host.StartAsync(TestContext.Current.CancellationToken));
 
         Assert.StartsWith(problem, error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Settings_count_before_the_name_and_the_key_in_the_program()
+    {
+        using var host = Hosts.Build(
+            static s => s.AddMosaik("shop", Hosts.Curt).AddGroup("jobs", key: GroupKey.FromSecret("of production")),
+            "Network=staging\r\n",
+            "Groups:jobs:Key=of staging\n");
+        await host.StartAsync();
+
+        var network = host.Services.GetRequiredService<Network>();
+        Assert.Equal(NetworkId.From("staging"), network.NetworkId);
+        Assert.Equal(network.Groups.Join(GroupKey.FromSecret("of staging")).Id, host.Services.GetRequiredService<Group<Unit, Unit, Unit>>().Id);
+    }
+
+    [Theory]
+    [InlineData("2.5"), InlineData("2.5s"), InlineData("2500ms"), InlineData("2.5 s\r"), InlineData("00:00:02.5")]
+    public void Texts_are_taken_as_variables_and_files_have_them(string duration)
+    {
+        var (one, two) = (SecretKey.FromText("one").PeerId, SecretKey.FromText("two").PeerId);
+        NetworkOptions? options = null;
+        CollectionOptions? collection = null;
+        using var host = Hosts.Build(
+            s => s.AddMosaik("shop", o => (options = o) with { Peers = [], Mdns = false })
+                .AddMap<string, int>("stock", o => collection = o),
+            "ShutdownTimeout=" + duration,
+            "Listen= 127.0.0.1:0 ,\r",
+            "Tags=a, b,",
+            "Tags:0=c,d\n",
+            "Tags:1=",
+            $"Peers={one}@a:1,b:2, {two}@c:3\r",
+            "Mdns=Yes",
+            "RelayToken=abc\n",
+            "Collections:stock:Secret=\uFEFFsesame\n");
+        host.Services.GetRequiredService<Map<string, int>>();
+        host.Services.GetRequiredService<Network>().Abort();
+
+        Assert.NotNull(options);
+        Assert.Equal((TimeSpan.FromSeconds(2.5), true, "abc"), (options.ShutdownTimeout, options.Mdns, options.RelayToken));
+        Assert.Equal<Tag>(["a", "b", "c,d"], options.Discovery.Tags);
+        Assert.Equal([$"{one}@a:1,b:2", $"{two}@c:3"], options.Peers);
+        Assert.Equal(UniqueId.From("sesame"), collection?.Secret);
     }
 
     [Fact]

@@ -6,7 +6,7 @@ namespace Mosaik.Hosting.Driver;
 /// <summary>What a host was told about one node before it starts.</summary>
 /// <param name="key">The key of <c>AddKeyedMosaik</c>; null = the only node.</param>
 /// <param name="section">Where its settings are.</param>
-/// <param name="network">The network's name; null = from the settings.</param>
+/// <param name="network">The network's name where the settings have none.</param>
 /// <param name="configure">Changes the options that the settings gave.</param>
 internal sealed class NodePlan(string? key, string section, string? network, Func<NetworkOptions, NetworkOptions>? configure)
 {
@@ -21,7 +21,7 @@ internal sealed class NodePlan(string? key, string section, string? network, Fun
     /// <summary>Where its settings are.</summary>
     public string Section => section;
 
-    /// <summary>The network's name; null = from the settings.</summary>
+    /// <summary>The network's name where the settings have none.</summary>
     public string? Network => network;
 
     /// <summary>The name of its health check, which that of its readiness continues.</summary>
@@ -54,9 +54,14 @@ internal sealed record NodePart(string Kind, string Name, Type Type, Func<IServi
     /// <summary>What keeps it from answering requests; null = nothing.</summary>
     public Func<IServiceProvider, string?> Obstacle { get; init; } = static _ => null;
 
-    /// <summary>The conditions of a group; null for everything else.</summary>
-    public Func<IServiceProvider, GroupWhen>? When { get; init; }
+    /// <summary>The leadership of a group; null for everything else.</summary>
+    public Func<IServiceProvider, GroupLead>? Lead { get; init; }
 
     /// <inheritdoc/>
     public override string ToString() => $"{Kind} \"{Name}\"";
 }
+
+/// <summary>What has to do with leading of a group, whatever its types are.</summary>
+/// <param name="When">Its conditions.</param>
+/// <param name="StepDownAsync">Gives the lead away.</param>
+internal sealed record GroupLead(GroupWhen When, Func<CancellationToken, ValueTask<bool>> StepDownAsync);

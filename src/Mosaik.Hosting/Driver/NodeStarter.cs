@@ -2,14 +2,13 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>Starts a node once, for whoever needs it first: the host, or a service that is made before.</summary>
-internal sealed partial class NodeStarter(IServiceProvider provider, NodePlan plan) : IAsyncDisposable
+internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IAsyncDisposable
 {
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _end = new();
@@ -23,6 +22,9 @@ internal sealed partial class NodeStarter(IServiceProvider provider, NodePlan pl
 
     /// <summary>What the settings say; read when first asked for.</summary>
     public NodeSettings Settings => field ??= NodeSettings.Read(Section);
+
+    /// <summary>What the node was started with; null before.</summary>
+    public NetworkOptions? Options { get; private set; }
 
     /// <summary>The running node.</summary>
     /// <remarks>
@@ -41,22 +43,26 @@ internal sealed partial class NodeStarter(IServiceProvider provider, NodePlan pl
             return _network ??= StartOnceAsync();
     }
 
-    /// <inheritdoc/>
-    public async ValueTask DisposeAsync()
+    /// <summary>Has the node leave, if there is one. May be called again.</summary>
+    /// <param name="hurry">Cuts the goodbye short.</param>
+    public async Task LeaveAsync(CancellationToken hurry)
     {
-        Task<Network>? network;
+        Task<Network>? start;
         lock (_lock)
-            network = _network;
+            start = _network;
+        if (start is null)
+            return;
         _end.Cancel(); // a start that is under way, of a host that was stopped meanwhile
-        if (network is not null)
-        {
-            await ((Task)network).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // who waited for the start was told
-            if (network.IsCompletedSuccessfully)
-                await (await network.ConfigureAwait(false)).DisposeAsync().ConfigureAwait(false);
-        }
-
-        _end.Dispose();
+        await ((Task)start).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // who waited for the start was told
+        if (!start.IsCompletedSuccessfully)
+            return;
+        var network = await start.ConfigureAwait(false);
+        await using var abort = hurry.Register(network.Abort).ConfigureAwait(false);
+        await network.DisposeAsync().ConfigureAwait(false);
     }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync() => await LeaveAsync(CancellationToken.None).ConfigureAwait(false);
 
     private async Task<Network> StartOnceAsync()
     {
@@ -65,12 +71,16 @@ internal sealed partial class NodeStarter(IServiceProvider provider, NodePlan pl
         TellUnused($"{plan.Section}:Collections", plan.Parts.Where(static p => p.Kind is not ("group" or "producer" or "consumer")).Select(static p => p.Name));
         if (plan.Nodes.Count > 0)
             TellUnused($"{MosaikBuilder.RootSection}:Networks", plan.Nodes.Select(static n => n.Key).OfType<string>());
-        var name = plan.Network ?? settings.Network ?? plan.Key
+        var name = settings.Network ?? plan.Network ?? plan.Key
             ?? throw Section.Wrong(nameof(settings.Network), "is missing: name the network there, or in AddMosaik(\"name\")");
+        if (plan.Network is not null && plan.Network != name)
+            HostingLog.OtherNetwork(provider.Logger, plan.Section);
         var options = new NetworkOptions
         {
             SecretKey = settings.Secret,
             BindAddresses = settings.Listen,
+            Peers = settings.Peers,
+            OnlineTimeout = TimeSpan.Zero, // the host waits for no relay: the health checks say what is missing
             Mdns = settings.Mdns,
             DhtNodes = settings.DhtNodes,
             Relay = RelayMode.FromSetting(settings.Relays),
@@ -85,7 +95,8 @@ internal sealed partial class NodeStarter(IServiceProvider provider, NodePlan pl
             ShutdownTimeout = settings.ShutdownTimeout ?? options.ShutdownTimeout,
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,
         };
-        return await Network.StartAsync(name, plan.Configure(options), _end.Token).ConfigureAwait(false);
+        Options = plan.Configure(options);
+        return await Network.StartAsync(name, Options, _end.Token).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -95,11 +106,7 @@ internal sealed partial class NodeStarter(IServiceProvider provider, NodePlan pl
     private void TellUnused(string section, IEnumerable<string> known)
     {
         string[] names = [.. known];
-        var logger = (ILogger?)provider.GetService<ILogger<NodeService>>() ?? NullLogger.Instance;
         foreach (var name in new SettingsSection(provider.GetService<IConfiguration>(), section).NamesBut(names.Select(static n => n.Split(':')[0])))
-            LogUnused(logger, section, name, names.Length == 0 ? "none" : string.Join(", ", names));
+            HostingLog.Unused(provider.Logger, section, name, names.Length == 0 ? "none" : string.Join(", ", names));
     }
-
-    [LoggerMessage(2, LogLevel.Warning, "{Section}:{Name} is for nothing in this program; here are {Known}")]
-    private static partial void LogUnused(ILogger logger, string section, string name, string known);
 }

@@ -53,27 +53,22 @@ internal sealed record NodeSettings
         section.Expect(Names.Split(", "));
         return new NodeSettings
         {
-            Network = section.Text(nameof(Network)),
+            Network = section.Value<string?>(nameof(Network), SettingText.Read, null),
             Secret = section.Value(nameof(Secret), static text => SecretKey.FromText(text), null),
             Listen = section.List(nameof(Listen), NetworkOptions.ParseBindAddress),
-            Peers = section.List(nameof(Peers), ReadPeer),
-            Mdns = section.Value(nameof(Mdns), bool.Parse, false),
+            Peers = section.List(nameof(Peers), ReadPeer, ListText.SplitPeers),
+            Mdns = section.Value(nameof(Mdns), SwitchText.Parse, false),
             DhtNodes = [.. section.List(nameof(DhtNodes), static text => text).SelectMany(
                 static text => text == "public" ? NetworkOptions.PublicDhtNodes : [text])],
             Relays = section.List(nameof(Relays), static text => text),
-            RelayToken = section.Text(nameof(RelayToken)),
-            RelayOnly = section.Value(nameof(RelayOnly), bool.Parse, false),
-            Tags = section.List(nameof(Tags), Tag.From),
-            ShutdownTimeout = section.Value(nameof(ShutdownTimeout), ReadTime, null),
+            RelayToken = section.Value<string?>(nameof(RelayToken), TokenText.Read, null),
+            RelayOnly = section.Value(nameof(RelayOnly), SwitchText.Parse, false),
+            Tags = section.List(nameof(Tags), static text => Tag.From(SettingText.Read(text))),
+            ShutdownTimeout = section.Value(nameof(ShutdownTimeout), static text => (TimeSpan?)DurationText.Parse(text), null),
             MaxDatagramSize = section.Value(nameof(MaxDatagramSize), static text => (int?)int.Parse(text, CultureInfo.InvariantCulture), null),
         };
     }
 
     private static string ReadPeer(string text) =>
         EndpointAddress.IsResolvable(text, out var problem) ? text : throw new FormatException(problem);
-
-    /// <summary>A number alone is one of seconds. To the base class library it would be one of days.</summary>
-    private static TimeSpan? ReadTime(string text) => int.TryParse(text, CultureInfo.InvariantCulture, out var seconds)
-        ? TimeSpan.FromSeconds(seconds)
-        : TimeSpan.Parse(text, CultureInfo.InvariantCulture);
 }

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Configuration;
 using Mosaik.Networking;
+using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Settings;
 
@@ -14,16 +15,15 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
     /// <summary>A section inside.</summary>
     public SettingsSection Section(string name) => new(configuration, $"{path}:{name}");
 
-    /// <summary>One value; null when it is not set.</summary>
+    /// <summary>One value, without the white space around it; null when it is not set.</summary>
     public string? Text(string name)
     {
         if (_section?.GetSection(name) is not { } found)
             return null;
         if (found.Value is null && found.GetChildren().Any())
             throw Wrong(name, "is a list or an object; one value is expected");
-        if (found.Value is { } value && string.IsNullOrWhiteSpace(value))
-            throw Wrong(name, "is empty; remove it or give a value");
-        return found.Value;
+        var text = found.Value is { } value ? SettingText.Trim(value) : null;
+        return text is "" ? throw Wrong(name, "is empty; remove it or give a value") : text;
     }
 
     /// <summary>One value, read by a rule.</summary>
@@ -32,18 +32,25 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
     /// <param name="otherwise">When it is not set.</param>
     public T Value<T>(string name, Func<string, T> read, T otherwise) => Text(name) is { } text ? Read(name, text, read) : otherwise;
 
-    /// <summary>The values of a list; a single value is a list of one.</summary>
-    public IReadOnlyList<T> List<T>(string name, Func<string, T> read)
+    /// <summary>
+    /// The values of a list. A single value, such as a variable has, is cut into items. An empty item is none: that is the only way to take
+    /// away what another source of settings has put at its place.
+    /// </summary>
+    /// <param name="name">Its name.</param>
+    /// <param name="read">Reads an item.</param>
+    /// <param name="split">Cuts a single value; null = at commas.</param>
+    public IReadOnlyList<T> List<T>(string name, Func<string, T> read, Func<string, IEnumerable<string>>? split = null)
     {
         if (_section?.GetSection(name) is not { } found)
             return [];
         var list = new List<T>();
-        if (!string.IsNullOrEmpty(found.Value))
-            list.Add(Read(name, found.Value, read));
+        foreach (var text in (split ?? ListText.Split)(found.Value ?? ""))
+            list.Add(Read(name, text, read));
         foreach (var item in found.GetChildren())
         {
             var itemName = $"{name}:{item.Key}";
-            list.Add(Read(itemName, item.Value ?? throw Wrong(itemName, "is not a text"), read));
+            if (SettingText.Trim(item.Value ?? throw Wrong(itemName, "is not a text")) is { Length: > 0 } text)
+                list.Add(Read(itemName, text, read));
         }
 
         return list;

@@ -1,0 +1,40 @@
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Options;
+
+namespace Mosaik.AspNetCore;
+
+/// <summary>
+/// Asks the nodes of the host whether they are ready, before the other checks. It does so past <see cref="HealthCheckService"/>, which logs
+/// every "no" as an error.
+/// </summary>
+internal sealed class ReadinessProbe(RequestDelegate others)
+{
+    public static bool IsOfOthers(HealthCheckRegistration check) => check.Tags.Contains("ready") && !check.Tags.Contains("mosaik");
+
+    public async Task InvokeAsync(HttpContext context)
+    {
+        var reasons = new List<string?>();
+        foreach (var check in context.RequestServices.GetRequiredService<IOptions<HealthCheckServiceOptions>>().Value.Registrations)
+        {
+            if (!check.Tags.Contains("ready") || IsOfOthers(check))
+                continue;
+            var result = await check.Factory(context.RequestServices)
+                .CheckHealthAsync(new HealthCheckContext { Registration = check }, context.RequestAborted).ConfigureAwait(false);
+            if (result.Status == HealthStatus.Unhealthy)
+                reasons.Add(result.Description);
+        }
+
+        if (reasons.Count == 0)
+        {
+            await others(context).ConfigureAwait(false);
+            return;
+        }
+
+        context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
+        context.Response.ContentType = "text/plain; charset=utf-8";
+        context.Response.Headers.CacheControl = "no-store, no-cache";
+        await context.Response.WriteAsync($"Unhealthy: {string.Join(' ', reasons)}", context.RequestAborted).ConfigureAwait(false);
+    }
+}

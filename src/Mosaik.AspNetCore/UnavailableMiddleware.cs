@@ -1,0 +1,79 @@
+using System.Text.Json;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Mvc;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Mosaik.Collections;
+using Mosaik.Groups;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+
+namespace Mosaik.AspNetCore;
+
+/// <summary>Turns errors that say "not here and now" into 503. What they say stays in the log: it names nodes and groups.</summary>
+internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogger logger)
+{
+    private const string Title = "Service Unavailable", SafeToRepeat = "safeToRepeat";
+
+    /// <summary>Most of an election is over when a call fails.</summary>
+    private const string RetryAfterSeconds = "1";
+
+    public async Task InvokeAsync(HttpContext context)
+    {
+        try
+        {
+            await next(context).ConfigureAwait(false);
+        }
+        catch (MosaikException error) when (IsUnavailability(error) && !context.Response.HasStarted)
+        {
+            LogRefused(logger, error.Message);
+            var isSafe = IsIdempotent(context.Request.Method) || error.IsSafeToRepeat;
+            context.Response.Clear();
+            context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
+            if (isSafe)
+                context.Response.Headers.RetryAfter = RetryAfterSeconds;
+            await WriteProblemAsync(context, isSafe).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>What has ended on this node goes on at other replicas.</summary>
+    private static bool IsUnavailability(MosaikException error) =>
+        error is { IsTransient: true } or GroupTerminatedException or GroupDivergedException or CollectionClosedException or NetworkClosedException
+            or GroupOfflineException { Reason: OfflineReason.Diverged };
+
+    // RFC 9110, 9.2.2.
+    private static bool IsIdempotent(string method) =>
+        HttpMethods.IsGet(method) || HttpMethods.IsHead(method) || HttpMethods.IsPut(method) || HttpMethods.IsDelete(method) || HttpMethods.IsOptions(method);
+
+    /// <summary>In the application's own form of problems, if it has one.</summary>
+    private static async Task WriteProblemAsync(HttpContext context, bool isSafe)
+    {
+        var detail = isSafe
+            ? "This replica cannot serve the request at the moment. Send it again."
+            : "This replica cannot tell whether the request was carried out. Look before you send it again.";
+        var problem = new ProblemDetails { Status = context.Response.StatusCode, Title = Title, Detail = detail, Extensions = { [SafeToRepeat] = isSafe } };
+        if (context.RequestServices.GetService<IProblemDetailsService>() is { } own
+            && await own.TryWriteAsync(new ProblemDetailsContext { HttpContext = context, ProblemDetails = problem }).ConfigureAwait(false))
+        {
+            return;
+        }
+
+        // By hand, for a native program has no serializer for problems unless it asks for one.
+        context.Response.ContentType = "application/problem+json";
+        var json = new Utf8JsonWriter(context.Response.BodyWriter);
+        await using (json.ConfigureAwait(false))
+        {
+            json.WriteStartObject();
+            json.WriteString("title", Title);
+            json.WriteNumber("status", context.Response.StatusCode);
+            json.WriteString("detail", detail);
+            json.WriteBoolean(SafeToRepeat, isSafe);
+            json.WriteEndObject();
+        }
+
+        await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
+    }
+
+    [LoggerMessage(7101, LogLevel.Information, "A request is answered with 503: {Reason}")]
+    private static partial void LogRefused(ILogger logger, string reason);
+}

@@ -1,0 +1,77 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Mosaik.Hosting.Settings;
+
+namespace Mosaik.Hosting.Driver;
+
+/// <summary>
+/// Has a node leave its network when all services of the host have stopped, and within the host's time-out whatever they do: a supervisor
+/// that allows as long kills the process then, and the others would miss the node only after their own time-outs.
+/// </summary>
+/// <remarks>It is the first of the host's services, which are stopped in the opposite order.</remarks>
+internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter starter) : IHostedLifecycleService, IDisposable
+{
+    /// <summary>What is kept of the time-out for the goodbye; of a short one a quarter.</summary>
+    private static readonly TimeSpan Reserve = TimeSpan.FromSeconds(2);
+
+    private readonly Lock _lock = new();
+    private readonly CancellationTokenSource _stopped = new();
+    private CancellationTokenRegistration _onStopping;
+    private Task? _lastCall;
+
+    /// <inheritdoc/>
+    public Task StartingAsync(CancellationToken cancellationToken)
+    {
+        _onStopping = provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping.Register(WatchTime) ?? default;
+        return Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <inheritdoc/>
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <inheritdoc/>
+    public Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        WatchTime();
+        return Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <inheritdoc/>
+    public Task StoppedAsync(CancellationToken cancellationToken)
+    {
+        _stopped.Cancel();
+        return starter.LeaveAsync(cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _onStopping.Dispose();
+        _stopped.Cancel();
+    }
+
+    private void WatchTime()
+    {
+        lock (_lock)
+            _lastCall ??= LeaveInTimeAsync();
+    }
+
+    private async Task LeaveInTimeAsync()
+    {
+        var (timeout, logger) = (provider.ShutdownTimeout, provider.Logger);
+        if (timeout == Timeout.InfiniteTimeSpan)
+            return;
+        var patience = timeout - (timeout / 4 < Reserve ? timeout / 4 : Reserve);
+        await Task.Delay(patience, provider.Clock, _stopped.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (_stopped.IsCancellationRequested)
+            return;
+        HostingLog.LeavesEarly(logger, DurationText.Of(timeout));
+        await starter.LeaveAsync(CancellationToken.None).ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,42 @@
+using System.Globalization;
+using Mosaik.Primitives;
+
+namespace Mosaik.Hosting.Settings;
+
+/// <summary>A duration as settings and the command line say it: a number and ms, s, m or h; seconds without a unit; or <c>00:00:05</c>.</summary>
+internal static class DurationText
+{
+    private static readonly (string Unit, double Seconds)[] Units = [("ms", 0.001), ("s", 1), ("m", 60), ("h", 3600)];
+
+    public static TimeSpan Parse(string text) =>
+        TryParse(text, out var duration) ? duration : throw new FormatException($"\"{text}\" is no duration like 20s, 2.5s or 500ms");
+
+    public static bool TryParse(string text, out TimeSpan duration)
+    {
+        var seconds = SecondsOf(SettingText.Trim(text));
+        var isOne = seconds is >= 0.001 and <= 365 * 86_400.0;
+        duration = isOne ? TimeSpan.FromSeconds(seconds) : default;
+        return isOne;
+    }
+
+    /// <summary>For people: in the largest unit of which there is at least one.</summary>
+    public static string Of(TimeSpan duration) => duration switch
+    {
+        { TotalSeconds: < 1 } => string.Create(CultureInfo.InvariantCulture, $"{duration.TotalMilliseconds:0.#} ms"),
+        { TotalSeconds: < 120 } => string.Create(CultureInfo.InvariantCulture, $"{duration.TotalSeconds:0.#} s"),
+        { TotalMinutes: < 120 } => string.Create(CultureInfo.InvariantCulture, $"{duration.TotalMinutes:0} m"),
+        _ => string.Create(CultureInfo.InvariantCulture, $"{duration.TotalHours:0} h"),
+    };
+
+    /// <summary>Zero for what is no duration. A number alone would be one of days to the base class library.</summary>
+    private static double SecondsOf(string text)
+    {
+        if (text.Contains(':', StringComparison.Ordinal))
+            return TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time) ? time.TotalSeconds : 0;
+        var (unit, seconds) = Array.Find(Units, u => text.EndsWith(u.Unit, StringComparison.Ordinal));
+        var digits = text.AsSpan(0, text.Length - (unit?.Length ?? 0)).TrimEnd();
+        return double.TryParse(digits, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number)
+            ? number * (unit is null ? 1 : seconds)
+            : 0;
+    }
+}

@@ -1,0 +1,25 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Hosting.Settings;
+
+/// <summary>A list in one text, as settings, variables and the command line say it: separated by commas.</summary>
+internal static class ListText
+{
+    /// <summary>The items, without what is around them; a comma too many makes none.</summary>
+    public static IEnumerable<string> Split(string text) => text.Split(',').Select(SettingText.Trim).Where(static item => item.Length > 0);
+
+    /// <summary>Peers, of which each may itself have several addresses separated by commas.</summary>
+    public static IEnumerable<string> SplitPeers(string text)
+    {
+        var peers = new List<string>();
+        foreach (var part in Split(text))
+        {
+            if (peers.Count > 0 && !part.Contains('@', StringComparison.Ordinal) && part.Contains(':', StringComparison.Ordinal))
+                peers[^1] += "," + part;
+            else
+                peers.Add(part);
+        }
+
+        return peers;
+    }
+}

@@ -1,0 +1,14 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Hosting.Settings;
+
+/// <summary>On or off, as settings and variables say it.</summary>
+internal static class SwitchText
+{
+    public static bool Parse(string text) => SettingText.Trim(text).ToLowerInvariant() switch
+    {
+        "true" or "yes" or "on" or "1" => true,
+        "false" or "no" or "off" or "0" => false,
+        _ => throw new FormatException($"\"{text}\" is neither true nor false"),
+    };
+}

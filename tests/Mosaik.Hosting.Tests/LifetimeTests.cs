@@ -1,0 +1,145 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Time.Testing;
+using Mosaik.Groups;
+
+namespace Mosaik.Hosting.Tests;
+
+/// <summary>How a node starts and ends with its host.</summary>
+public sealed class LifetimeTests
+{
+    private const string Key = "Groups:counter:Key=" + Hosts.GroupKey;
+
+    [Theory]
+    [InlineData(false, HealthStatus.Healthy, "No relay is connected.")]
+    [InlineData(true, HealthStatus.Unhealthy, "The node has no address at which others reach it. No relay is connected.")]
+    public async Task The_start_waits_for_no_relay_and_readiness_says_so(bool isRelayOnly, HealthStatus status, string description)
+    {
+        using var mute = new TcpListener(IPAddress.Loopback, 0);
+        mute.Start();
+        var stands = new FakeTimeProvider(DateTimeOffset.UtcNow); // whatever waits, waits for ever
+        using var host = Hosts.Build(
+            s => s.AddMosaik("shop", o => Hosts.Curt(o) with { TimeProvider = stands }),
+            [$"Relays=http://{mute.LocalEndpoint}", .. isRelayOnly ? (string[])["RelayOnly=on", "Listen="] : []]);
+        await host.StartAsync().WaitAsync(BusyMachine.Patience);
+
+        var ready = (await Hosts.CheckAsync(host, "ready")).Entries["mosaik-ready"];
+        Assert.Equal((status, description), (ready.Status, ready.Description));
+        var end = Hosts.EndAsync(host);
+        while (await Task.WhenAny(end, Task.Delay(10)) != end)
+            stands.Advance(TimeSpan.FromSeconds(1));
+        await end;
+    }
+
+    [Fact]
+    public async Task A_host_that_is_told_to_end_while_it_starts_does_not_throw()
+    {
+        IHost? host = null;
+        host = Hosts.Build(s => s.AddMosaik("shop", options =>
+        {
+            host!.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication(); // as SIGTERM does
+            return Hosts.Curt(options);
+        }).AddMap<string, int>("stock"));
+        Task? network = null;
+        host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopped.Register(
+            () => network = host.Services.GetRequiredService<Network>().Completion);
+
+        await host.RunAsync().WaitAsync(BusyMachine.Patience);
+        Assert.True(network?.IsCompletedSuccessfully);
+    }
+
+    [Fact]
+    public async Task Services_write_until_they_have_stopped_and_then_the_node_has_left()
+    {
+        var sums = new List<int>();
+        using var host = Hosts.Build(
+            s =>
+            {
+                s.AddHostedService(p => new Scripted(async (step, token) =>
+                {
+                    if (step.StartsWith("stop", StringComparison.Ordinal))
+                        sums.Add((await p.GetRequiredService<Group<int, Unit, int, int>>().ExecuteAsync(1, token)).Reply);
+                }));
+                s.AddMosaik("shop").AddGroup("counter", static _ => new Counter(), Hosts.Alone);
+            },
+            Key);
+        await host.StartAsync();
+        await host.Services.GetRequiredService<Group<int, Unit, int, int>>().When.Online();
+        await host.StopAsync();
+
+        Assert.Equal([1, 2, 3], sums);
+        Assert.True(host.Services.GetRequiredService<Network>().Completion.IsCompletedSuccessfully);
+        Assert.Equal(HealthStatus.Unhealthy, (await Hosts.CheckAsync(host, "live")).Status);
+    }
+
+    [Fact]
+    public async Task The_node_leaves_within_the_time_out_though_a_service_does_not_stop()
+    {
+        var (time, lines) = (new FakeTimeProvider(), new Lines());
+        TaskCompletionSource hangs = new(), goesOn = new();
+        using var host = Hosts.Build(s =>
+        {
+            s.AddSingleton<TimeProvider>(time).AddSingleton<ILoggerProvider>(lines);
+            s.Configure<HostOptions>(static o => o.ShutdownTimeout = BusyMachine.Patience);
+            s.AddHostedService(_ => new Scripted((step, _) => step == "stop" && hangs.TrySetResult() ? goesOn.Task : Task.CompletedTask));
+            s.AddMosaik("shop", Hosts.Curt);
+        });
+        await host.StartAsync();
+        var network = host.Services.GetRequiredService<Network>();
+        var stopped = host.StopAsync();
+        await hangs.Task;
+
+        time.Advance(BusyMachine.Patience - TimeSpan.FromSeconds(3));
+        Assert.True(network.Local.IsOnline);
+        time.Advance(TimeSpan.FromSeconds(1));
+        await network.Completion.WaitAsync(BusyMachine.Patience);
+        Assert.Contains("the node leaves now", Assert.Single(lines.Alarms), StringComparison.Ordinal);
+        goesOn.SetResult();
+        await stopped;
+    }
+
+    [Fact]
+    public async Task While_other_services_take_their_time_to_stop_another_node_does_the_leaders_work()
+    {
+        var runs = new Runs();
+        var goesOn = new TaskCompletionSource();
+        var first = Build();
+        await first.StartAsync();
+        var second = Build("Peers=" + Hosts.AddressOf(first));
+        await second.StartAsync();
+        foreach (var host in (IHost[])[first, second])
+            await GroupOf(host).When.RosterComplete();
+        var leader = await runs.RunsInOneAsync();
+        var follower = leader == first ? second : first;
+
+        var stopped = Hosts.EndAsync(leader);
+        await runs.RunsInAsync(follower).WaitAsync(BusyMachine.Patience);
+        await GroupOf(leader).When.LeaderIs(follower.Services.GetRequiredService<Network>().Local.Id);
+        Assert.Equal(4, (await GroupOf(leader).ExecuteOnceAsync(4)).Reply); // it is still a member
+        goesOn.SetResult();
+        await stopped;
+        await Hosts.EndAsync(follower);
+
+        static Group<int, Unit, int, int> GroupOf(IHost host) => host.Services.GetRequiredService<Group<int, Unit, int, int>>();
+
+        IHost Build(params string[] settings)
+        {
+            IHost? host = null;
+            host = Hosts.Build(
+                s =>
+                {
+                    s.AddSingleton(runs).AddSingleton(_ => new Owner(host!)); // asked for once the host runs
+                    s.Configure<HostOptions>(static o => o.ShutdownTimeout = Timeout.InfiniteTimeSpan);
+                    s.AddHostedService(_ => new Scripted((step, _) => step == "stop" ? goesOn.Task : Task.CompletedTask));
+                    s.AddMosaik("shop").AddGroup("counter", static _ => new Counter(), static o => o with { RepeatableCalls = true })
+                        .AddLeaderOnly<Job>("counter");
+                },
+                [.. settings, Key, "Groups:counter:Safety=Majority:2"]);
+            return host;
+        }
+    }
+}

@@ -1,0 +1,106 @@
+using System.Net;
+using System.Text.Json;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.TestHost;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Logging;
+using Mosaik.Groups;
+using Mosaik.Primitives;
+
+namespace Mosaik.Hosting.Tests;
+
+/// <summary>What clients and orchestrators hear of a replica in ASP.NET Core.</summary>
+public sealed class WebTests
+{
+    private readonly Lines _lines = new();
+
+    [Theory]
+    [InlineData("POST", "/refused", true, false)]
+    [InlineData("POST", "/unknown", false, false)]
+    [InlineData("POST", "/unknown", false, true)]
+    [InlineData("PUT", "/unknown", true, false)]
+    [InlineData("GET", "/ended", true, false)]
+    public async Task What_cannot_be_served_now_is_503_and_to_be_repeated_where_that_does_no_harm(string method, string path, bool isSafe, bool hasOwnForm)
+    {
+        await using var app = await StartAsync(s =>
+        {
+            if (hasOwnForm)
+                s.AddProblemDetails(static o => o.CustomizeProblemDetails = static c => c.ProblemDetails.Instance = "own");
+        });
+        using var request = new HttpRequestMessage(new HttpMethod(method), path);
+        using var answer = await app.GetTestClient().SendAsync(request);
+
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, answer.StatusCode);
+        Assert.Equal(isSafe ? TimeSpan.FromSeconds(1) : null, answer.Headers.RetryAfter?.Delta);
+        Assert.Equal("application/problem+json", answer.Content.Headers.ContentType?.MediaType);
+        using var problem = JsonDocument.Parse(await answer.Content.ReadAsStringAsync());
+        Assert.Equal(isSafe, problem.RootElement.GetProperty("safeToRepeat").GetBoolean());
+        Assert.Equal(hasOwnForm, problem.RootElement.TryGetProperty("instance", out _));
+    }
+
+    [Fact]
+    public async Task Other_errors_pass()
+    {
+        await using var app = await StartAsync();
+        await Assert.ThrowsAsync<Failure>(() => app.GetTestClient().GetAsync("/wrong"));
+    }
+
+    [Fact]
+    public async Task A_replica_that_waits_for_a_leader_says_why_and_logs_no_error()
+    {
+        await using var app = await StartAsync(safety: "Majority:2");
+        using var ready = await app.GetTestClient().GetAsync("/ready");
+
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, ready.StatusCode);
+        Assert.Equal("Unhealthy: The group \"counter\" has no leader.", await ready.Content.ReadAsStringAsync());
+        Assert.Equal("Healthy", await app.GetTestClient().GetStringAsync("/live"));
+        Assert.DoesNotContain(_lines.Alarms, static line => line.Contains("Health check", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Checks_of_the_application_count_for_readiness_too()
+    {
+        var own = HealthCheckResult.Unhealthy();
+        await using var app = await StartAsync(s => s.AddHealthChecks().AddCheck("database", () => own, ["ready"]));
+        await app.Services.GetRequiredService<Group<int, Unit, int, int>>().When.Online();
+
+        using var ready = await app.GetTestClient().GetAsync("/ready");
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, ready.StatusCode);
+        own = HealthCheckResult.Healthy();
+        Assert.Equal("Healthy", await app.GetTestClient().GetStringAsync("/ready"));
+    }
+
+    private async Task<WebApplication> StartAsync(Action<IServiceCollection>? add = null, string safety = "Available")
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.WebHost.UseTestServer();
+        builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Groups:counter:Safety", safety)]);
+        builder.Services.AddRouting().AddSingleton<ILoggerProvider>(_lines)
+            .AddMosaik("shop", Hosts.Curt).AddGroup("counter", static _ => new Counter(), Hosts.Alone, GroupKey.Generate());
+        add?.Invoke(builder.Services);
+        var app = builder.Build();
+        app.UseMosaikExceptionHandler();
+        app.MapMosaikHealthChecks();
+        var group = app.Services.GetRequiredService<Group<int, Unit, int, int>>();
+        app.Map("/refused", static Task (HttpContext _) => throw new Failure(isTransient: true, isSafe: true));
+        app.Map("/unknown", static Task (HttpContext _) => throw new Failure(isTransient: true, isSafe: false));
+        app.Map("/wrong", static Task (HttpContext _) => throw new Failure(isTransient: false, isSafe: false));
+        app.Map("/ended", async (HttpContext context) =>
+        {
+            await app.Services.GetRequiredService<Network>().DisposeAsync();
+            await group.ExecuteAsync(1, context.RequestAborted);
+        });
+        await app.StartAsync();
+        return app;
+    }
+
+    private sealed class Failure(bool isTransient, bool isSafe) : MosaikException("as the test wants it")
+    {
+        public override bool IsTransient => isTransient;
+
+        public override bool IsSafeToRepeat => isSafe;
+    }
+}
