@@ -10,8 +10,8 @@ internal static partial class Log
     public static partial void Started(
         ILogger logger, EndpointAddress address, NetworkId network, string tags, string peers, string relays);
 
-    [LoggerMessage(2, LogLevel.Warning, "No secret is set: this one is random, and so is the node's id: {Secret}")]
-    public static partial void RandomSecret(ILogger logger, string secret);
+    [LoggerMessage(2, LogLevel.Warning, "No secret is set: the node's id changes with every start")]
+    public static partial void RandomSecret(ILogger logger);
 
     [LoggerMessage(3, LogLevel.Warning, "No network is set: this one is random: {Network}")]
     public static partial void RandomNetwork(ILogger logger, string network);

@@ -10,8 +10,7 @@ internal static partial class Options
 {
     public static readonly Option<string?> Secret = new("--secret", "-s")
     {
-        Description = "The node's identity, any text.",
-        DefaultValueFactory = _ => Variable("SECRET"),
+        Description = "The node's identity, any text.", // without a default from the environment, which the help would show
     };
 
     public static readonly Option<string?> Network = new("--network-id", "-n")
@@ -23,13 +22,13 @@ internal static partial class Options
     public static readonly Option<string[]> Peers = new("--peers", "-p")
     {
         Description = "Other members, ID@HOST:PORT.",
-        DefaultValueFactory = _ => BeforeId().Split(Variable("PEERS") ?? ""),
+        DefaultValueFactory = _ => [Variable("PEERS") ?? ""],
     };
 
     public static readonly Option<string[]> Tags = new("--tags", "-t")
     {
         Description = "The node's roles.",
-        DefaultValueFactory = _ => (Variable("TAGS") ?? "bootstrap").Split(','),
+        DefaultValueFactory = _ => [Variable("TAGS") ?? "bootstrap"],
     };
 
     public static readonly Option<string> Listen = new("--listen", "-l")
@@ -41,13 +40,13 @@ internal static partial class Options
     public static readonly Option<string[]> Relays = new("--relay")
     {
         Description = "Relays for peers that cannot be reached directly.",
-        DefaultValueFactory = _ => Variable("RELAY")?.Split(',') ?? [],
+        DefaultValueFactory = _ => [Variable("RELAY") ?? ""],
     };
 
     public static readonly Option<bool> NoRelay = new("--no-relay")
     {
         Description = "No relay, whatever the environment says.",
-        DefaultValueFactory = _ => Variable("NO_RELAY") is "1" or "true",
+        DefaultValueFactory = _ => IsOn("NO_RELAY"),
     };
 
     public static readonly Option<bool> Verbose = new("--verbose", "-v")
@@ -59,7 +58,7 @@ internal static partial class Options
     public static readonly Option<bool> Quiet = new("--quiet", "-q")
     {
         Description = "Logs errors only.",
-        DefaultValueFactory = _ => Variable("QUIET") is "1" or "true",
+        DefaultValueFactory = _ => IsOn("QUIET"),
     };
 
     /// <summary>The least severe lines to log.</summary>
@@ -78,10 +77,18 @@ internal static partial class Options
             given.AddError("-q and -v exclude each other");
     }
 
-    private static string? Variable(string name) =>
-        Environment.GetEnvironmentVariable("MOSAIK_BOOTSTRAP_" + name) is { Length: > 0 } text ? text : null;
+    /// <summary>Lists may be given item by item, or separated by commas.</summary>
+    public static string[] ItemsOf(string[] lists) =>
+        [.. lists.SelectMany(list => list.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))];
+
+    public static string[] PeersOf(string[] lists) => [.. BeforeId().Split(string.Join(',', ItemsOf(lists))).Where(peer => peer.Length > 0)];
+
+    public static string? Variable(string name) =>
+        Environment.GetEnvironmentVariable("MOSAIK_BOOTSTRAP_" + name)?.Trim() is { Length: > 0 } text ? text : null;
+
+    private static bool IsOn(string name) => Variable(name)?.ToLowerInvariant() is "1" or "true" or "yes" or "on";
 
     /// <summary>A comma between peers; one between the addresses of a peer has no id behind it.</summary>
-    [GeneratedRegex(",(?=[0-9a-f]{64})")]
+    [GeneratedRegex(",(?=[0-9a-fA-F]{64})")]
     private static partial Regex BeforeId();
 }

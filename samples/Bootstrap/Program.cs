@@ -19,24 +19,27 @@ command.SetAction(async (given, end) =>
 {
     using var logging = LoggerFactory.Create(log => log.SetMinimumLevel(Options.LevelOf(given)).AddSimpleConsole(line => line.SingleLine = true));
     var log = logging.CreateLogger("Bootstrap");
-    if (given.GetValue(Options.Secret) is not { } secret)
-        Log.RandomSecret(log, secret = Guid.NewGuid().ToString());
+    var secret = given.GetValue(Options.Secret) ?? Options.Variable("SECRET")
+        ?? (Options.Variable("SECRET_FILE") is { } file ? await File.ReadAllTextAsync(file, end) : null);
+    if (secret is null)
+        Log.RandomSecret(log);
     if (given.GetValue(Options.Network) is not { } id)
         Log.RandomNetwork(log, id = Guid.NewGuid().ToString());
-    var peers = await Task.WhenAll(given.GetRequiredValue(Options.Peers).Where(peer => peer.Length > 0)
-        .Select(peer => EndpointAddress.ResolveAsync(peer, end).AsTask()));
-    var tags = given.GetRequiredValue(Options.Tags);
-    var relays = given.GetValue(Options.NoRelay) ? [] : given.GetRequiredValue(Options.Relays);
+    var peers = Options.PeersOf(given.GetRequiredValue(Options.Peers));
+    var tags = Options.ItemsOf(given.GetRequiredValue(Options.Tags));
+    var relays = given.GetValue(Options.NoRelay) ? [] : Options.ItemsOf(given.GetRequiredValue(Options.Relays));
 
-    await using var network = await Network.StartAsync(id, new NetworkOptions
+    // Names are hashed, so a line end or quotation marks from a file of variables would make other ones: SettingText sees to that.
+    await using var network = await Network.StartAsync(SettingText.Read(id), new NetworkOptions
     {
-        SecretKey = SecretKey.FromText(secret),
+        SecretKey = secret is null ? null : SecretKey.FromText(secret),
         BindAddresses = [NetworkOptions.ParseBindAddress(given.GetRequiredValue(Options.Listen))],
-        Discovery = new DiscoveryOptions { BootstrapPeers = [.. peers], Tags = [.. tags.Select(Tag.From)] },
+        Peers = peers,
+        Discovery = new DiscoveryOptions { Tags = [.. tags.Select(SettingText.Read).Select(Tag.From)] },
         Relay = RelayMode.FromSetting(relays),
         LoggerFactory = logging,
     }, end);
-    Log.Started(log, network.Local.Address, network.NetworkId, string.Join(", ", tags), string.Join(", ", peers.Select(peer => peer.Id)), string.Join(", ", relays));
+    Log.Started(log, network.Local.Address, network.NetworkId, string.Join(", ", tags), string.Join(", ", peers), string.Join(", ", relays));
     await network.Completion.WaitAsync(end);
 });
 
@@ -54,7 +57,7 @@ catch (OperationCanceledException) when (stop.IsCancellationRequested)
 {
     return 0;
 }
-catch (Exception error) when (error is MosaikException or FormatException)
+catch (Exception error) when (error is MosaikException or FormatException or IOException or UnauthorizedAccessException)
 {
     Console.Error.WriteLine(error.Message);
     return 1;

@@ -7,7 +7,6 @@ using System.Runtime.InteropServices;
 using GroupChat;
 using Microsoft.Extensions.Logging;
 using Mosaik;
-using Mosaik.Discovery;
 using Mosaik.Primitives;
 
 var nickname = new Option<string>("--nickname", "-n") { Description = "The name that others see.", DefaultValueFactory = _ => "anon" };
@@ -36,12 +35,11 @@ command.SetAction(async (given, end) =>
     using var logging = LoggerFactory.Create(log => log
         .SetMinimumLevel(LogLevel.Warning)
         .AddConsole(console => console.LogToStandardErrorThreshold = LogLevel.Trace));
-    var addresses = given.GetRequiredValue(peers).Select(peer => EndpointAddress.ResolveAsync(peer, end).AsTask());
     await using var network = await Network.StartAsync(
         Room.IdOf(given.GetRequiredValue(roomName)),
         new NetworkOptions
         {
-            Discovery = new DiscoveryOptions { BootstrapPeers = [.. await Task.WhenAll(addresses)] },
+            Peers = given.GetRequiredValue(peers),
             Mdns = given.GetValue(mdns),
             PrometheusEndpoint = given.GetValue(metrics) is { } endPoint ? NetworkOptions.ParseBindAddress(endPoint) : null,
             LoggerFactory = logging,

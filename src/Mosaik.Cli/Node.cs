@@ -7,18 +7,23 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli;
 
 /// <summary>
-/// The node that a command runs on: started from the options, left gracefully, its failures told in one line.
+/// The node that a command runs on: started from the options, and left gracefully.
 /// </summary>
 internal sealed class Node
 {
     /// <summary>How long a command may take to end when it is told to.</summary>
     private static readonly TimeSpan LongestEnd = TimeSpan.FromSeconds(5);
 
-    private Node(Network network, ILoggerFactory logging, ParseResult parsed)
+    /// <summary>How long the line with the address waits for a relay to be in it.</summary>
+    private static readonly TimeSpan RelayPatience = TimeSpan.FromSeconds(5), Look = TimeSpan.FromMilliseconds(20);
+
+    private Node(Network network, ILoggerFactory logging, ParseResult parsed, NodeSettings settings, CancellationToken end)
     {
         Network = network;
         Logging = logging;
         Parsed = parsed;
+        Settings = settings;
+        AddressTold = TellAddressAsync(end);
     }
 
     public Network Network { get; }
@@ -26,6 +31,11 @@ internal sealed class Node
     public ILoggerFactory Logging { get; }
 
     public ParseResult Parsed { get; }
+
+    public NodeSettings Settings { get; }
+
+    /// <summary>Completes when the address is what others are to be given, and has been printed.</summary>
+    public Task AddressTold { get; }
 
     public StreamId Stream => Parsed.GetRequiredValue(NodeOptions.Stream);
 
@@ -40,13 +50,14 @@ internal sealed class Node
     {
         try
         {
-            var bootstrap = await ResolveAsync(settings.BootstrapPeers, cancellation).ConfigureAwait(false);
             using var logging = Cli.Logging.Create(settings.LogLevel, settings.Quieter);
             var options = new NetworkOptions
             {
                 SecretKey = settings.Secret is { } secret ? SecretKey.FromText(secret) : null,
                 BindAddresses = settings.Listen,
-                Discovery = settings.Discovery with { BootstrapPeers = [.. bootstrap] },
+                Peers = settings.BootstrapPeers,
+                OnlineTimeout = TimeSpan.Zero, // a relay that is not there holds up no peer that is
+                Discovery = settings.Discovery,
                 Mdns = settings.Mdns,
                 DhtNodes = settings.DhtNodes,
                 DhtScheme = settings.DhtScheme,
@@ -57,34 +68,33 @@ internal sealed class Node
                 LoggerFactory = logging,
             };
             await using var network = await Network.StartAsync(settings.Network, options, cancellation).ConfigureAwait(false);
-            if (settings.ShowsAddress)
-                await Console.Error.WriteLineAsync(PeerText.Of(network.Local.Address)).ConfigureAwait(false);
-            var node = new Node(network, logging, parsed);
+            var node = new Node(network, logging, parsed, settings, network.Local.Termination);
             return await WhileItLivesAsync(network, token => command(node, token), cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
-            return ExitCode.Success; // Ctrl+C or SIGTERM: the node has left gracefully
+            // Ctrl+C or SIGTERM: the node has left gracefully. A script has to know whether the work was done.
+            return settings.Goal is { } goal ? throw new ToolException($"interrupted before {goal}") : ExitCode.Success;
         }
         catch (ChannelClosedException error) when (error.InnerException is MosaikException cause)
         {
-            await Console.Error.WriteLineAsync($"mosaik: {cause.Message}").ConfigureAwait(false);
-            return ExitCode.Failure;
-        }
-        catch (Exception error) when (error is MosaikException or ToolException or IOException && !StandardOutput.HasNoReader(error))
-        {
-            await Console.Error.WriteLineAsync($"mosaik: {error.Message}").ConfigureAwait(false);
-            return ExitCode.Failure;
+            throw new ToolException(cause.Message);
         }
     }
 
-    /// <inheritdoc cref="RunAsync(ParseResult, NodeSettings, Func{Node, CancellationToken, Task{int}}, CancellationToken)"/>
-    public static Task<int> RunAsync(
-        ParseResult parsed, Func<Node, CancellationToken, Task<int>> command, CancellationToken cancellation) =>
-        RunAsync(parsed, NodeSettings.Of(parsed), command, cancellation);
+    private async Task TellAddressAsync(CancellationToken end)
+    {
+        var began = TimeProvider.System.GetTimestamp();
+        while (Settings.Relay.Urls.Count > 0 && !Network.Local.Address.Relays.Any() && TimeProvider.System.GetElapsedTime(began) < RelayPatience)
+        {
+            await Task.Delay(Look, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (end.IsCancellationRequested)
+                return;
+        }
 
-    private static Task<EndpointAddress[]> ResolveAsync(IEnumerable<string> peers, CancellationToken cancellation) =>
-        Task.WhenAll(peers.Select(peer => EndpointAddress.ResolveAsync(peer, cancellation).AsTask()));
+        if (Settings.ShowsAddress)
+            await Parsed.InvocationConfiguration.Error.WriteLineAsync(PeerText.Of(Network.Local.Address)).ConfigureAwait(false);
+    }
 
     /// <summary>
     /// Runs the command, and ends it with a failure if its node fails: what waits for input or for peers would wait for ever. Told to

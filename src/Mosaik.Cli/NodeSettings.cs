@@ -53,11 +53,17 @@ internal sealed record NodeSettings
     /// <summary>Whether its own address is printed at the start.</summary>
     public bool ShowsAddress { get; init; } = true;
 
+    /// <summary>
+    /// What has not happened yet while the command runs, to follow "interrupted before". Null for a command without an end of its own, for
+    /// which to be interrupted is a success.
+    /// </summary>
+    public string? Goal { get; init; }
+
     /// <summary>The settings of a command that has the options of <see cref="NodeOptions.AddTo"/>.</summary>
     public static NodeSettings Of(ParseResult parsed) => new()
     {
         Network = NetworkId.From(parsed.GetRequiredValue(NodeOptions.Network)),
-        Secret = parsed.GetValue(NodeOptions.Secret),
+        Secret = NodeOptions.Secret.ValueOf(parsed),
         Listen = parsed.GetValue(NodeOptions.Listen) ?? [],
         BootstrapPeers = parsed.GetValue(NodeOptions.Peers) ?? [],
         Discovery = DiscoveryOf(parsed) with { Tags = [.. (parsed.GetValue(NodeOptions.Tags) ?? []).Select(Tag.From)] },
@@ -65,7 +71,7 @@ internal sealed record NodeSettings
         DhtNodes = parsed.GetValue(NodeOptions.Dht) ?? [],
         DhtScheme = parsed.GetValue(NodeOptions.Scheme),
         Relay = RelayMode.FromSetting(parsed.GetValue(NodeOptions.Relays) ?? []),
-        RelayToken = parsed.GetValue(NodeOptions.RelayToken),
+        RelayToken = NodeOptions.RelayTokenOf(parsed),
         RelayOnly = parsed.GetValue(NodeOptions.RelayOnly),
         LogLevel = parsed.GetValue(NodeOptions.Verbose) ? LogLevel.Debug : LogLevel.Warning,
     };

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Mosaik.Discovery;
+using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 

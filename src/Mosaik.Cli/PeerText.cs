@@ -1,4 +1,5 @@
 using Mosaik.Primitives;
+using Mosaik.Quic;
 
 namespace Mosaik.Cli;
 
@@ -9,6 +10,6 @@ internal static class PeerText
     public static string Of(EndpointAddress address)
     {
         string[] ways = [.. address.EndPoints.OrderBy(e => e.AddressFamily).Take(1).Select(static e => e.ToString()), .. address.Relays];
-        return ways.Length == 0 ? address.Id.ToString() : $"{address.Id}@{string.Join(',', ways)}";
+        return ways.Length == 0 ? address.Id.ToString() : ForeignText.LineOf($"{address.Id}@{string.Join(',', ways)}");
     }
 }

@@ -1,17 +1,91 @@
 using System.CommandLine;
+using System.CommandLine.Help;
 using System.Runtime.InteropServices;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Commands;
+using Mosaik.Primitives;
+using Mosaik.Quic;
 
 namespace Mosaik.Cli;
 
 /// <summary>The <c>mosaik</c> tool: results on stdout, everything for people on stderr.</summary>
 internal static class Program
 {
+    // A word that begins with @ is one like all others: a name, a secret, an element.
+    private static readonly ParserConfiguration Words = new() { ResponseFileTokenReplacer = null };
+
+    // Where a command takes an argument these are paths, such as an element of a set; elsewhere they ask for help.
+    private static readonly string[] HelpWithSlash = ["/?", "/h"];
+
+    private static readonly RootCommand Root = CreateRoot();
+
+    /// <summary>Runs a command line. All that can go wrong ends here, as one line and an exit code.</summary>
+    /// <param name="args">The command line.</param>
+    /// <param name="variables">The environment.</param>
+    /// <param name="output">For help, and for results that need no node.</param>
+    /// <param name="errors">For the line.</param>
+    /// <param name="stop">Asks for a graceful end.</param>
+    public static async Task<int> RunAsync(
+        string[] args, IReadOnlyDictionary<string, string> variables, TextWriter output, TextWriter errors, CancellationToken stop)
+    {
+        var parsed = Root.Parse(args, Words);
+        if (parsed.UnmatchedTokens.Intersect(HelpWithSlash, StringComparer.Ordinal).Any())
+            parsed = Root.Parse(args = [.. args.Select(static word => HelpWithSlash.Contains(word) ? "--help" : word)], Words);
+        string[] path = [.. PathOf(parsed.CommandResult.Command)];
+        try
+        {
+            if (parsed.Action is not HelpAction)
+                parsed = OptionVariables.Apply(parsed, path, args, variables, more => Root.Parse(more, Words));
+            if (parsed.Errors.Count > 0)
+                throw new UsageException(UsageException.ProblemOf(parsed));
+            return await parsed.InvokeAsync(
+                new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null, Output = output, Error = errors },
+                stop);
+        }
+        catch (UsageException wrong)
+        {
+            var command = string.Join(' ', ["mosaik", .. path]);
+            await errors.WriteLineAsync(ForeignText.LineOf($"{command}: {wrong.Message.TrimEnd('.')} (see '{command} --help')"));
+            return ExitCode.Usage;
+        }
+        catch (IOException error) when (StandardOutput.HasNoReader(error))
+        {
+            return ExitCode.Success; // who reads has seen enough
+        }
+        catch (Exception error) when (error is ToolException or MosaikException or IOException or UnauthorizedAccessException)
+        {
+            await errors.WriteLineAsync(ForeignText.LineOf($"mosaik: {error.Message}"));
+            return ExitCode.Failure;
+        }
+    }
+
     private static async Task<int> Main(string[] args)
     {
         StandardOutput.Install();
         StandardError.Install();
+        if (Inheritance.FirstDamaged(args) is { } word)
+        {
+            await Console.Error.WriteLineAsync(
+                $"mosaik: word {word + 1} of the command line is not UTF-8, and would be changed: set the terminal to UTF-8, or convert it with iconv");
+            return ExitCode.Usage;
+        }
+
+        // Ctrl+C, SIGTERM and a terminal that is closed ask for a graceful leave; the parser's own handling exits with 130.
+        using var stop = new CancellationTokenSource();
+        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Leave);
+        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Leave);
+        using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Leave);
+        return await RunAsync(args, Inheritance.Variables(), Console.Out, Console.Error, stop.Token);
+
+        void Leave(PosixSignalContext signal)
+        {
+            signal.Cancel = true;
+            stop.Cancel();
+        }
+    }
+
+    private static RootCommand CreateRoot()
+    {
         var root = new RootCommand("Self-organizing networks on the command line: publish and subscribe, no server.")
         {
             IdCommand.Create(),
@@ -28,66 +102,12 @@ internal static class Program
         };
         foreach (var command in CollectionCommands.Create())
             root.Subcommands.Add(command);
-        ParseResult parsed;
-        try
-        {
-            // A word that begins with @ is one like all others: a name, a secret, an element.
-            parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });
-            parsed = BootstrapEnvironment.Apply(root, parsed, args, Environment.GetEnvironmentVariable);
-        }
-        catch (ToolException wrong)
-        {
-            await Console.Error.WriteLineAsync($"mosaik {BootstrapCommand.Name}: {wrong.Message}");
-            return ExitCode.Usage;
-        }
-
-        if (parsed.Errors.Count > 0)
-        {
-            await Console.Error.WriteLineAsync(Usage(parsed));
-            return ExitCode.Usage;
-        }
-
-        // Ctrl+C, SIGTERM and a terminal that is closed ask for a graceful leave, which is a success; the parser's own
-        // handling exits with 130.
-        using var stop = new CancellationTokenSource();
-        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Leave);
-        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Leave);
-        using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Leave);
-        try
-        {
-            return await parsed.InvokeAsync(
-                new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null },
-                stop.Token);
-        }
-        catch (IOException error) when (StandardOutput.HasNoReader(error))
-        {
-            return ExitCode.Success; // who reads has seen enough
-        }
-        catch (IOException error)
-        {
-            await Console.Error.WriteLineAsync($"mosaik: {error.Message}"); // the disk is full
-            return ExitCode.Failure;
-        }
-
-        void Leave(PosixSignalContext signal)
-        {
-            signal.Cancel = true;
-            stop.Cancel();
-        }
+        foreach (var alias in HelpWithSlash)
+            root.Options.OfType<HelpOption>().Single().Aliases.Remove(alias);
+        return root;
     }
 
-    /// <summary>One line that says what is wrong and where to read more.</summary>
-    private static string Usage(ParseResult parsed)
-    {
-        var command = "mosaik";
-        foreach (var name in parsed.CommandResult.Command.Parents.OfType<Command>().Where(static c => c is not RootCommand))
-            command += " " + name.Name;
-        if (parsed.CommandResult.Command is not RootCommand)
-            command += " " + parsed.CommandResult.Command.Name;
-        var problem = parsed.UnmatchedTokens is [var token, ..]
-            ? $"'{token}' is not a command or option"
-            : parsed.Errors[0].Message.TrimEnd('.');
-        problem = string.Join(' ', problem.Split(['\r', '\n', '\t'], StringSplitOptions.RemoveEmptyEntries)); // some are lists
-        return $"{command}: {problem} (see '{command} --help')";
-    }
+    /// <summary>The words that name a command: <c>map</c>, <c>set</c>.</summary>
+    private static IEnumerable<string> PathOf(Command command) =>
+        command is RootCommand ? [] : PathOf(command.Parents.OfType<Command>().First()).Append(command.Name);
 }

@@ -6,6 +6,8 @@ namespace Mosaik.Cli;
 /// </summary>
 internal sealed class StandardError(Stream stream) : Stream
 {
+    private const int DescriptorOfErrors = 2;
+
     public override bool CanRead => false;
 
     public override bool CanSeek => false;
@@ -21,8 +23,19 @@ internal sealed class StandardError(Stream stream) : Stream
     }
 
     /// <summary>Has <see cref="Console"/> write its messages to such a stream.</summary>
-    public static void Install() =>
-        Console.SetError(new StreamWriter(new StandardError(Console.OpenStandardError()), Console.Error.Encoding) { AutoFlush = true });
+    public static void Install()
+    {
+        try
+        {
+            Console.SetError(Inheritance.IsClosed(DescriptorOfErrors)
+                ? TextWriter.Null
+                : new StreamWriter(new StandardError(Console.OpenStandardError()), Console.Error.Encoding) { AutoFlush = true });
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            Console.SetError(TextWriter.Null); // it is closed
+        }
+    }
 
     public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
 
@@ -32,7 +45,7 @@ internal sealed class StandardError(Stream stream) : Stream
         {
             stream.Write(buffer);
         }
-        catch (IOException)
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             // There is no other place to tell it.
         }

@@ -14,7 +14,18 @@ internal static class StandardOutput
     private const int TerminalGone = 5; // EIO, where no file is involved
 
     /// <summary>The stream, unbuffered.</summary>
-    public static Stream Open() => OpenPipe() ?? Console.OpenStandardOutput();
+    /// <remarks>One that is closed fails when it is written to: commands that have no results do not need it.</remarks>
+    public static Stream Open()
+    {
+        try
+        {
+            return Inheritance.IsClosed(DescriptorOfOutput) ? new Closed() : OpenPipe() ?? Console.OpenStandardOutput();
+        }
+        catch (Exception error) when (error is UnauthorizedAccessException or IOException)
+        {
+            return new Closed();
+        }
+    }
 
     /// <summary>
     /// Has <see cref="Console"/> write to that stream if it is no terminal, and in UTF-8: the encoding of a terminal can be another one.
@@ -40,5 +51,14 @@ internal static class StandardOutput
             return null;
         var stream = new FileStream(new SafeFileHandle(DescriptorOfOutput, ownsHandle: false), FileAccess.Write, bufferSize: 0);
         return stream.CanSeek ? null : stream;
+    }
+
+    private sealed class Closed : MemoryStream
+    {
+        public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
+
+        public override void WriteByte(byte value) => Write([value]);
+
+        public override void Write(ReadOnlySpan<byte> buffer) => throw new IOException("standard output is closed");
     }
 }

@@ -110,8 +110,8 @@ public sealed class CollectionTests
     [InlineData("vec get --network n v first", "'first' is no position")]
     public async Task Usage_errors_say_what_is_wrong_in_one_line(string arguments, string mentions)
     {
-        await using var tool = ToolProcess.Mosaik(arguments.Split(' '));
-        Assert.Equal(2, await tool.ExitAsync());
+        var tool = await ToolCall.RunAsync(arguments.Split(' '));
+        Assert.Equal(2, tool.ExitCode);
         Assert.DoesNotContain('\n', tool.Errors);
         Assert.Contains(mentions, tool.Errors, StringComparison.Ordinal);
     }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net.Sockets;
 
 namespace Mosaik.EndToEnd.Tests;
@@ -24,6 +23,18 @@ public sealed class CommandLineTests
     [InlineData("ui --network n --port 70000", "from 0 to 65535")]
     [InlineData("sub --network n --stream s --backoff soon", "--backoff")]
     [InlineData("sub --network n --stream s --backoff 5s --max-backoff 1s", "--max-backoff")]
+    [InlineData("peers --network \"n\"", "--network: The text is enclosed in quotation marks")]
+    [InlineData("peers --network n --tag \r", "--tag: The text is empty")]
+    [InlineData("peers --network n --peer ,", "--peer must not be empty")]
+    [InlineData("peers --network n --peer 3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29@0.0.0.0:7001", "every address of a machine")]
+    [InlineData("peers --network n --relay-token schlüssel", "no header of HTTP")]
+    [InlineData("peers --network n --wait \e[31m\u202E", "'\uFFFD[31m\uFFFD'")]
+    [InlineData("id --secret a --secret-file b", "exclude each other")]
+    [InlineData("id --secret-file no-such-file", "--secret-file no-such-file: ")]
+    [InlineData("map dump m --network n --key f64", "f64")]
+    [InlineData("queue dump q --network n --priority f64", "f64")]
+    [InlineData("set dump s --network n --value f64", "no type for the elements of a set")]
+    [InlineData("set add paths /?", "--network")]
     [InlineData("frobnicate", "frobnicate")]
     [InlineData("pub --network n --stream s --listen 7001", "0.0.0.0:7001")]
     [InlineData("peers", "--network")]
@@ -35,8 +46,8 @@ public sealed class CommandLineTests
     [InlineData("bootstrap --announce-interval 0", "--announce-interval")]
     public async Task Usage_errors_exit_2_with_one_helpful_line(string arguments, string mentions)
     {
-        await using var tool = ToolProcess.Mosaik(arguments.Split(' '));
-        Assert.Equal(2, await tool.ExitAsync());
+        var tool = await ToolCall.RunAsync(arguments.Split(' '));
+        Assert.Equal(2, tool.ExitCode);
         Assert.DoesNotContain('\n', tool.Errors);
         Assert.Contains(mentions, tool.Errors, StringComparison.Ordinal);
         Assert.Contains("--help", tool.Errors, StringComparison.Ordinal);
@@ -48,8 +59,8 @@ public sealed class CommandLineTests
     public async Task Released_options_are_there(string line)
     {
         var (command, options) = line.Split(": ") is [var name, var all] ? (name, all.Split(' ')) : throw new FormatException(line);
-        await using var tool = ToolProcess.Mosaik([.. command.Split(' '), "--help"]);
-        Assert.Equal(0, await tool.ExitAsync());
+        var tool = await ToolCall.RunAsync([.. command.Split(' '), "--help"]);
+        Assert.Equal(0, tool.ExitCode);
         var words = tool.Output.Split([' ', ',', '\n'], StringSplitOptions.RemoveEmptyEntries).ToHashSet(StringComparer.Ordinal);
         Assert.All(options, option => Assert.Contains(option, words));
     }
@@ -57,8 +68,8 @@ public sealed class CommandLineTests
     [Fact]
     public async Task Help_shows_values_in_the_form_in_which_they_are_taken()
     {
-        await using var tool = ToolProcess.Mosaik("pub", "--help");
-        Assert.Equal(0, await tool.ExitAsync());
+        var tool = await ToolCall.RunAsync("pub", "--help");
+        Assert.Equal(0, tool.ExitCode);
         Assert.Contains("--lagging <slow|disconnect|skip>", tool.Output, StringComparison.Ordinal);
         Assert.Contains("--peer <ID@HOST:PORT>", tool.Output, StringComparison.Ordinal);
         Assert.DoesNotContain("[default:", tool.Output, StringComparison.Ordinal);
@@ -73,8 +84,9 @@ public sealed class CommandLineTests
     [InlineData("LISTEN", "here")]
     public async Task A_wrong_variable_of_a_bootstrap_node_is_a_usage_error(string variable, string value)
     {
-        await using var tool = ToolProcess.Mosaik(Bootstrap((variable, value)), "bootstrap");
-        Assert.Equal(2, await tool.ExitAsync());
+        var tool = await ToolCall.RunAsync(Bootstrap((variable, value)), ["bootstrap"]);
+        Assert.Equal(2, tool.ExitCode);
+        Assert.Contains("MOSAIK_BOOTSTRAP_" + variable, tool.Errors, StringComparison.Ordinal);
         Assert.DoesNotContain('\n', tool.Errors);
         Assert.Contains(value, tool.Errors, StringComparison.Ordinal);
     }
@@ -82,8 +94,8 @@ public sealed class CommandLineTests
     [Fact]
     public async Task An_option_without_its_value_does_not_tell_the_secret_of_a_bootstrap_node()
     {
-        await using var tool = ToolProcess.Mosaik(Bootstrap(("SECRET", "s3cret")), "bootstrap", "--network-id");
-        Assert.Equal(2, await tool.ExitAsync());
+        var tool = await ToolCall.RunAsync(Bootstrap(("SECRET", "s3cret")), ["bootstrap", "--network-id"]);
+        Assert.Equal(2, tool.ExitCode);
         Assert.Contains("--network-id", tool.Errors, StringComparison.Ordinal);
         Assert.DoesNotContain("s3cret", tool.Errors, StringComparison.Ordinal);
     }
@@ -93,8 +105,8 @@ public sealed class CommandLineTests
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "sends SIGINT");
         var peer = new string('0', 63) + "1";
-        await using var id = ToolProcess.Mosaik("id", "--secret", "first");
-        Assert.Equal(0, await id.ExitAsync());
+        var id = await ToolCall.RunAsync("id", "--secret", "first");
+        Assert.Equal(0, id.ExitCode);
         var other = id.Output.Trim();
         using Socket silent = FreePorts.Silent(), silentToo = FreePorts.Silent();
         var addresses = $"{silent.LocalEndPoint},{silentToo.LocalEndPoint}";
@@ -119,8 +131,8 @@ public sealed class CommandLineTests
     [Fact]
     public async Task Peers_of_a_network_where_nobody_is_fails_with_one_line()
     {
-        await using var tool = ToolProcess.Mosaik("peers", "--network", "nobody here", "--wait", "300ms");
-        Assert.Equal(1, await tool.ExitAsync());
+        var tool = await ToolCall.RunAsync("peers", "--network", "nobody here", "--wait", "300ms");
+        Assert.Equal(1, tool.ExitCode);
         Assert.EndsWith("no peer was found within 300 ms; name a member with --peer, or look on the local network with --mdns", tool.Errors, StringComparison.Ordinal);
     }
 
@@ -146,28 +158,12 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public async Task A_full_disk_is_told_in_one_line()
-    {
-        Assert.SkipWhen(!File.Exists("/dev/full"), "needs /dev/full");
-        var tool = Path.Combine(AppContext.BaseDirectory, "Mosaik.Cli.dll");
-        using var process = Process.Start(
-            new ProcessStartInfo("sh", ["-c", "dotnet \"$0\" id --secret s > /dev/full", tool]) { RedirectStandardError = true })!; // sh exists
-        Assert.Equal("mosaik: No space left on device\n", await process.StandardError.ReadToEndAsync(TestContext.Current.CancellationToken));
-        await process.WaitForExitAsync(TestContext.Current.CancellationToken);
-        Assert.Equal(1, process.ExitCode);
-    }
-
-    [Fact]
-    public async Task An_unknown_host_and_a_wrong_id_are_told()
+    public async Task A_wrong_id_is_told()
     {
         await using var node = ToolProcess.Mosaik("bootstrap", "--network", "e2e-wrong", "--listen", "127.0.0.1:0");
         var (id, address) = await node.AddressAsync() is var text && text.Split('@') is [var own, var end] ? (own, end) : default;
-        await using var nowhere = ToolProcess.Mosaik("peers", "--network", "e2e-wrong", "--peer", $"{id}@nobody.invalid:4433");
-        Assert.Equal(1, await nowhere.ExitAsync());
-        Assert.StartsWith("mosaik: The host 'nobody.invalid' is not found", nowhere.Errors, StringComparison.Ordinal);
-
-        await using var another = ToolProcess.Mosaik("id", "--secret", "another");
-        Assert.Equal(0, await another.ExitAsync());
+        var another = await ToolCall.RunAsync("id", "--secret", "another");
+        Assert.Equal(0, another.ExitCode);
         await using var mistaken = ToolProcess.Mosaik(
             "peers", "--network", "e2e-wrong", "--peer", $"{another.Output.Trim()}@{address}");
         await mistaken.ErrorsContainAsync($"found peer {id}");
@@ -177,16 +173,16 @@ public sealed class CommandLineTests
     [Fact]
     public async Task The_id_of_a_secret_is_its_public_key()
     {
-        await using var hex = ToolProcess.Mosaik("id", "--secret", new string('0', 64));
-        Assert.Equal(0, await hex.ExitAsync());
+        var hex = await ToolCall.RunAsync("id", "--secret", new string('0', 64));
+        Assert.Equal(0, hex.ExitCode);
         Assert.Equal("3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29\n", hex.Output);
     }
 
     [Fact]
     public async Task A_secret_gives_the_node_its_address()
     {
-        await using var id = ToolProcess.Mosaik("id", "--secret", "a seed text");
-        Assert.Equal(0, await id.ExitAsync());
+        var id = await ToolCall.RunAsync("id", "--secret", "a seed text");
+        Assert.Equal(0, id.ExitCode);
         await using var node = ToolProcess.Mosaik("sub", "--network", "n", "--stream", "s", "--secret", "a seed text");
         Assert.StartsWith(id.Output.Trim() + "@", await node.AddressAsync(), StringComparison.Ordinal);
     }
@@ -194,12 +190,12 @@ public sealed class CommandLineTests
     [Fact]
     public async Task A_new_identity_can_be_used_again()
     {
-        await using var fresh = ToolProcess.Mosaik("id", "--json");
-        Assert.Equal(0, await fresh.ExitAsync());
+        var fresh = await ToolCall.RunAsync("id", "--json");
+        Assert.Equal(0, fresh.ExitCode);
         using var json = System.Text.Json.JsonDocument.Parse(fresh.Output);
         var secret = json.RootElement.GetProperty("secret").GetString()!; // printed for a new identity
-        await using var again = ToolProcess.Mosaik("id", "--secret", secret);
-        Assert.Equal(0, await again.ExitAsync());
+        var again = await ToolCall.RunAsync("id", "--secret", secret);
+        Assert.Equal(0, again.ExitCode);
         Assert.Equal(json.RootElement.GetProperty("id").GetString(), again.Output.Trim());
     }
 

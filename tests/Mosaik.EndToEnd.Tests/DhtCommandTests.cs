@@ -65,8 +65,8 @@ public sealed class DhtCommandTests
     [InlineData("dht --network n --dht 127.0.0.1:1 --timeout soon", "--timeout")]
     public async Task Usage_errors_exit_2_with_one_line(string arguments, string mentions)
     {
-        await using var tool = ToolProcess.Mosaik(arguments.Split(' '));
-        Assert.Equal(2, await tool.ExitAsync());
+        var tool = await ToolCall.RunAsync(arguments.Split(' '));
+        Assert.Equal(2, tool.ExitCode);
         Assert.DoesNotContain('\n', tool.Errors);
         Assert.Contains(mentions, tool.Errors, StringComparison.Ordinal);
     }

@@ -165,7 +165,7 @@ public sealed class PubSubTests
             "pub", "--network", "e2e-int", "--stream", "lines", "--peer", await subscriber.AddressAsync());
         await publisher.AddressAsync();
         publisher.Interrupt(); // it may still wait for the subscriber
-        Assert.Equal(0, await publisher.ExitAsync());
+        Assert.Equal(1, await publisher.ExitAsync()); // its input had not ended
         subscriber.Interrupt();
         Assert.Equal(0, await subscriber.ExitAsync());
     }
@@ -180,7 +180,7 @@ public sealed class PubSubTests
         await publisher.WriteLineAsync("one line, then silence");
         await subscriber.LinesAsync(1);
         publisher.Interrupt();
-        Assert.Equal(0, await publisher.ExitAsync());
+        Assert.Equal(1, await publisher.ExitAsync()); // its input had not ended
     }
 
     [Fact]

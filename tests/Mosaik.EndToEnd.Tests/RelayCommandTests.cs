@@ -1,3 +1,6 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using System.Text.Json;
 
 namespace Mosaik.EndToEnd.Tests;
@@ -12,13 +15,39 @@ public sealed class RelayCommandTests
     [InlineData("relay --allow somebody", "somebody")]
     [InlineData("relay --listen 443", "0.0.0.0:443")]
     [InlineData("relay --max-rate 100", "65536")]
+    [InlineData("relay --no-refusal --refusal-port 7843", "exclude")]
+    [InlineData("relay --token 'abc'", "quotation marks")]
     [InlineData("relay -q -v", "-q and -v")]
     public async Task Usage_errors_exit_2_with_one_helpful_line(string arguments, string mentions)
     {
-        await using var tool = ToolProcess.Mosaik(arguments.Split(' '));
-        Assert.Equal(2, await tool.ExitAsync());
+        var tool = await ToolCall.RunAsync(arguments.Split(' '));
+        Assert.Equal(2, tool.ExitCode);
         Assert.DoesNotContain('\n', tool.Errors);
         Assert.Contains(mentions, tool.Errors, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("utf-16"), InlineData("indented"), InlineData("one line")]
+    public async Task A_certificate_that_can_be_served_gives_the_address_its_name(string form)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        using var certificate = new CertificateRequest("CN=relay.example.org", key, HashAlgorithmName.SHA256)
+            .CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(90));
+        var pem = $"{certificate.ExportCertificatePem()}\n{key.ExportPkcs8PrivateKeyPem()}\n";
+        var file = Path.GetTempFileName();
+        try
+        {
+            var text = form switch { "indented" => "  " + pem.ReplaceLineEndings("\n  "), "one line" => pem.ReplaceLineEndings(" "), _ => pem };
+            await File.WriteAllTextAsync(file, text, form == "utf-16" ? Encoding.Unicode : Encoding.ASCII);
+            var relay = await ToolCall.RunAsync(
+                [], ["relay", "--listen", "127.0.0.1:0", "--no-stun", "--no-refusal", "--certificate", file], isInterrupted: true);
+            Assert.Equal(0, relay.ExitCode);
+            Assert.StartsWith("https://relay.example.org:", relay.Errors, StringComparison.Ordinal);
+        }
+        finally
+        {
+            File.Delete(file);
+        }
     }
 
     [Fact]

@@ -97,6 +97,16 @@ public sealed class TopTests
         File.Delete(code);
     }
 
+    [Theory]
+    [InlineData("top", "ended with 0"), InlineData("peers --watch", "+ ")]
+    public async Task A_dumb_terminal_gets_what_a_file_gets(string command, string text)
+    {
+        await using var node = await StartAsync();
+        var script = $"TERM=dumb dotnet \"$0\" {command} --wait 300s -n '{Places}' -l 127.0.0.1:0 -p {node.Local.Address}; echo ended with $?; read line";
+        await using var terminal = await Terminal.OpenAsync(120, "sh", "-c", script, Path.Combine(AppContext.BaseDirectory, "Mosaik.Cli.dll"));
+        await terminal.ShowsAsync(text, node.Local.Id.ToString("S"));
+    }
+
     [Fact]
     public async Task A_live_table_of_more_peers_than_lines_stays_where_it_is()
     {

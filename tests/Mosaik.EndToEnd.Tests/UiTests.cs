@@ -45,6 +45,14 @@ public sealed class UiTests
         Assert.Equal(HttpStatusCode.MisdirectedRequest, refused.StatusCode);
         using var unknown = await client.GetAsync(url + "secrets", TestContext.Current.CancellationToken);
         Assert.Equal(HttpStatusCode.NotFound, unknown.StatusCode);
+
+        // Pages that stay open leave room for requests.
+        var pages = new List<HttpResponseMessage>();
+        for (var i = 0; i < 64; i++)
+            pages.Add(await client.GetAsync(url + "events", HttpCompletionOption.ResponseHeadersRead, limit.Token));
+        Assert.Equal(Cli.Watching.PageServer.MaxPages - 1, pages.Count(static p => p.IsSuccessStatusCode));
+        Assert.StartsWith("{", await client.GetStringAsync(url + "state.json", limit.Token), StringComparison.Ordinal);
+        pages.ForEach(static p => p.Dispose());
     }
 
     [Fact]

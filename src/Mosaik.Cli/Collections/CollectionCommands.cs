@@ -14,24 +14,23 @@ namespace Mosaik.Cli.Collections;
 /// </summary>
 internal static class CollectionCommands
 {
-    private static readonly Option<string> Key = TypeOption("--key", "-k", "The type of keys. Default: string.", "string");
+    public static readonly SecretOption Secret = new(
+        "--collection-secret", "MOSAIK_COLLECTION_SECRET", SettingText.Read, "What its members must know besides the name. Default: nothing.");
+
+    // Equal numbers have several encodings, NaN equals nothing, and their order is not the same everywhere.
+    private const string NoKey = "f64";
+
+    private static readonly Option<string> Key = TypeOption("--key", "-k", "The type of keys. Default: string.", "string", NoKey);
 
     private static readonly Option<string> Value = TypeOption("--value", "-V", "The type of values or elements. Default: string.", "string");
 
-    private static readonly Option<string> Priority = TypeOption("--priority", "-P", "The type of priorities. Default: u64.", "u64");
+    private static readonly Option<string> Priority = TypeOption("--priority", "-P", "The type of priorities. Default: u64.", "u64", NoKey);
 
     private static readonly Option<Safety?> HowSafe = new("--safety")
     {
         HelpName = "available|majority:N",
         Description = "What the collection promises, as its members have it; N is the number of replicas. Default: available.",
         CustomParser = ParseSafety,
-    };
-
-    private static readonly Option<string?> Secret = new("--collection-secret")
-    {
-        HelpName = "TEXT",
-        Description = "What its members must know besides the name. Default: nothing.",
-        Validators = { NodeOptions.NotEmpty },
     };
 
     private static readonly Option<ulong?> Capacity = StreamOptions.Number<ulong>(
@@ -87,11 +86,14 @@ internal static class CollectionCommands
         var command = new Command(verb.Name, verb.Description) { Name };
         foreach (var argument in arguments)
             command.Arguments.Add(argument);
-        foreach (var option in (Option[])[NodeOptions.Network, .. own, HowSafe, Secret, Wait, Member])
+        foreach (var option in (Option[])[NodeOptions.Network, .. own, HowSafe, Wait, Member])
             command.Options.Add(option);
+        Secret.AddTo(command);
         NodeOptions.AddTo(command);
         command.Validators.Add(result =>
         {
+            if (kind == "set" && TypeOf(result, "ELEMENT")?.Name == NoKey)
+                result.AddError($"--value {NoKey} is no type for the elements of a set: take whole numbers, or string");
             foreach (var argument in arguments)
             {
                 if (result.GetResult(argument)?.Tokens is [var token] && TypeOf(result, argument.Name)?.WhyNot(token.Value) is { } problem)
@@ -100,7 +102,11 @@ internal static class CollectionCommands
         });
         command.SetAction((parsed, cancellation) =>
         {
-            var settings = NodeSettings.Of(parsed) with { ShowsAddress = parsed.GetValue(Member) || verb == Watch };
+            var settings = NodeSettings.Of(parsed) with
+            {
+                ShowsAddress = parsed.GetValue(Member) || verb == Watch,
+                Goal = verb == Watch ? null : verb.Writes ? "the write was confirmed: it may have been made or not" : $"the {kind} was read",
+            };
             return Node.RunAsync(parsed, settings, (node, token) => RunAsync(node, kind, verb, arguments, token), cancellation);
         });
         return command;
@@ -113,7 +119,7 @@ internal static class CollectionCommands
         var options = new CollectionOptions
         {
             Safety = parsed.GetValue(HowSafe) ?? Safety.Available,
-            Secret = parsed.GetValue(Secret) is { } secret ? UniqueId.From(secret) : null,
+            Secret = Secret.ValueOf(parsed) is { } secret ? UniqueId.From(secret) : null,
             // A visitor that leads could begin a second, empty one.
             Preference = isMember ? LeadershipPreference.Normal : LeadershipPreference.Observer,
         };
@@ -162,10 +168,10 @@ internal static class CollectionCommands
         }
     }
 
-    private static Option<string> TypeOption(string name, string alias, string description, string otherwise)
+    private static Option<string> TypeOption(string name, string alias, string description, string otherwise, params string[] except)
     {
         var option = new Option<string>(name, alias) { Description = description, DefaultValueFactory = _ => otherwise };
-        option.AcceptOnlyFromAmong(TextType.Names);
+        option.AcceptOnlyFromAmong([.. TextType.Names.Except(except, StringComparer.Ordinal)]);
         return option;
     }
 

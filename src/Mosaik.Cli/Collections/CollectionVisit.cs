@@ -1,4 +1,6 @@
 using Mosaik.Discovery;
+using Mosaik.Hosting.Settings;
+using Mosaik.Quic;
 
 namespace Mosaik.Cli.Collections;
 
@@ -30,6 +32,8 @@ internal sealed class CollectionVisit(Node node, string title, TextCollection co
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
+            if (!isFound && node.Settings.BootstrapPeers.Count > 0 && node.Network.Discovery.Catalog.PeersCount == 0)
+                throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation).ConfigureAwait(false);
             throw new ToolException(isFound
                 ? $"no member of the {title} leads, or none has given its state within {DurationText.Of(wait)}"
                 : $"nobody with the {title} was found within {DurationText.Of(wait)}: is a member named with --peer, and has it the same types "
@@ -50,7 +54,7 @@ internal sealed class CollectionVisit(Node node, string title, TextCollection co
         if (collection.Find(key) is not { } row)
             throw new ToolException(key.Length > 0 ? $"the {title} has no '{key}'" : $"the {title} has no value");
         var value = row.Parts[^1].Text;
-        Console.WriteLine(node.Json ? TextOf(row) : Console.IsOutputRedirected ? value : TerminalText.Of(value));
+        Console.WriteLine(node.Json ? TextOf(row) : Console.IsOutputRedirected ? value : ForeignText.Of(value));
         return ExitCode.Success;
     }
 
@@ -69,7 +73,7 @@ internal sealed class CollectionVisit(Node node, string title, TextCollection co
     private string TextOf(TextRow row, string? change = null)
     {
         if (!node.Json)
-            return string.Join('\t', row.Parts.Select(static part => TerminalText.LineOf(part.Text)));
+            return string.Join('\t', row.Parts.Select(static part => ForeignText.LineOf(part.Text)));
         (string, object?)[] members = [("change", change), .. row.Parts.Select(static part => (part.Name, (object?)part.Text))];
         return JsonLine.Of(members);
     }

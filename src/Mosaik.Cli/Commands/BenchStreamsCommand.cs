@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Diagnostics;
 using System.Net;
 using Mosaik.Cli.Bench;
+using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Streams;
@@ -34,7 +35,7 @@ internal static class BenchStreamsCommand
     {
         Description = "The network of sender and receiver.",
         DefaultValueFactory = _ => DefaultNetwork,
-        Validators = { NodeOptions.NotEmpty },
+        CustomParser = NodeOptions.ParseName,
     };
 
     public static Command Create()
@@ -43,8 +44,9 @@ internal static class BenchStreamsCommand
             "streams", "Measures a stream from this process to another one, which it starts unless --peer names one.")
         {
             Size, Rate, Duration, Receive, Network, NodeOptions.Peers, NodeOptions.Listen, NodeOptions.Json,
-            NodeOptions.Relays, NodeOptions.RelayToken, NodeOptions.RelayOnly,
+            NodeOptions.Relays, NodeOptions.RelayOnly,
         };
+        NodeOptions.RelayToken.AddTo(command);
         command.Validators.Add(static result =>
         {
             var isAlone = result.GetResult(Receive) is not { Implicit: false } && result.GetResult(NodeOptions.Peers) is not { Tokens.Count: > 0 };
@@ -66,9 +68,10 @@ internal static class BenchStreamsCommand
             : [new IPEndPoint(IPAddress.Loopback, 0)],
         BootstrapPeers = parsed.GetValue(NodeOptions.Peers) ?? [],
         Relay = RelayMode.FromSetting(parsed.GetValue(NodeOptions.Relays) ?? []),
-        RelayToken = parsed.GetValue(NodeOptions.RelayToken),
+        RelayToken = NodeOptions.RelayTokenOf(parsed),
         RelayOnly = parsed.GetValue(NodeOptions.RelayOnly),
         ShowsAddress = showsAddress,
+        Goal = "the run was over",
     };
 
     private static async Task<int> ReceiveAsync(Node node, CancellationToken cancellation)

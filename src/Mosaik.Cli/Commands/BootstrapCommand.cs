@@ -15,7 +15,7 @@ internal static class BootstrapCommand
     public static readonly Option<string?> Network = new("--network-id", "--network", "-n")
     {
         Description = "The network: 64 hexadecimal digits, or any text, which is hashed. Default: a random one.",
-        Validators = { NodeOptions.NotEmpty },
+        CustomParser = NodeOptions.ParseName,
     };
 
     public static readonly Option<string[]> Peers = new("--peers", "--peer", "-p")
@@ -23,7 +23,7 @@ internal static class BootstrapCommand
         HelpName = NodeOptions.PeerForm,
         Description = "Other members to contact at start; a bare ID does if others know its address. Several times, or separated "
             + "by commas.",
-        CustomParser = static result => NodeOptions.ParsePeers(result, SplitPeers),
+        CustomParser = NodeOptions.ParsePeers,
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
         AllowMultipleArgumentsPerToken = false,
@@ -35,7 +35,7 @@ internal static class BootstrapCommand
         DefaultValueFactory = _ => ["bootstrap"],
         Arity = ArgumentArity.OneOrMore,
         AllowMultipleArgumentsPerToken = false,
-        Validators = { NodeOptions.NotEmpty },
+        CustomParser = static result => [.. NodeOptions.ItemsOf(result).Select(tag => NodeOptions.Read(result, tag, SettingText.Read))],
     };
 
     public static readonly Option<bool> NoRelay = new("--no-relay")
@@ -48,8 +48,9 @@ internal static class BootstrapCommand
         var command = new Command(
             Name, "Runs a node for others to contact first. Every option can also be set as MOSAIK_BOOTSTRAP_<OPTION>.")
         {
-            NodeOptions.Secret, Network, Peers, Tags, NodeOptions.Listen, NoRelay,
+            Network, Peers, Tags, NodeOptions.Listen, NoRelay,
         };
+        NodeOptions.Secret.AddTo(command);
         Verbosity.AddTo(command);
         NodeOptions.AddDiscoveryTo(command);
         command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, Settings(parsed), StayAsync, cancellation));
@@ -61,18 +62,18 @@ internal static class BootstrapCommand
         Network = parsed.GetValue(Network) is { } network
             ? NetworkId.From(network)
             : (NetworkId)UniqueId.Random(RandomSource.Cryptographic),
-        Secret = parsed.GetValue(NodeOptions.Secret),
+        Secret = NodeOptions.Secret.ValueOf(parsed),
         Listen = parsed.GetValue(NodeOptions.Listen) ?? [],
         BootstrapPeers = parsed.GetValue(Peers) ?? [],
         Mdns = parsed.GetValue(NodeOptions.Mdns),
         DhtNodes = parsed.GetValue(NodeOptions.Dht) ?? [],
         DhtScheme = parsed.GetValue(NodeOptions.Scheme),
         Relay = parsed.GetValue(NoRelay) ? RelayMode.Disabled : RelayMode.FromSetting(parsed.GetValue(NodeOptions.Relays) ?? []),
-        RelayToken = parsed.GetValue(NodeOptions.RelayToken),
+        RelayToken = NodeOptions.RelayTokenOf(parsed),
         RelayOnly = parsed.GetValue(NodeOptions.RelayOnly) && !parsed.GetValue(NoRelay),
         Discovery = NodeSettings.DiscoveryOf(parsed) with
         {
-            Tags = [.. Split(parsed.GetValue(Tags) ?? []).Select(Tag.From)],
+            Tags = [.. (parsed.GetValue(Tags) ?? []).Select(Tag.From)],
         },
         LogLevel = Verbosity.LevelOf(parsed),
         // The address comes first; what these would say before it is in the lines after it.
@@ -83,15 +84,16 @@ internal static class BootstrapCommand
     private static async Task<int> StayAsync(Node node, CancellationToken cancellation)
     {
         var (network, parsed, logger) = (node.Network, node.Parsed, node.Logging.CreateLogger("Mosaik.Bootstrap"));
-        if (parsed.GetValue(NodeOptions.Secret) is null)
+        await node.AddressTold.WaitAsync(cancellation).ConfigureAwait(false);
+        if (node.Settings.Secret is null)
             BootstrapLog.RandomKey(logger);
         if (parsed.GetValue(Network) is null)
             BootstrapLog.RandomNetwork(logger);
         BootstrapLog.Started(logger);
         BootstrapLog.PublicId(logger, network.Local.Id);
         BootstrapLog.Network(logger, network.NetworkId);
-        BootstrapLog.Tags(logger, Text(Split(parsed.GetValue(Tags) ?? []).Select(t => $"{t} = {Tag.From(t)}")));
-        BootstrapLog.Peers(logger, Text((parsed.GetValue(Peers) ?? []).Select(static p => p.ToString())));
+        BootstrapLog.Tags(logger, Text((parsed.GetValue(Tags) ?? []).Select(t => $"{t} = {Tag.From(t)}")));
+        BootstrapLog.Peers(logger, Text(node.Settings.BootstrapPeers));
         BootstrapLog.Addresses(logger, Text(network.Local.Address.EndPoints.Select(static e => e.ToString())));
         BootstrapLog.Relays(logger, parsed.GetValue(NoRelay) ? "disabled" : Text(network.Local.Address.Relays));
         await network.Completion.WaitAsync(cancellation).ConfigureAwait(false);
@@ -99,24 +101,4 @@ internal static class BootstrapCommand
     }
 
     private static string Text(IEnumerable<string> items) => string.Join(", ", items) is { Length: > 0 } text ? text : "none";
-
-    private static IEnumerable<string> Split(IEnumerable<string> items) =>
-        items.SelectMany(static i => i.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries));
-
-    /// <summary>
-    /// Peers separated by commas, of which each may itself have several addresses separated by commas.
-    /// </summary>
-    private static List<string> SplitPeers(string text)
-    {
-        var peers = new List<string>();
-        foreach (var part in Split([text]))
-        {
-            if (peers.Count > 0 && !part.Contains('@', StringComparison.Ordinal) && part.Contains(':', StringComparison.Ordinal))
-                peers[^1] += "," + part;
-            else
-                peers.Add(part);
-        }
-
-        return peers;
-    }
 }

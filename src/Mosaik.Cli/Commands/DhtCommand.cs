@@ -2,10 +2,12 @@ using System.CommandLine;
 using System.Globalization;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Protocol.Bootstrap;
+using Mosaik.Hosting.Settings;
 using Mosaik.Mainline;
 using Mosaik.Mainline.Driver;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Quic;
 
 namespace Mosaik.Cli.Commands;
 
@@ -40,8 +42,9 @@ internal static class DhtCommand
         Timeout.Aliases.Add("-t");
         var command = new Command("dht", "Lists the nodes of a network that can be found in the Mainline DHT, without joining the network.")
         {
-            NodeOptions.Network, NodeOptions.Dht, Scheme, CheckStatus, NoCheckStatus, Timeout, NodeOptions.Relays, NodeOptions.RelayToken,
+            NodeOptions.Network, NodeOptions.Dht, Scheme, CheckStatus, NoCheckStatus, Timeout, NodeOptions.Relays,
         };
+        NodeOptions.RelayToken.AddTo(command);
         command.Validators.Add(static result =>
         {
             if (result.GetResult(NodeOptions.Dht) is not { Tokens.Count: > 0 })
@@ -70,12 +73,11 @@ internal static class DhtCommand
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
-            return ExitCode.Success;
+            throw new ToolException("interrupted before the nodes were listed");
         }
-        catch (Exception error) when (error is MosaikException or ToolException or System.Net.Sockets.SocketException)
+        catch (System.Net.Sockets.SocketException error)
         {
-            await Console.Error.WriteLineAsync($"mosaik: {error.Message}");
-            return ExitCode.Failure;
+            throw new ToolException(error.Message);
         }
     }
 
@@ -99,7 +101,7 @@ internal static class DhtCommand
         var options = new NetworkOptions
         {
             Relay = RelayMode.FromSetting(parsed.GetValue(NodeOptions.Relays) ?? []),
-            RelayToken = parsed.GetValue(NodeOptions.RelayToken),
+            RelayToken = NodeOptions.RelayTokenOf(parsed),
         };
         await using var network = await Network.StartAsync(id, options, cancellation);
         return await Task.WhenAll(places.Select(async place =>
@@ -152,11 +154,11 @@ internal static class DhtCommand
             if (place.WrittenAt is { } time)
                 Console.WriteLine($"      timestamp: {time.ToString("R", CultureInfo.InvariantCulture)}");
             foreach (var address in node.Addresses)
-                Console.WriteLine($"      {(address is TransportAddress.Relay ? "relay    " : "address  ")}: {address}");
+                Console.WriteLine($"      {(address is TransportAddress.Relay ? "relay    " : "address  ")}: {ForeignText.LineOf($"{address}")}");
             if (place.Peers is { } peers)
                 Console.WriteLine($"      peers    : {peers}");
             if (states is not null)
-                Console.WriteLine($"      status   : {states[number].Text}");
+                Console.WriteLine($"      status   : {ForeignText.LineOf(states[number].Text ?? "")}");
         }
 
         var there = places.Count(static p => p.Node is not null);

@@ -3,32 +3,39 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik id</c>: the peer id of a secret, or a new identity.</summary>
+/// <summary><c>mosaik id</c>: the peer id of a secret, a new identity, or the id of a name.</summary>
 internal static class IdCommand
 {
+    private static readonly Option<string?> Name = new("--name")
+    {
+        HelpName = "TEXT",
+        Description = "Prints the id that logs and tables show for the network, stream, collection or tag of this name, and no identity.",
+        CustomParser = NodeOptions.ParseName,
+    };
+
     public static Command Create()
     {
-        var command = new Command("id", "Prints the peer id of a secret; without --secret makes a new identity and prints both.")
+        var command = new Command("id", "Prints the peer id of a secret; without one makes a new identity and prints both.");
+        NodeOptions.Secret.AddTo(command);
+        command.Options.Add(Name);
+        command.Options.Add(NodeOptions.Json);
+        command.SetAction(static parsed =>
         {
-            NodeOptions.Secret,
-            NodeOptions.Json,
-        };
-        command.SetAction(parsed =>
-        {
-            var given = parsed.GetValue(NodeOptions.Secret);
-            var secret = given is null ? SecretKey.Generate() : SecretKey.FromText(given);
-            var id = secret.PeerId.ToString();
-
-            // A new secret is the result here, so it is printed; nothing else of the tool ever prints one.
-            var fresh = given is null ? Convert.ToHexStringLower(secret.ExportSeed()) : null;
-            if (parsed.GetValue(NodeOptions.Json))
-                Console.WriteLine(JsonLine.Of(("id", id), ("secret", fresh)));
-            else if (fresh is null)
-                Console.WriteLine(id);
-            else
-                Console.WriteLine($"id:     {id}\nsecret: {fresh}");
+            var (id, fresh) = parsed.GetValue(Name) is { } name ? (UniqueId.From(name).ToString(), null) : IdentityOf(parsed);
+            parsed.InvocationConfiguration.Output.WriteLine(
+                parsed.GetValue(NodeOptions.Json) ? JsonLine.Of(("id", id), ("secret", fresh))
+                : fresh is null ? id
+                : $"id:     {id}\nsecret: {fresh}");
             return ExitCode.Success;
         });
         return command;
+    }
+
+    /// <summary>A new secret is the result here, so it is printed; nothing else of the tool ever prints one.</summary>
+    private static (string Id, string? Fresh) IdentityOf(ParseResult parsed)
+    {
+        var given = NodeOptions.Secret.ValueOf(parsed);
+        var secret = given is null ? SecretKey.Generate() : SecretKey.FromText(given);
+        return (secret.PeerId.ToString(), given is null ? Convert.ToHexStringLower(secret.ExportSeed()) : null);
     }
 }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Net;
 using Mosaik.Discovery;
+using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 
@@ -19,21 +20,21 @@ internal static class NodeOptions
     {
         Description = "The network: 64 hexadecimal digits, or any text, which is hashed.",
         Required = true,
-        Validators = { NotEmpty },
+        CustomParser = ParseName,
     };
 
     public static readonly Option<string> Stream = new("--stream", "-S")
     {
         Description = "The stream: 64 hexadecimal digits, or any text, which is hashed.",
         Required = true,
-        Validators = { NotEmpty },
+        CustomParser = ParseName,
     };
 
     public static readonly Option<string[]> Peers = new("--peer", "-p")
     {
         HelpName = PeerForm,
-        Description = "A member to contact at start; a bare ID does if others know its address. May be given several times.",
-        CustomParser = static result => ParsePeers(result, static text => [text]),
+        Description = "A member to contact at start; a bare ID does if others know its address. Several times, or separated by commas.",
+        CustomParser = ParsePeers,
         DefaultValueFactory = _ => [],
         AllowMultipleArgumentsPerToken = false,
         Arity = ArgumentArity.OneOrMore,
@@ -48,12 +49,12 @@ internal static class NodeOptions
         Arity = ArgumentArity.OneOrMore,
     };
 
-    public static readonly Option<string?> Secret = new("--secret", "-s")
-    {
-        Description = "The node's identity: 64 hexadecimal digits are the key, any other text is hashed into one. "
-            + "Default: a new key.",
-        Validators = { NotEmpty },
-    };
+    public static readonly SecretOption Secret = new(
+        "--secret",
+        "MOSAIK_SECRET",
+        SettingText.Read,
+        "The node's identity: 64 hexadecimal digits are the key, any other text is hashed into one. Default: a new key.",
+        "-s");
 
     public static readonly Option<bool> Mdns = new("--mdns")
     {
@@ -89,11 +90,8 @@ internal static class NodeOptions
         Arity = ArgumentArity.OneOrMore,
     };
 
-    public static readonly Option<string?> RelayToken = new("--relay-token")
-    {
-        Description = "What the relays of --relay want to see, if they are private.",
-        Validators = { NotEmpty },
-    };
+    public static readonly SecretOption RelayToken = new(
+        "--relay-token", "MOSAIK_RELAY_TOKEN", TokenText.Read, "What the relays of --relay want to see, if they are private.");
 
     public static readonly Option<bool> RelayOnly = new("--relay-only")
     {
@@ -122,14 +120,15 @@ internal static class NodeOptions
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
         AllowMultipleArgumentsPerToken = false,
-        Validators = { NotEmpty },
+        CustomParser = ParseNames,
     };
 
     /// <summary>Adds the options of a node to a command, but for <see cref="Network"/>, which comes first.</summary>
     public static void AddTo(Command command)
     {
-        foreach (var option in (Option[])[Peers, Listen, Secret, Tags, Json, Verbose])
+        foreach (var option in (Option[])[Peers, Listen, Tags, Json, Verbose])
             command.Options.Add(option);
+        Secret.AddTo(command);
         AddDiscoveryTo(command);
     }
 
@@ -140,7 +139,7 @@ internal static class NodeOptions
         command.Options.Add(Dht);
         command.Options.Add(Scheme);
         command.Options.Add(Relays);
-        command.Options.Add(RelayToken);
+        RelayToken.AddTo(command);
         command.Options.Add(RelayOnly);
         command.Options.Add(PurgeAfter);
         command.Options.Add(AnnounceInterval);
@@ -166,6 +165,10 @@ internal static class NodeOptions
             }
         });
     }
+
+    /// <summary>The token for the relays that are named. Public ones never get it: it may stand in the environment for others.</summary>
+    public static string? RelayTokenOf(ParseResult parsed) =>
+        parsed.GetValue(Relays) is null or [] or ["public"] ? null : RelayToken.ValueOf(parsed);
 
     public static void NotEmpty(OptionResult result)
     {
@@ -199,22 +202,53 @@ internal static class NodeOptions
     public static TimeSpan? Given(CommandResult result, Option<TimeSpan?> option) =>
         result.GetResult(option)?.Tokens is [var token] && DurationText.TryParse(token.Value, out var duration) ? duration : null;
 
-    /// <summary>Peers as they were written; names of hosts are looked up when the node starts.</summary>
-    public static string[] ParsePeers(ArgumentResult result, Func<string, IEnumerable<string>> split)
+    /// <summary>A name that is hashed into an id, where a stray character would make another one.</summary>
+    public static string ParseName(ArgumentResult result) => Read(result, result.Tokens[0].Value, SettingText.Read); // one is required
+
+    /// <summary>Such a name for each time that the option is given.</summary>
+    public static string[] ParseNames(ArgumentResult result) => [.. result.Tokens.Select(token => Read(result, token.Value, SettingText.Read))];
+
+    /// <summary>Reads a value by a rule, and tells the parser why it cannot.</summary>
+    public static string Read(ArgumentResult result, string text, Func<string, string> read)
     {
-        string[] peers = [.. result.Tokens.SelectMany(token => split(token.Value))];
+        try
+        {
+            return read(text);
+        }
+        catch (FormatException error)
+        {
+            result.AddError($"{NameOf(result)}: {error.Message}");
+            return text;
+        }
+    }
+
+    /// <summary>The items of an option that is given several times, or separated by commas.</summary>
+    public static string[] ItemsOf(ArgumentResult result, Func<string, IEnumerable<string>>? split = null)
+    {
+        string[] items = [.. result.Tokens.SelectMany(token => (split ?? ListText.Split)(token.Value))];
+        if (items.Length == 0)
+            result.AddError($"{NameOf(result)} must not be empty");
+        return items;
+    }
+
+    /// <summary>Peers as they were written; the node looks names of hosts up.</summary>
+    public static string[] ParsePeers(ArgumentResult result)
+    {
+        var peers = ItemsOf(result, ListText.SplitPeers);
         foreach (var peer in peers)
         {
             if (!EndpointAddress.IsResolvable(peer, out var problem))
-                result.AddError($"{((OptionResult)result.Parent!).Option.Name} takes {PeerForm}: {problem}");
+                result.AddError($"{NameOf(result)} takes {PeerForm}: {problem}");
         }
 
         return peers;
     }
 
+    private static string NameOf(ArgumentResult result) => ((OptionResult)result.Parent!).Option.Name; // values belong to options here
+
     private static DhtScheme ParseScheme(ArgumentResult result)
     {
-        switch (result.Tokens[0].Value) // one is required
+        switch (SettingText.Trim(result.Tokens[0].Value)) // one is required
         {
             case "shared":
                 return DhtScheme.SharedRecord;
@@ -228,7 +262,7 @@ internal static class NodeOptions
 
     private static string[] ParseDhtNodes(ArgumentResult result)
     {
-        string[] nodes = [.. result.Tokens.SelectMany(static t => t.Value == "public" ? NetworkOptions.PublicDhtNodes : [t.Value])];
+        string[] nodes = [.. ItemsOf(result).SelectMany(static node => node == "public" ? NetworkOptions.PublicDhtNodes : [node])];
         try
         {
             new NetworkOptions { DhtNodes = nodes }.Validate();
@@ -243,7 +277,7 @@ internal static class NodeOptions
 
     private static string[] ParseRelays(ArgumentResult result)
     {
-        string[] urls = [.. result.Tokens.Select(static t => t.Value)];
+        var urls = ItemsOf(result);
         try
         {
             new NetworkOptions { Relay = RelayMode.FromSetting(urls) }.Validate();
@@ -268,11 +302,11 @@ internal static class NodeOptions
     internal static IPEndPoint[] ParseEndPoints(ArgumentResult result)
     {
         var endPoints = new List<IPEndPoint>();
-        foreach (var token in result.Tokens)
+        foreach (var text in ItemsOf(result))
         {
             try
             {
-                endPoints.Add(NetworkOptions.ParseBindAddress(token.Value));
+                endPoints.Add(NetworkOptions.ParseBindAddress(text));
             }
             catch (FormatException error)
             {

@@ -27,13 +27,14 @@ internal static class PeersCommand
             NodeOptions.Network, Watch, Wait,
         };
         NodeOptions.AddTo(command);
-        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, NodeSettings.OfObserver(parsed), RunAsync, cancellation));
+        command.SetAction((parsed, cancellation) => Node.RunAsync(
+            parsed, NodeSettings.OfObserver(parsed) with { Goal = parsed.GetValue(Watch) ? null : "the peers were listed" }, RunAsync, cancellation));
         return command;
     }
 
     private static Task<int> RunAsync(Node node, CancellationToken cancellation) =>
         !node.Parsed.GetValue(Watch) ? ListAsync(node, cancellation)
-        : node.Json || Console.IsOutputRedirected ? FollowAsync(node, cancellation)
+        : node.Json || !Terminal.CanDraw ? FollowAsync(node, cancellation)
         : ShowAsync(node, cancellation);
 
     /// <summary>Looks for a while, prints what there is.</summary>
@@ -61,10 +62,7 @@ internal static class PeersCommand
 
         var peers = discovery.Catalog.Peers.ToList();
         if (peers.Count == 0)
-        {
-            var advice = node.Parsed.GetValue(NodeOptions.Peers) is { Length: > 0 } ? "" : "; name a member with --peer, or look on the local network with --mdns";
-            throw new ToolException($"no peer was found within {DurationText.Of(wait)}{advice}");
-        }
+            throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation).ConfigureAwait(false);
 
         Print(node, peers);
         return ExitCode.Success;
@@ -82,29 +80,53 @@ internal static class PeersCommand
             Console.WriteLine(PeerTable.JsonOf(peer, node.Network.Local, DateTimeOffset.UtcNow));
     }
 
-    /// <summary>One line per change; keep-alives are none, a restart is one.</summary>
+    /// <summary>One line per change. Paths are no part of the catalog, and are looked at from time to time.</summary>
     private static async Task<int> FollowAsync(Node node, CancellationToken cancellation)
     {
-        var shown = new Dictionary<PeerId, PeerEntry>();
-        await foreach (var update in node.Network.Discovery.WatchCatalogAsync(cancellation).ConfigureAwait(false))
+        var local = node.Network.Local;
+        var changes = new PeerChanges(id => node.Json && local.PathTo(id) is TransportAddress.Relay); // only JSON has the path
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        await using var updates = node.Network.Discovery.WatchCatalogAsync(end.Token).GetAsyncEnumerator(end.Token);
+        var next = updates.MoveNextAsync().AsTask();
+        var (lookedAt, catalog) = (TimeProvider.System.GetTimestamp(), default(Catalog));
+        try
         {
-            foreach (var id in update.Removed.Where(shown.Remove))
-                Console.WriteLine(node.Json ? PeerTable.JsonOfRemoved(id) : $"- {id}");
-            foreach (var id in update.Added.Union(update.Updated))
+            while (true)
             {
-                if (update.Catalog.Get(id) is not { } peer)
-                    continue; // gone again, or slower than wanted
-                var known = shown.TryGetValue(id, out var before);
-                if (known && before!.ContentEquals(peer.Entry) && before.StartedAt == peer.StartedAt) // known, hence not null
+                await ((Task)next).WaitAsync(Refresh, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                if (TimeProvider.System.GetElapsedTime(lookedAt) >= Refresh / 2 && catalog is not null)
+                {
+                    lookedAt = TimeProvider.System.GetTimestamp();
+                    Tell(changes.Of(catalog.Peers));
+                }
+
+                if (!next.IsCompleted)
                     continue;
-                shown[id] = peer.Entry;
-                Console.WriteLine(node.Json
-                    ? PeerTable.JsonOf(peer, node.Network.Local, DateTimeOffset.UtcNow, known ? "updated" : "added")
-                    : $"{(known ? '*' : '+')} {PeerText.Of(peer.Address)}");
+                if (!await next.ConfigureAwait(false))
+                    return ExitCode.Success;
+                var update = updates.Current;
+                catalog = update.Catalog;
+                foreach (var id in update.Removed.Where(changes.Forget))
+                    Console.WriteLine(node.Json ? PeerTable.JsonOfRemoved(id) : $"- {id}");
+                Tell(changes.Of(update.Added.Union(update.Updated).Select(update.Catalog.Get).OfType<PeerInfo>()));
+                next = updates.MoveNextAsync().AsTask();
             }
         }
+        finally
+        {
+            await end.CancelAsync().ConfigureAwait(false); // an enumerator that is under way cannot be disposed
+            await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
 
-        return ExitCode.Success;
+        void Tell(IEnumerable<(PeerInfo Peer, bool IsNew)> peers)
+        {
+            foreach (var (peer, isNew) in peers)
+            {
+                Console.WriteLine(node.Json
+                    ? PeerTable.JsonOf(peer, local, DateTimeOffset.UtcNow, isNew ? "added" : "updated")
+                    : $"{(isNew ? '+' : '*')} {PeerText.Of(peer.Address)}");
+            }
+        }
     }
 
     /// <summary>A table that is drawn again every second; what is more than the terminal has lines would scroll, and is counted.</summary>

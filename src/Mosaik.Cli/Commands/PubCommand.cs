@@ -4,6 +4,7 @@ using System.CommandLine.Parsing;
 using System.Globalization;
 using System.IO.Pipelines;
 using System.Text;
+using System.Text.Unicode;
 using System.Threading.Channels;
 using Mosaik.Streams;
 
@@ -14,6 +15,8 @@ internal static class PubCommand
 {
     // A line is a datum; a longer one would be refused anyway, so it is not collected first.
     private const int MaxLineBytes = 64 * 1024 * 1024;
+
+    private const int DescriptorOfInput = 0;
 
     private static readonly Option<int?> WaitFor = StreamOptions.Number<int>(
         "--wait-for", "Starts when so many subscribers are connected. Default: 1.", 1, null, "-w");
@@ -40,7 +43,7 @@ internal static class PubCommand
 
     private static readonly Option<bool> Text = new("--text")
     {
-        Description = "Lines are UTF-8 text. Subscribers that ask for some of them (sub --equal, --from, --to) are then "
+        Description = "Lines are UTF-8 text; one that is not ends the command. Subscribers that ask for some of them (sub --equal, --from, --to) are then "
             + "sent only those.",
     };
 
@@ -61,9 +64,10 @@ internal static class PubCommand
         });
         command.SetAction((parsed, cancellation) => Node.RunAsync(
             parsed,
+            NodeSettings.Of(parsed) with { Goal = "all of stdin was delivered" },
             // Bytes and text look the same on the wire, so lines pass as they are, whatever their encoding.
             parsed.GetValue(Text)
-                ? static (node, token) => PublishAsync(node, static line => Encoding.UTF8.GetString(line), token)
+                ? static (node, token) => PublishAsync(node, static line => Utf8.IsValid(line) ? Encoding.UTF8.GetString(line) : null, token)
                 : static (node, token) => PublishAsync(node, static line => line, token),
             cancellation));
         return command;
@@ -101,8 +105,11 @@ internal static class PubCommand
         };
     }
 
-    private static async Task<int> PublishAsync<T>(Node node, Func<byte[], T> read, CancellationToken cancellation)
+    private static async Task<int> PublishAsync<T>(Node node, Func<byte[], T?> read, CancellationToken cancellation)
+        where T : class
     {
+        if (Inheritance.IsClosed(DescriptorOfInput))
+            throw new ToolException("standard input is closed: there is nothing to publish");
         var unwanted = new Tally<T>();
         await using var producer = node.Network.Streams.Produce(OptionsOf(node, unwanted));
         await producer.When.Subscribed().AtLeast(node.Parsed.GetValue(WaitFor) ?? 1).WaitAsync(cancellation).ConfigureAwait(false);
@@ -112,7 +119,14 @@ internal static class PubCommand
         {
             await foreach (var line in ReadLinesAsync(cancellation).ConfigureAwait(false))
             {
-                await producer.WriteAsync(read(line), cancellation).ConfigureAwait(false);
+                if (read(line) is not { } datum)
+                {
+                    await producer.FlushAsync(cancellation).ConfigureAwait(false);
+                    throw new ToolException(
+                        $"line {sent + 1} of stdin is not UTF-8, and only the lines before it were sent: convert the input with iconv, or leave --text out");
+                }
+
+                await producer.WriteAsync(datum, cancellation).ConfigureAwait(false);
                 sent++;
             }
 

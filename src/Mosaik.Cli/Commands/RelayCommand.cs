@@ -1,11 +1,10 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Net;
-using System.Net.NetworkInformation;
-using System.Net.Sockets;
-using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
+using Mosaik.Hosting.Settings;
 using Mosaik.Primitives;
+using Mosaik.Quic;
 using Mosaik.Relay;
 
 namespace Mosaik.Cli.Commands;
@@ -15,8 +14,8 @@ internal static class RelayCommand
 {
     public const string Name = "relay";
 
-    /// <summary>An environment variable in place of <c>--token</c>: others see the command line.</summary>
-    public const string TokenVariable = "MOSAIK_RELAY_TOKEN";
+    public static readonly SecretOption Token = new(
+        "--token", NodeOptions.RelayToken.Variable, TokenText.Read, "What nodes have to know to use the relay. Default: nothing.");
 
     private static readonly RelayServerOptions Defaults = new();
 
@@ -52,18 +51,21 @@ internal static class RelayCommand
         Arity = ArgumentArity.OneOrMore,
     };
 
-    private static readonly Option<string?> Token = new("--token")
-    {
-        Description = $"What nodes have to know to use the relay; better given as {TokenVariable}. Default: nothing.",
-        Validators = { NodeOptions.NotEmpty },
-    };
-
     private static readonly Option<int?> StunPort = Number(
         "--stun-port", RelayServerOptions.DefaultAddressPort, 1, ushort.MaxValue, "The UDP port where nodes and other programs ask for their public address (STUN).");
 
     private static readonly Option<bool> NoStun = new("--no-stun")
     {
         Description = "Nobody is told a public address here: nodes behind routers of their own then mostly stay on the relay.",
+    };
+
+    private static readonly Option<int?> RefusalPort = Number(
+        "--refusal-port", RelayServerOptions.DefaultRefusalPort, 1, ushort.MaxValue,
+        "The UDP port where nodes of iroh ask for their public address, and are refused at once so that they do not wait 3 s.");
+
+    private static readonly Option<bool> NoRefusal = new("--no-refusal")
+    {
+        Description = "That port is left to others.",
     };
 
     private static readonly Option<int?> MaxConnections = Number(
@@ -79,8 +81,9 @@ internal static class RelayCommand
     {
         var command = new Command(Name, "Hosts a relay, by which nodes talk that do not reach each other directly.")
         {
-            Listen, Certificate, Key, Allow, Token, StunPort, NoStun, MaxConnections, MaxPerAddress, MaxRate,
+            Listen, Certificate, Key, Allow, StunPort, NoStun, RefusalPort, NoRefusal, MaxConnections, MaxPerAddress, MaxRate,
         };
+        Token.AddTo(command);
         Verbosity.AddTo(command);
         command.Validators.Add(static result =>
         {
@@ -88,6 +91,8 @@ internal static class RelayCommand
                 result.AddError("--key is the key of a --certificate, which is missing");
             if (result.GetResult(NoStun) is not null && result.GetResult(StunPort) is not null)
                 result.AddError("--no-stun and --stun-port exclude each other");
+            if (result.GetResult(NoRefusal) is not null && result.GetResult(RefusalPort) is not null)
+                result.AddError("--no-refusal and --refusal-port exclude each other");
         });
         command.SetAction(RunAsync);
         return command;
@@ -100,8 +105,8 @@ internal static class RelayCommand
             using var logging = Logging.Create(Verbosity.LevelOf(parsed));
             var options = Settings(parsed, logging);
             await using var relay = await RelayServer.StartAsync(options, cancellation);
-            foreach (var endPoint in Verbosity.IsQuiet(parsed) ? [] : relay.EndPoints)
-                await Console.Error.WriteLineAsync(UrlOf(endPoint, options.CertificateFile));
+            foreach (var url in Verbosity.IsQuiet(parsed) ? [] : relay.Urls)
+                await parsed.InvocationConfiguration.Error.WriteLineAsync(url.AbsoluteUri);
             Tell(logging.CreateLogger("Mosaik.Relay"), relay, options);
             await Task.Delay(Timeout.Infinite, cancellation);
         }
@@ -111,7 +116,7 @@ internal static class RelayCommand
         }
         catch (Exception error) when (error is RelayServerException or ToolException)
         {
-            await Console.Error.WriteLineAsync($"mosaik {Name}: {error.Message}");
+            await parsed.InvocationConfiguration.Error.WriteLineAsync(ForeignText.LineOf($"mosaik {Name}: {error.Message}"));
         }
 
         return ExitCode.Failure;
@@ -123,7 +128,8 @@ internal static class RelayCommand
         CertificateFile = parsed.GetValue(Certificate),
         KeyFile = parsed.GetValue(Key),
         AllowedPeers = parsed.GetValue(Allow) is { Length: > 0 } allowed ? allowed : null,
-        AccessToken = parsed.GetValue(Token) ?? (Environment.GetEnvironmentVariable(TokenVariable) is { Length: > 0 } token ? token : null),
+        AccessToken = Token.ValueOf(parsed),
+        RefusalPort = parsed.GetValue(NoRefusal) ? null : parsed.GetValue(RefusalPort) ?? Defaults.RefusalPort,
         AddressPort = parsed.GetValue(NoStun) ? null : parsed.GetValue(StunPort) ?? Defaults.AddressPort,
         MaxConnections = parsed.GetValue(MaxConnections) ?? Defaults.MaxConnections,
         MaxConnectionsPerAddress = parsed.GetValue(MaxPerAddress) ?? Defaults.MaxConnectionsPerAddress,
@@ -148,30 +154,6 @@ internal static class RelayCommand
             RelayLog.NoCertificate(logger);
     }
 
-    /// <summary>The address to give to nodes: by the name in the certificate, if there is one.</summary>
-    private static string UrlOf(IPEndPoint endPoint, string? certificateFile)
-    {
-        var host = endPoint.Address.Equals(IPAddress.Any) || endPoint.Address.Equals(IPAddress.IPv6Any) ? OwnAddress() : endPoint.Address;
-        var url = new UriBuilder(certificateFile is null ? Uri.UriSchemeHttp : Uri.UriSchemeHttps, host.ToString(), endPoint.Port);
-        if (certificateFile is not null)
-        {
-            using var certificate = X509CertificateLoader.LoadCertificateFromFile(certificateFile);
-            if (certificate.GetNameInfo(X509NameType.DnsName, forIssuer: false) is { Length: > 0 } name && !name.Contains('*', StringComparison.Ordinal))
-                url.Host = name;
-        }
-
-        return url.Uri.AbsoluteUri;
-    }
-
-    private static IPAddress OwnAddress() =>
-        NetworkInterface.GetAllNetworkInterfaces()
-            .Where(static i => i is { OperationalStatus: OperationalStatus.Up, NetworkInterfaceType: not NetworkInterfaceType.Loopback })
-            .SelectMany(static i => i.GetIPProperties().UnicastAddresses)
-            .Select(static a => a.Address)
-            .Where(static a => !a.IsIPv6LinkLocal)
-            .OrderBy(static a => a.AddressFamily != AddressFamily.InterNetwork)
-            .FirstOrDefault(IPAddress.Loopback);
-
     private static Option<int?> Number(string name, int? value, int min, int max, string description) => new(name)
     {
         HelpName = "N",
@@ -189,9 +171,9 @@ internal static class RelayCommand
     private static string[] ParseAllowed(ArgumentResult result)
     {
         var peers = new List<string>();
-        foreach (var text in result.Tokens.SelectMany(static t => t.Value.Split(',', StringSplitOptions.TrimEntries)))
+        foreach (var text in NodeOptions.ItemsOf(result))
         {
-            if (PeerId.TryParse(text, null, out var peer))
+            if (PeerId.TryParse(text.ToLowerInvariant(), null, out var peer))
                 peers.Add(peer.ToString());
             else
                 result.AddError($"--allow takes the id of a node, as 'mosaik id' prints it, not '{text}'");

@@ -16,7 +16,7 @@ internal static class StreamOptions
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
         AllowMultipleArgumentsPerToken = false,
-        Validators = { NodeOptions.NotEmpty },
+        CustomParser = NodeOptions.ParseNames,
     };
 
     public static readonly Option<bool> Stats = new("--stats")

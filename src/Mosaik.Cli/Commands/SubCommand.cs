@@ -1,7 +1,9 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text;
+using System.Text.Unicode;
 using Mosaik.Primitives;
+using Mosaik.Quic;
 using Mosaik.Streams;
 
 namespace Mosaik.Cli.Commands;
@@ -61,7 +63,11 @@ internal static class SubCommand
             if ((NodeOptions.Given(result, LongestBackoff) ?? usual.Cap) < (NodeOptions.Given(result, FirstBackoff) ?? usual.Initial))
                 result.AddError("--max-backoff must not be less than --backoff");
         });
-        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, SubscribeAsync, cancellation));
+        command.SetAction((parsed, cancellation) => Node.RunAsync(
+            parsed,
+            NodeSettings.Of(parsed) with { Goal = parsed.GetValue(Count) is { } count ? $"line {count} had come" : null },
+            SubscribeAsync,
+            cancellation));
         return command;
     }
 
@@ -92,6 +98,10 @@ internal static class SubCommand
         };
     }
 
+    /// <summary>JSON has no place for bytes that are no text: those of such a line stand beside what can be read of it.</summary>
+    internal static string JsonOf(byte[] line) =>
+        JsonLine.Of(("line", Encoding.UTF8.GetString(line)), ("base64", Utf8.IsValid(line) ? null : Convert.ToBase64String(line)));
+
     private static Criteria CriteriaOf(ParseResult parsed)
     {
         var criteria = Criteria.Default;
@@ -115,9 +125,9 @@ internal static class SubCommand
         Node node, ConsumerOptions<T> options, Func<T, byte[]> write, CancellationToken cancellation)
     {
         await using var consumer = node.Network.Streams.Consume(options);
-        Func<byte[], byte[]> form = node.Json ? static line => Encoding.UTF8.GetBytes(JsonLine.Of(("line", Encoding.UTF8.GetString(line))))
+        Func<byte[], byte[]> form = node.Json ? static line => Encoding.UTF8.GetBytes(JsonOf(line))
             : Console.IsOutputRedirected ? static line => line
-            : static line => Encoding.UTF8.GetBytes(TerminalText.Of(Encoding.UTF8.GetString(line).TrimEnd('\r')));
+            : static line => Encoding.UTF8.GetBytes(ForeignText.Of(Encoding.UTF8.GetString(line).TrimEnd('\r')));
         var left = node.Parsed.GetValue(Count) ?? long.MaxValue;
         await using var output = new BufferedStream(StandardOutput.Open(), 64 * 1024);
         try

@@ -25,17 +25,21 @@ internal static class TopCommand
             NodeOptions.Network, Once, Wait,
         };
         WatchOptions.AddTo(command);
-        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, NodeSettings.OfObserver(parsed), RunAsync, cancellation));
+        command.SetAction((parsed, cancellation) => Node.RunAsync(
+            parsed, NodeSettings.OfObserver(parsed) with { Goal = IsOnce(parsed) ? "the picture was printed" : null }, RunAsync, cancellation));
         return command;
     }
+
+    private static bool IsOnce(ParseResult parsed) => parsed.GetValue(Once) || (!Terminal.CanDraw && !parsed.GetValue(NodeOptions.Json));
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
         await using var live = WatchOptions.Watch(node);
-        if (node.Parsed.GetValue(Once) || (Console.IsOutputRedirected && !node.Json))
+        if (IsOnce(node.Parsed))
         {
-            var advice = node.Parsed.GetValue(NodeOptions.Peers) is { Length: > 0 } ? "" : "; name a member with --peer, or look on the local network with --mdns";
-            await live.SettleAsync(node.Parsed.GetValue(Wait) ?? DefaultWait, advice, cancellation).ConfigureAwait(false);
+            var wait = node.Parsed.GetValue(Wait) ?? DefaultWait;
+            if (!await live.SettleAsync(wait, cancellation).ConfigureAwait(false))
+                throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation).ConfigureAwait(false);
             var width = Console.IsOutputRedirected ? int.MaxValue : Size().Width;
             Console.WriteLine(node.Json ? PictureJson.Of(live.Picture) : string.Join('\n', Screen.Lines(live.Picture, width)));
             return ExitCode.Success;

@@ -18,7 +18,7 @@ internal static class WatchOptions
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
         AllowMultipleArgumentsPerToken = false,
-        Validators = { NodeOptions.NotEmpty },
+        CustomParser = NodeOptions.ParseNames,
     };
 
     /// <summary>Adds the options to a command.</summary>

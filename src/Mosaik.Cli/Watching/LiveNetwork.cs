@@ -33,15 +33,14 @@ internal sealed class LiveNetwork(Network network, TimeSpan interval, Painter pa
     /// <summary>
     /// Waits until peers were found, no new one came for a second, and all have told their rates or nothing.
     /// </summary>
-    /// <exception cref="ToolException">Nobody was found.</exception>
-    public async Task SettleAsync(TimeSpan wait, string advice, CancellationToken cancellation)
+    /// <returns>False when nobody was found.</returns>
+    public async Task<bool> SettleAsync(TimeSpan wait, CancellationToken cancellation)
     {
         var began = TimeProvider.System.GetTimestamp();
         using var timer = new PeriodicTimer(Look);
         while (!IsSettled() && TimeProvider.System.GetElapsedTime(began) < wait)
             await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false);
-        if (!network.Discovery.Catalog.Peers.Any())
-            throw new ToolException($"no peer was found within {DurationText.Of(wait)}{advice}");
+        return network.Discovery.Catalog.Peers.Any();
 
         bool IsSettled() => !_watched.IsEmpty
             && TimeProvider.System.GetElapsedTime(Volatile.Read(ref _lastAdded)) >= Quiet

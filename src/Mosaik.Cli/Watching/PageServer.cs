@@ -15,11 +15,15 @@ namespace Mosaik.Cli.Watching;
 /// </remarks>
 internal sealed class PageServer : IAsyncDisposable
 {
+    /// <summary>Pages that follow at a time. The other connections are for requests that end.</summary>
+    public const int MaxPages = HttpResponder.MaxConnections * 3 / 4;
+
     private readonly LiveNetwork _live;
     private readonly TimeSpan _interval;
     private readonly byte[] _page;
     private readonly string _policy;
     private readonly HttpResponder _responder;
+    private int _pages;
 
     /// <summary>Listens from now on.</summary>
     /// <exception cref="ToolException">The port is taken.</exception>
@@ -85,10 +89,23 @@ internal sealed class PageServer : IAsyncDisposable
     /// <summary>A picture per interval, until the page is closed.</summary>
     private async Task SendEventsAsync(HttpExchange exchange, CancellationToken cancellation)
     {
-        await exchange.BeginAsync("200 OK", "text/event-stream", "", cancellation).ConfigureAwait(false);
-        using var timer = new PeriodicTimer(_interval);
-        do
-            await exchange.WriteAsync(Encoding.UTF8.GetBytes($"data: {PictureJson.Of(_live.Picture)}\n\n"), cancellation).ConfigureAwait(false);
-        while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false));
+        try
+        {
+            if (Interlocked.Increment(ref _pages) > MaxPages)
+            {
+                await exchange.AnswerAsync("503 Service Unavailable", "text/plain", "Too many pages are open: close one.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
+                return;
+            }
+
+            await exchange.BeginAsync("200 OK", "text/event-stream", "", cancellation).ConfigureAwait(false);
+            using var timer = new PeriodicTimer(_interval);
+            do
+                await exchange.WriteAsync(Encoding.UTF8.GetBytes($"data: {PictureJson.Of(_live.Picture)}\n\n"), cancellation).ConfigureAwait(false);
+            while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false));
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _pages);
+        }
     }
 }

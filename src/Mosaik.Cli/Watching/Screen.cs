@@ -1,4 +1,5 @@
 using System.Globalization;
+using Mosaik.Hosting.Settings;
 
 namespace Mosaik.Cli.Watching;
 

@@ -1,0 +1,144 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using System.Text.RegularExpressions;
+using Mosaik.Cli.Collections;
+using Mosaik.Hosting.Settings;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli.Commands;
+
+/// <summary>
+/// Options as environment variables: the secrets of every command, and for containers and services all of <c>mosaik bootstrap</c>. Those
+/// not given on the command line are added to it, so that both are checked by the same rules.
+/// </summary>
+internal static partial class OptionVariables
+{
+    private const string Prefix = "MOSAIK_BOOTSTRAP_";
+
+    private static readonly Variable[] OfBootstrap =
+    [
+        .. OfSecret(Prefix + "SECRET", NodeOptions.Secret),
+        OfValue("NETWORK_ID", BootstrapCommand.Network),
+        OfValue("PEERS", BootstrapCommand.Peers),
+        OfValue("TAGS", BootstrapCommand.Tags),
+        OfValue("LISTEN", NodeOptions.Listen),
+        OfValue("PURGE_AFTER", NodeOptions.PurgeAfter),
+        OfValue("ANNOUNCE_INTERVAL", NodeOptions.AnnounceInterval),
+        OfSwitch("MDNS", NodeOptions.Mdns),
+        OfValue("DHT", NodeOptions.Dht),
+        OfValue("DHT_SCHEME", NodeOptions.Scheme),
+        OfValue("RELAY", NodeOptions.Relays),
+        .. OfSecret(Prefix + "RELAY_TOKEN", NodeOptions.RelayToken),
+        OfSwitch("RELAY_ONLY", NodeOptions.RelayOnly),
+        OfSwitch("NO_RELAY", BootstrapCommand.NoRelay),
+        OfSwitch("QUIET", Verbosity.Quiet) with { Rival = Verbosity.Verbose },
+        new(Prefix + "LOGGING", Verbosity.Verbose, Level) { Rival = Verbosity.Quiet },
+    ];
+
+    private static readonly Variable[] OfAll =
+    [
+        .. ((SecretOption[])[NodeOptions.Secret, NodeOptions.RelayToken, RelayCommand.Token, CollectionCommands.Secret])
+            .SelectMany(static secret => OfSecret(secret.Variable, secret)),
+    ];
+
+    /// <summary>The command line with what the environment adds.</summary>
+    /// <param name="parsed">The command line alone.</param>
+    /// <param name="path">The words that name its command.</param>
+    /// <param name="args">All its words.</param>
+    /// <param name="variables">The environment.</param>
+    /// <param name="parse">Parses other words.</param>
+    /// <exception cref="UsageException">A variable is unknown, or wrong.</exception>
+    public static ParseResult Apply(
+        ParseResult parsed, string[] path, string[] args, IReadOnlyDictionary<string, string> variables, Func<string[], ParseResult> parse)
+    {
+        // Behind an option that lacks its value the first word, a secret, would become that value, and part of the error.
+        var start = path.Aggregate(0, (at, word) => Array.IndexOf(args, word, at) + 1);
+        var isBootstrap = path is [BootstrapCommand.Name];
+        if (isBootstrap)
+            RefuseUnknown(variables);
+        var added = new List<(Variable From, string[] Words)>();
+        foreach (var table in isBootstrap ? [OfBootstrap, OfAll] : (Variable[][])[OfAll]) // the stronger first
+        {
+            var before = added.Count;
+            foreach (var variable in table.Where(v => parsed.CommandResult.Command.Options.Contains(v.Option)))
+            {
+                if (variables.GetValueOrDefault(variable.Name) is { Length: > 0 } text && !IsGiven(parsed, variable.Option) && !IsGiven(parsed, variable.Rival))
+                    added.Add((variable, WordsOf(variable, text)));
+            }
+
+            if (added.Count > before)
+                parsed = parse([.. args[..start], .. added.SelectMany(static a => a.Words), .. args[start..]]);
+        }
+
+        if (parsed is { UnmatchedTokens: [], Errors: [var error, ..] } && OptionOf(error.SymbolResult) is { } option
+            && added.Find(a => a.From.Option == option).From is { } source)
+        {
+            throw new UsageException($"{source.Name}, as {UsageException.ProblemOf(parsed)}");
+        }
+
+        return parsed;
+    }
+
+    private static string[] WordsOf(Variable variable, string text)
+    {
+        try
+        {
+            return text.Contains('\uFFFD', StringComparison.Ordinal) ? throw new FormatException("it is no text in UTF-8") : variable.Words(text);
+        }
+        catch (FormatException error)
+        {
+            throw new UsageException($"{variable.Name}: {error.Message}");
+        }
+    }
+
+    /// <summary>A name that is misspelled would leave the node alone, or with another identity, in silence.</summary>
+    private static void RefuseUnknown(IReadOnlyDictionary<string, string> variables)
+    {
+        foreach (var (name, text) in variables.OrderBy(static v => v.Key, StringComparer.Ordinal))
+        {
+            if (name.StartsWith(Prefix, StringComparison.Ordinal) && text.Length > 0 && !Array.Exists(OfBootstrap, v => v.Name == name)
+                && !ServiceLink().IsMatch($"{name}={text}"))
+            {
+                throw new UsageException($"{name} is for no option; behind {Prefix} may stand {string.Join(", ", OfBootstrap.Select(static v => v.Name[Prefix.Length..]))}");
+            }
+        }
+    }
+
+    /// <summary>What Kubernetes sets in every container for a service whose name begins with <c>mosaik-bootstrap</c>.</summary>
+    [GeneratedRegex(@"^\w*_(SERVICE_(HOST|PORT\w*)=|PORT=\w+://|PORT_\d+_\w+=)", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 10_000)]
+    private static partial Regex ServiceLink();
+
+    private static bool IsGiven(ParseResult parsed, Option? option) => option is not null && parsed.GetResult(option) is { Implicit: false };
+
+    private static Option? OptionOf(SymbolResult? result) => result is null ? null : (result as OptionResult)?.Option ?? OptionOf(result.Parent);
+
+    /// <summary>As one word: a value may look like an option.</summary>
+    private static Variable Of(string name, Option option) => new(name, option, text => SettingText.Trim(text) is { Length: > 0 } value
+        ? [$"{option.Name}={value}"]
+        : throw new FormatException("it has nothing but white space"));
+
+    private static Variable OfValue(string name, Option option) => Of(Prefix + name, option);
+
+    private static Variable[] OfSecret(string name, SecretOption secret) =>
+        [Of(name, secret.Text) with { Rival = secret.File }, Of(name + "_FILE", secret.File) with { Rival = secret.Text }];
+
+    private static Variable OfSwitch(string name, Option option) => new(Prefix + name, option, text => SwitchText.Parse(text) ? [option.Name] : []);
+
+    private static string[] Level(string text) => SettingText.Trim(text).ToLowerInvariant() switch
+    {
+        "info" => [],
+        "debug" => ["-v"],
+        "trace" => ["-v", "-v"],
+        _ => throw new FormatException($"it takes info, debug or trace, not '{text}'"),
+    };
+
+    /// <summary>A variable in place of an option.</summary>
+    /// <param name="Name">Its name.</param>
+    /// <param name="Option">The option.</param>
+    /// <param name="Words">What its value is on the command line; throws <see cref="FormatException"/>.</param>
+    private sealed record Variable(string Name, Option Option, Func<string, string[]> Words)
+    {
+        /// <summary>Another option that says the same thing otherwise, and is stronger where it is given.</summary>
+        public Option? Rival { get; init; }
+    }
+}

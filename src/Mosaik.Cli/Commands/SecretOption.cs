@@ -1,0 +1,82 @@
+using System.CommandLine;
+using System.Text;
+
+namespace Mosaik.Cli.Commands;
+
+/// <summary>
+/// An option whose value others must not see. Every user of a machine can read a command line, so it may also stand in a file,
+/// <c>--NAME-file</c>, and both in a variable. No message shows it.
+/// </summary>
+internal sealed class SecretOption
+{
+    private const int MostCharacters = 4096;
+
+    private readonly Func<string, string> _read;
+
+    /// <param name="name">The option.</param>
+    /// <param name="variable">The variable; that of the file has <c>_FILE</c> behind it.</param>
+    /// <param name="read">Finds the text that is meant, or throws <see cref="FormatException"/>.</param>
+    /// <param name="description">For the help.</param>
+    /// <param name="aliases">Other names of the option.</param>
+    public SecretOption(string name, string variable, Func<string, string> read, string description, params string[] aliases)
+    {
+        (Variable, _read) = (variable, read);
+        Text = new(name, aliases)
+        {
+            HelpName = "TEXT",
+            Description = $"{description} Others see the command line: prefer {name}-file, or the variable {variable}.",
+            CustomParser = result => NodeOptions.Read(result, result.Tokens[0].Value, read), // one is required
+        };
+        File = new($"{name}-file")
+        {
+            HelpName = "FILE",
+            Description = $"A file that has the text of {name}; also {variable}_FILE.",
+            Validators = { NodeOptions.NotEmpty },
+        };
+    }
+
+    public Option<string?> Text { get; }
+
+    public Option<string?> File { get; }
+
+    public string Variable { get; }
+
+    public void AddTo(Command command)
+    {
+        command.Options.Add(Text);
+        command.Options.Add(File);
+        command.Validators.Add(result =>
+        {
+            if (result.GetResult(Text) is not null && result.GetResult(File) is not null)
+                result.AddError($"{Text.Name} and {File.Name} exclude each other");
+        });
+    }
+
+    /// <summary>The text; null if there is none. To be asked once: the file may be a pipe.</summary>
+    /// <exception cref="UsageException">The file cannot be read, or holds something else.</exception>
+    public string? ValueOf(ParseResult parsed)
+    {
+        if (parsed.GetValue(File) is not { } path)
+            return parsed.GetValue(Text);
+        try
+        {
+            var text = _read(ReadFile(path));
+            return text.Any(static c => c is '\n' or '\r') ? throw new FormatException("It has several lines; one with the text alone is expected.")
+                : text.Any(static c => c is '\0' or '\uFFFD') ? throw new FormatException("It is no text in UTF-8; convert it with iconv.")
+                : text;
+        }
+        catch (Exception error) when (error is FormatException or IOException or UnauthorizedAccessException)
+        {
+            throw new UsageException($"{File.Name} {path}: {(Directory.Exists(path) ? "It is a folder." : error.Message)}");
+        }
+    }
+
+    /// <summary>A byte order mark names another encoding, as editors and shells of Windows write it.</summary>
+    private static string ReadFile(string path)
+    {
+        using var reader = new StreamReader(path, Encoding.UTF8, detectEncodingFromByteOrderMarks: true);
+        var text = new char[MostCharacters + 1];
+        var length = reader.ReadBlock(text);
+        return length <= MostCharacters ? new string(text, 0, length) : throw new FormatException($"It has more than {MostCharacters} characters.");
+    }
+}

@@ -1,0 +1,51 @@
+using Mosaik.Hosting.Settings;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli;
+
+/// <summary>Says why nobody was found. A command gives up sooner than a connection does, so the log has no reason yet for a peer that is silent.</summary>
+internal static class PeerInquiry
+{
+    /// <summary>The peers have had their time: this is for those that have something else to say than nothing.</summary>
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
+
+    /// <summary>The error of a command that has found no peer: what each <c>--peer</c> does, or else how to name one.</summary>
+    public static async Task<ToolException> NobodyFoundAsync(Node node, TimeSpan wait, CancellationToken cancellation)
+    {
+        var settings = node.Settings;
+        var reasons = await Task.WhenAll(settings.BootstrapPeers.Select(peer => AskAsync(node.Network, peer, cancellation)));
+        var more = reasons.Length > 0 ? $": {string.Join("; ", reasons)}"
+            : settings.Mdns || settings.DhtNodes.Count > 0 ? "; look for longer with --wait, or name a member with --peer"
+            : "; name a member with --peer, or look on the local network with --mdns";
+        return new ToolException($"no peer was found within {DurationText.Of(wait)}{more}");
+    }
+
+    private static async Task<string> AskAsync(Network network, string peer, CancellationToken cancellation)
+    {
+        var id = EndpointAddress.Split(peer).Known.Id;
+        var name = peer.IndexOf('@', StringComparison.Ordinal) is >= 0 and var at ? $"{id:S}{peer[at..]}" : $"{id:S}";
+        if (id == network.Local.Id)
+            return $"{name} is this node itself";
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(Patience);
+        EndpointAddress? address = null;
+        try
+        {
+            address = await EndpointAddress.ResolveAsync(peer, limit.Token);
+            await network.Discovery.PingAsync(address, limit.Token);
+            return $"{name} answers only now: give it more time with --wait";
+        }
+        catch (Exception error) when (error is OperationCanceledException or MosaikTimeoutException)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            return address is null
+                ? $"{name}: its host has not been looked up yet"
+                : $"{name} does not answer: does a node listen there, and does UDP get through?";
+        }
+        catch (MosaikException error)
+        {
+            return $"{name}: {error.Message.TrimEnd('.')}";
+        }
+    }
+}

@@ -1,0 +1,108 @@
+using System.Diagnostics;
+using System.Text;
+using Mosaik.Cli.Commands;
+using Mosaik.Primitives;
+
+namespace Mosaik.EndToEnd.Tests;
+
+/// <summary>The tool in scripts: what it is started with, and what its exit code says.</summary>
+public sealed class ScriptTests
+{
+    private static readonly PeerId Somebody = SecretKey.FromText("somebody").PeerId;
+
+    [Theory]
+    [InlineData("pub -S s", "all of stdin was delivered")]
+    [InlineData("sub -S s --count 5", "line 5 had come")]
+    [InlineData("peers", "the peers were listed")]
+    [InlineData("top --once", "the picture was printed")]
+    [InlineData("map set m k v --member", "the write was confirmed: it may have been made or not")]
+    [InlineData("map dump m --member", "the map was read")]
+    [InlineData("sub -S s", null), InlineData("peers --watch --json", null), InlineData("map watch m", null)]
+    public async Task A_signal_is_a_failure_where_work_is_left_undone(string command, string? undone)
+    {
+        var tool = await ToolCall.RunAsync([], [.. command.Split(' '), "-n", "e2e-signal", "-l", "127.0.0.1:0"], isInterrupted: true);
+        Assert.Equal(undone is null ? 0 : 1, tool.ExitCode);
+        Assert.Equal(undone is null ? [] : [$"mosaik: interrupted before {undone}"], tool.Errors.Split('\n').Skip(1));
+    }
+
+    [Theory]
+    [InlineData("/?"), InlineData("pub /h"), InlineData("set add paths /? -?")]
+    public async Task Help_with_a_slash_is_help_where_it_can_be_nothing_else(string command)
+    {
+        var tool = await ToolCall.RunAsync(command.Split(' '));
+        Assert.Equal(0, tool.ExitCode);
+        Assert.Contains("Usage:", tool.Output, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("peers"), InlineData("top --once"), InlineData("set add paths /?")]
+    public async Task Who_finds_nobody_says_what_each_peer_did(string command)
+    {
+        using var silent = FreePorts.Silent();
+        var own = SecretKey.FromText("own").PeerId;
+        var tool = await ToolCall.RunAsync(
+        [
+            .. command.Split(' '), "-n", "e2e-silent", "-l", "127.0.0.1:0", "-s", "own", "--wait", "100ms",
+            "--peer", $"{Somebody.ToString().ToUpperInvariant()}@{silent.LocalEndPoint}, {own}\r",
+        ]);
+        Assert.Equal(1, tool.ExitCode);
+        Assert.Contains($"no peer was found within 100 ms: {Somebody:S}@{silent.LocalEndPoint} does not answer", tool.Errors, StringComparison.Ordinal);
+        Assert.EndsWith($"; {own:S} is this node itself", tool.Errors, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("id -s s >/dev/full", 1, "mosaik: No space left on device")]
+    [InlineData("id -s s >&-", 1, "mosaik: standard output is closed")]
+    [InlineData("id -s s >&- 2>&-", 1, "")]
+    [InlineData("pub -n n -S s -l 127.0.0.1:0 <&-", 1, "mosaik: standard input is closed: there is nothing to publish")]
+    [InlineData("id -s \"$(printf 'B\\374ro')\"", 2, "mosaik: word 3 of the command line is not UTF-8, and would be changed")]
+    public async Task What_is_wrong_with_its_start_is_told_in_one_line(string command, int exitCode, string line)
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "needs /dev/full and /proc");
+        var tool = Path.Combine(AppContext.BaseDirectory, "Mosaik.Cli.dll");
+        using var process = Process.Start(new ProcessStartInfo("sh", ["-c", $"dotnet \"$0\" {command}", tool]) { RedirectStandardError = true })!; // sh exists
+        var errors = await process.StandardError.ReadToEndAsync().WaitAsync(BusyMachine.Patience);
+        await process.WaitForExitAsync();
+        Assert.StartsWith(line, errors.TrimEnd().Split('\n')[^1], StringComparison.Ordinal);
+        Assert.Equal(exitCode, process.ExitCode);
+    }
+
+    [Fact]
+    public async Task Text_that_is_none_is_refused_with_its_line_and_the_lines_before_it_arrive()
+    {
+        await using var node = await Network.StartAsync("e2e-latin", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
+        await using var lines = node.Streams.Consume<string>("lines");
+        await using var publisher = ToolProcess.Mosaik(
+            "pub", "-n", "e2e-latin", "-S", "lines", "--text", "-l", "127.0.0.1:0", "-p", node.Local.Address.ToString());
+        var file = Path.GetTempFileName();
+        await File.WriteAllBytesAsync(file, [.. "Büro\n"u8, .. Encoding.Latin1.GetBytes("Büro\nlast\n")]);
+        await publisher.FeedAsync(file);
+        File.Delete(file);
+
+        Assert.Equal(1, await publisher.ExitAsync());
+        Assert.Contains("mosaik: line 2 of stdin is not UTF-8", publisher.Errors, StringComparison.Ordinal);
+        Assert.Equal("Büro", await lines.ReadAsync());
+        Assert.False(lines.TryRead(out _));
+    }
+
+    [Fact]
+    public void A_line_that_is_no_text_keeps_its_bytes_in_JSON()
+    {
+        Assert.Equal("""{"line":"Büro"}""", SubCommand.JsonOf([.. "Büro"u8]));
+        Assert.EndsWith(""","base64":"Qvxybw=="}""", SubCommand.JsonOf(Encoding.Latin1.GetBytes("Büro")), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_path_that_changes_is_news_and_one_that_stays_is_none()
+    {
+        await using var node = await Network.StartAsync("e2e-paths", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
+        await using var other = await Network.StartAsync("e2e-paths", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
+        await node.SyncWithAsync(other.Local.Address);
+        var isRelayed = true;
+        var (changes, peers) = (new Cli.PeerChanges(_ => isRelayed), node.Discovery.Catalog.Peers);
+        Assert.True(Assert.Single(changes.Of(peers)).IsNew);
+        Assert.Empty(changes.Of(peers));
+        isRelayed = false;
+        Assert.False(Assert.Single(changes.Of(peers)).IsNew);
+    }
+}
