@@ -1,5 +1,6 @@
 using System.Net;
 using Mosaik.Networking;
+using Mosaik.Networking.Protocol;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 
@@ -7,8 +8,7 @@ namespace Mosaik.Simulation;
 
 /// <summary>A transport whose connections can be broken from outside.</summary>
 /// <param name="inner">The transport.</param>
-/// <param name="dialled">Is told of every connection that this node has dialled.</param>
-internal sealed class TransportTap(ITransport inner, Action<ITransportConnection>? dialled = null) : ITransport
+internal sealed class TransportTap(ITransport inner) : ITransport
 {
     private readonly List<ITransportConnection> _dialled = [];
 
@@ -31,19 +31,28 @@ internal sealed class TransportTap(ITransport inner, Action<ITransportConnection
             connection.Abort(CloseCode.UnexpectedClose, "");
     }
 
+    /// <summary>Breaks the connections that this node has dialled to a peer for bonds, be it for one or for all.</summary>
+    public void BreakBonds(PeerId peer)
+    {
+        Break(peer, WireProtocol.Groups.Alpn);
+        Break(peer, WireProtocol.SharedGroups.Alpn);
+    }
+
     /// <summary>Open connections of one protocol that this node has dialled.</summary>
-    public int CountOpen(string alpn) => _dialled.Count(c => c.Alpn == alpn && c.CloseInfo is null);
+    public IEnumerable<ITransportConnection> Open(string alpn) => _dialled.Where(c => c.Alpn == alpn && c.CloseInfo is null);
 
     public void SetAcceptedAlpn(IReadOnlyList<string> protocols) => inner.SetAcceptedAlpn(protocols);
 
-    public async ValueTask<ITransportConnection> ConnectAsync(
-        PeerId peer, IReadOnlyList<TransportAddress> addresses, string alpn,
-        CancellationToken cancellationToken = default)
+    public ValueTask<ITransportConnection> ConnectAsync(
+        PeerId peer, IReadOnlyList<TransportAddress> addresses, string alpn, CancellationToken cancellationToken = default) =>
+        ConnectAnyAsync(peer, addresses, [alpn], cancellationToken);
+
+    public async ValueTask<ITransportConnection> ConnectAnyAsync(
+        PeerId peer, IReadOnlyList<TransportAddress> addresses, IReadOnlyList<string> protocols, CancellationToken cancellationToken = default)
     {
-        var connection = await inner.ConnectAsync(peer, addresses, alpn, cancellationToken);
+        var connection = await inner.ConnectAnyAsync(peer, addresses, protocols, cancellationToken);
         _dialled.RemoveAll(static c => c.CloseInfo is not null);
         _dialled.Add(connection);
-        dialled?.Invoke(connection);
         return connection;
     }
 

@@ -36,6 +36,9 @@ public sealed class Bond
     /// <summary>Completes with the close code when the bond has ended.</summary>
     public Task<CloseCode> Terminated => _connection.Ended.WaitAsync().AsTask();
 
+    /// <summary>What it is a handle of.</summary>
+    internal BondConnection Connection => _connection;
+
     /// <summary>Closes the bond. Both ends make a new one as long as both are members.</summary>
     /// <param name="code">The code.</param>
     /// <returns>A task that completes when the bond has ended.</returns>

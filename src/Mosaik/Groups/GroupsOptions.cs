@@ -14,6 +14,12 @@ public sealed record GroupsOptions
     /// </summary>
     public bool SharesTraces { get; init; } = true;
 
+    /// <summary>
+    /// Whether all groups that this node has with another one use one connection; default true. Otherwise, as with Rust nodes, each has
+    /// one of its own, and two nodes have 512 groups in common at most.
+    /// </summary>
+    internal bool SharesConnections { get; init; } = true;
+
     /// <summary>Checks every value.</summary>
     /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
     public void Validate() => OptionCheck.Positive(HandshakeTimeout);

@@ -141,12 +141,20 @@ public sealed partial class LocalNode
         return await Link.OpenAsync(_context, protocol, connection, owner, cancellationToken).ConfigureAwait(false);
     }
 
+    /// <summary>Connects to a peer for one protocol.</summary>
+    internal ValueTask<ITransportConnection> ConnectAsync(WireProtocol protocol, EndpointAddress address, CancellationToken cancellationToken) =>
+        ConnectAsync(protocol, address, null, cancellationToken);
+
     /// <summary>Connects to a peer for a protocol, within 10 s.</summary>
+    /// <param name="protocol">Dialled under its primary name.</param>
+    /// <param name="address">The peer.</param>
+    /// <param name="rather">Offered before it; the connection says which the peer has taken.</param>
+    /// <param name="cancellationToken">Abandons the attempt.</param>
     /// <exception cref="LinkException">No address is known or none worked.</exception>
     /// <exception cref="MosaikTimeoutException">It took too long.</exception>
     /// <exception cref="NetworkClosedException">The node is stopping.</exception>
     internal async ValueTask<ITransportConnection> ConnectAsync(
-        WireProtocol protocol, EndpointAddress address, CancellationToken cancellationToken)
+        WireProtocol protocol, EndpointAddress address, WireProtocol? rather, CancellationToken cancellationToken)
     {
         var peer = address.Id;
         if (_context.Termination.IsCancellationRequested)
@@ -160,8 +168,12 @@ public sealed partial class LocalNode
             var found = await ResolveAsync(address, deadline.Token).ConfigureAwait(false);
             await _turns.WaitAsync(peer, deadline.Token).ConfigureAwait(false);
             var connection = await DialAsync(
-                peer, token => Endpoint.ConnectAsync(peer, KnownBeside(peer, found), protocol.Alpn, token), deadline.Token).ConfigureAwait(false);
-            NetworkLog.Connected(_context.Logger, peer, connection.RemoteAddress, protocol.Alpn);
+                peer,
+                token => rather is null
+                    ? Endpoint.ConnectAsync(peer, KnownBeside(peer, found), protocol.Alpn, token)
+                    : Endpoint.ConnectAnyAsync(peer, KnownBeside(peer, found), [rather.Alpn, protocol.Alpn], token),
+                deadline.Token).ConfigureAwait(false);
+            NetworkLog.Connected(_context.Logger, peer, connection.RemoteAddress, connection.Alpn);
             _turns.OnSuccess(peer);
             WatchPath(connection);
             return connection;
@@ -202,6 +214,9 @@ public sealed partial class LocalNode
             throw OpenFailed(Id, e.Message);
         }
     }
+
+    /// <summary>Runs something that ends with a connection, and is waited for when the node stops.</summary>
+    internal void Own(Func<Task> body) => _watches.Start(body);
 
     /// <summary>Changes the address book. Quick; under the node's lock.</summary>
     internal void UpdateAddresses(Action<AddressBook, TimeSpan> change)

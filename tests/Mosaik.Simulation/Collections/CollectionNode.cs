@@ -2,7 +2,6 @@ using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
-using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Groups;
 
@@ -115,7 +114,7 @@ internal sealed class CollectionNode
     }
 
     /// <summary>Breaks the connections of bonds that it has dialled with another node.</summary>
-    public void BreakBonds(CollectionNode other) => _tap?.Break(other._key.PeerId, WireProtocol.Groups.Alpn);
+    public void BreakBonds(CollectionNode other) => _tap?.BreakBonds(other._key.PeerId);
 
     /// <inheritdoc/>
     public override string ToString() =>

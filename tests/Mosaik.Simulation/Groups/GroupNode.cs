@@ -26,6 +26,7 @@ internal sealed class GroupNode
 
     private readonly GroupsWorld _world;
     private readonly Dictionary<SimulatedGroup, Membership> _members = [];
+    private readonly List<ITransportConnection> _links = [];
     private TransportTap? _tap;
     private SecretKey _key;
     private int _lives;
@@ -86,8 +87,11 @@ internal sealed class GroupNode
     /// <summary>When its clock shows a time: a time of the world.</summary>
     public TimeSpan TimeOf(DateTimeOffset time) => _world.Now + ((time - Processor.Clock.GetUtcNow()) / ClockRate);
 
-    /// <summary>Open connections that it has dialled for bonds.</summary>
-    public int OpenBonds => _tap?.CountOpen(WireProtocol.Groups.Alpn) ?? 0;
+    /// <summary>Open links that it has dialled for bonds: streams, and connections of their own.</summary>
+    public int OpenBonds => _links.Count(static link => link.CloseInfo is null);
+
+    /// <summary>Whether it has dialled one shared connection per peer at most.</summary>
+    public bool SharesOnce => _tap?.Open(WireProtocol.SharedGroups.Alpn).CountBy(static c => c.RemoteId).All(static c => c.Value == 1) ?? true;
 
     /// <summary>When somebody has dialled it last for a bond.</summary>
     public TimeSpan DialledAt { get; private set; }
@@ -113,10 +117,11 @@ internal sealed class GroupNode
             Scheduler = Processor,
             TransportFactory = options =>
             {
-                _tap = new TransportTap(_world.Transports.CreateTransport(options), OnDialled);
+                _tap = new TransportTap(_world.Transports.CreateTransport(options));
                 return _tap;
             },
         }, []);
+        network.Groups.Context.Connections.Opening = OnDialled;
         if (_world.Plan.HasTickets)
             network.Discovery.AddTicket(_world.Welcome.Issue(null));
         Network = network;
@@ -172,13 +177,13 @@ internal sealed class GroupNode
     {
         HasBrokenBonds = true;
         _troubledUntil = other._troubledUntil = _world.Now;
-        _tap?.Break(other.Id, WireProtocol.Groups.Alpn);
+        _tap?.BreakBonds(other.Id);
     }
 
     private void OnDialled(ITransportConnection connection)
     {
-        if (connection.Alpn != WireProtocol.Groups.Alpn)
-            return;
+        _links.RemoveAll(static link => link.CloseInfo is not null);
+        _links.Add(connection);
         Dials++;
         if (_world.NodeOf(connection.RemoteId) is { } other)
             other.DialledAt = _world.Now;

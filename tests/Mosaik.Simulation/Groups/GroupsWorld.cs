@@ -58,7 +58,7 @@ internal sealed class GroupsWorld : NodeWorld
         Task.WhenAll(Nodes.Select(other => SyncAsync(node.Network, other.Network)));
 
     /// <summary>Whether all members of a group are connected with each other, and once only.</summary>
-    public bool HasOneConnectionPerBond() => Nodes.Sum(static node => node.OpenBonds)
+    public bool HasOneConnectionPerBond() => Nodes.All(static node => node.SharesOnce) && Nodes.Sum(static node => node.OpenBonds)
         == Groups.Sum(static group => group.Members.Count() * (group.Members.Count() - 1) / 2);
 
     /// <inheritdoc/>

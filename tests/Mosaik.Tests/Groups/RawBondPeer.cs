@@ -35,6 +35,8 @@ internal sealed class RawBondPeer
     public async Task IntroduceAsync(Network node, params GroupId[] groups) =>
         Assert.True(await node.Discovery.FeedAsync(Entry(groups)));
 
+    public async Task<ITransportConnection> ConnectAsync(Network node, WireProtocol protocol) => await _peer.ConnectAsync(node, protocol.Alpn);
+
     public async Task<(ITransportConnection Connection, ITransportStream Stream)> OpenAsync(Network node)
     {
         var connection = await _peer.ConnectAsync(node, WireProtocol.Groups.Alpn);
@@ -43,16 +45,19 @@ internal sealed class RawBondPeer
 
     /// <summary>The initiator's message with a correct proof, unless another key is given.</summary>
     public byte[] Start(
-        ITransportConnection connection, GroupId group, BondExtension? extension = null, GroupKey? key = null, NetworkId? network = null)
+        ITransportConnection connection, GroupId group, BondExtension? extension = null, GroupKey? key = null, NetworkId? network = null,
+        ITransportStream? stream = null)
     {
-        var proof = BondProof.Of(key ?? GroupWorld.Key, ExporterOf(connection, group), Id);
+        var proof = BondProof.Of(key ?? GroupWorld.Key, ExporterOf(connection, group, stream), Id);
         return BondHandshake.EncodeStart(network ?? _world.Discovery.Id, group, proof, [], extension);
     }
 
-    public static UniqueId ExporterOf(ITransportConnection connection, GroupId group)
+    /// <summary>The secret of a connection, or of one stream of a shared one.</summary>
+    public static UniqueId ExporterOf(ITransportConnection connection, GroupId group, ITransportStream? stream = null)
     {
+        byte[] context = [.. "/mosaik/groups/1"u8, .. stream is null ? [] : (byte[])[0, 0, 0, 0, 0, 0, 0, checked((byte)stream.Id)]];
         var output = new byte[UniqueId.Length];
-        connection.ExportKeyingMaterial(group.AsSpan(), System.Text.Encoding.ASCII.GetBytes(connection.Alpn), output);
+        connection.ExportKeyingMaterial(group.AsSpan(), context, output);
         return UniqueId.FromRaw(output);
     }
 

@@ -2,7 +2,9 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
+using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Traces;
+using Mosaik.Networking.Driver.Sharing;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 
@@ -14,6 +16,15 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public required GroupsOptions Options { get; init; }
 
     public required Meter Meter { get; init; }
+
+    /// <summary>Where bonds get their links. Set before a group can be joined.</summary>
+    public SharedConnections Connections { get; set; } = null!; // see the summary
+
+    /// <summary>What peers have been told by some group, and need not hear from all.</summary>
+    public ToldEntries Told { get; } = new();
+
+    /// <summary>Makes this node known to peers that do not know it.</summary>
+    public Introductions Introductions { get; } = new();
 
     /// <summary>Tells other nodes to which traces commands belong; null = this node does not.</summary>
     public TraceTeller? Traces { get; set; }

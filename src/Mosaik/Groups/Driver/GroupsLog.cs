@@ -56,6 +56,11 @@ internal static partial class GroupsLog
     [LoggerMessage(4020, LogLevel.Warning, "Group {Group:S}: this node takes no part: its own tickets are not valid, or another process has its identity.")]
     public static partial void Unauthorized(ILogger logger, GroupId group);
 
+    [LoggerMessage(4029, LogLevel.Warning,
+        "Group {Group:S}: {Peer:S} is a member, but has no room for one more bond with this node, which does not lead alone meanwhile. " +
+        "Nodes of earlier versions take 256 groups and collections from one peer: update it, or have fewer in common with it.")]
+    public static partial void NoRoom(ILogger logger, GroupId group, PeerId peer);
+
     [LoggerMessage(4031, LogLevel.Debug, "Group {Group:S}: election in term {Term}.")]
     public static partial void ElectionStarted(ILogger logger, GroupId group, Term term);
 

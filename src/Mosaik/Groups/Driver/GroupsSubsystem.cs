@@ -1,6 +1,7 @@
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
+using Mosaik.Networking.Driver.Sharing;
 using Mosaik.Networking.Protocol;
 using Mosaik.Waiting;
 
@@ -13,6 +14,7 @@ internal sealed class GroupsSubsystem : ISubsystem
 {
     private readonly LocalNode _local;
     private readonly GroupsContext _context;
+    private readonly GroupsAcceptor _acceptor;
     private readonly CancellationTokenSource _stop = new();
     private Task _watch = Task.CompletedTask;
 
@@ -21,6 +23,9 @@ internal sealed class GroupsSubsystem : ISubsystem
         _local = local;
         _context = context;
         Groups = new NetworkGroups(context);
+        _acceptor = new GroupsAcceptor(context, Groups);
+        context.Connections = new SharedConnections(
+            local, WireProtocol.SharedGroups, WireProtocol.Groups, _acceptor, idleAfter: context.Options.HandshakeTimeout);
         if (context.Options.SharesTraces)
             context.Traces = new TraceTeller(local, context);
     }
@@ -34,7 +39,9 @@ internal sealed class GroupsSubsystem : ISubsystem
     /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {
-        _local.Router.Register(WireProtocol.Groups, new GroupsAcceptor(_context, Groups));
+        _local.Router.Register(WireProtocol.Groups, _acceptor);
+        if (_context.Options.SharesConnections)
+            _local.Router.Register(WireProtocol.SharedGroups, _context.Connections);
         if (_context.Traces is not null)
             _local.Router.Register(WireProtocol.Traces, new TraceNotesHandler(_context, Groups));
         _context.Discovery.Driver.Twins.Changed = Groups.OnIdentityChanged;

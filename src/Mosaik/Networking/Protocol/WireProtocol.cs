@@ -85,6 +85,13 @@ internal sealed class WireProtocol
             ConnectionsPerPeer = 256,
         };
 
+    /// <summary>Links of <see cref="Groups"/> as the streams of one connection. Rust nodes do not have it.</summary>
+    public static WireProtocol SharedGroups { get; } =
+        new("shared groups", "/mosaik/groups/shared/1")
+        {
+            ConnectionsPerPeer = 16,
+        };
+
     /// <summary>What a node tells about its work, for those who watch the network. Rust nodes do not have it.</summary>
     public static WireProtocol Figures { get; } =
         new("figures", "/mosaik/figures/1")
@@ -114,8 +121,8 @@ internal sealed class WireProtocol
             ConnectionsInTotal = 64,
         };
 
-    /// <summary>All of them.</summary>
-    public static ImmutableArray<WireProtocol> All { get; } = [Announce, Sync, Ping, Streams, Groups, Figures, Traces, Address];
+    /// <summary>All of them. Of those that a peer offers the first one here is taken.</summary>
+    public static ImmutableArray<WireProtocol> All { get; } = [Announce, Sync, Ping, Streams, SharedGroups, Groups, Figures, Traces, Address];
 
     private const int MiB = 1024 * 1024;
 

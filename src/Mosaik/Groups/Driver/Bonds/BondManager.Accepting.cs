@@ -47,7 +47,7 @@ internal sealed partial class BondManager
             return CloseCode.Cancelled; // it left while it was being judged
 
         var number = ++_lastBond;
-        var entries = EntriesOfBonds();
+        var entries = EntriesOfBonds(offer.Link);
         _table.AcceptInbound(peer, number, extension?.Incarnation, _context.Now);
         CarryOut();
         var bond = new BondConnection(_context, this, offer.Link, number, offer.Caller, extension);

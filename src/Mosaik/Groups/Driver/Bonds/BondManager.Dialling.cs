@@ -12,6 +12,8 @@ internal sealed partial class BondManager
     /// <summary>How often in a row a peer that does not know this node is synchronised with.</summary>
     private const int MaxUnknown = 3;
 
+    private bool _isShutOut;
+
     private void StartDial(PeerId peer, long number)
     {
         if (!_evidence.TryGetValue(peer, out var evidence) || evidence.Entry is not { } entry)
@@ -48,7 +50,8 @@ internal sealed partial class BondManager
     {
         for (var unknown = 0; ; unknown++)
         {
-            var link = await _context.Node.OpenLinkAsync(entry.Entry.Address, dial.Token).ConfigureAwait(false);
+            var mayShare = _context.Node.Options.SharesConnections && !entry.Entry.IsPlain && !_context.Options.IsPlain;
+            var link = await _context.Node.Connections.OpenLinkAsync(entry.Entry.Address, mayShare, dial.Token).ConfigureAwait(false);
             var isKept = false;
             try
             {
@@ -62,7 +65,7 @@ internal sealed partial class BondManager
             {
                 if (!await _context.Loop.AskAsync(() => _table.OnStartSent(dial.Peer, dial.Number, sent: false)).ConfigureAwait(false))
                     throw new OperationCanceledException(dial.Token);
-                await _context.Discovery.MeetAsync(entry.Entry.Address, dial.Token).ConfigureAwait(false);
+                await _context.Node.Introductions.MeetAsync(_context.Node, entry.Entry.Address, dial.Token).ConfigureAwait(false);
             }
             finally
             {
@@ -82,7 +85,7 @@ internal sealed partial class BondManager
         BondExtension? extension = null;
         if (!await _context.Loop.AskAsync(() =>
             {
-                (entries, extension) = (EntriesOfBonds(), OwnExtension());
+                (entries, extension) = (EntriesOfBonds(link), OwnExtension());
                 return _table.OnStartSent(dial.Peer, dial.Number);
             }).ConfigureAwait(false))
             throw new OperationCanceledException(dial.Token);
@@ -135,6 +138,8 @@ internal sealed partial class BondManager
                 _context.GroupId,
                 dial.Peer,
                 outcome.Problem ?? "");
+            if (_table.NoteRoom(dial.Peer, hasRoom: !IsForLackOfRoom(dial, outcome.Code)))
+                GroupsLog.NoRoom(_context.Logger, _context.GroupId, dial.Peer);
             _table.OnDialFailed(dial.Peer, dial.Number, isRefused, _context.Now);
             if (outcome.Code == CloseCode.GroupNotFound && _evidence.TryGetValue(dial.Peer, out var evidence))
             {
@@ -145,6 +150,18 @@ internal sealed partial class BondManager
         }
 
         CarryOut();
+    }
+
+    // A connection too many is closed with 102, which a handshake gets for no other reason that lasts. Rust nodes have no limit.
+    private bool IsForLackOfRoom(DialAttempt dial, CloseCode? code) => code == CloseCode.NoCapacity
+        || (code == CloseCode.Cancelled && !dial.IsShared && _evidence.GetValueOrDefault(dial.Peer)?.Entry?.Entry.IsPlain == false);
+
+    /// <summary>Who knows that a member lives does not begin a history of its own. A majority needs no such rule.</summary>
+    private void CheckRoom()
+    {
+        var isShutOut = All.Length == 0 && !_context.CountsVoters && _table.IsRefusedForRoom;
+        if (isShutOut != _isShutOut)
+            _observer.OnShutOut(_isShutOut = isShutOut);
     }
 
     private void OnDialCompleted(DialAttempt dial, Link link, BondHandshake.End end)

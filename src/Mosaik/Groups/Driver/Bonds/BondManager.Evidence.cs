@@ -3,6 +3,7 @@ using Mosaik.Discovery.Protocol.Entries;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
+using Mosaik.Networking.Frames;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
@@ -42,12 +43,14 @@ internal sealed partial class BondManager
         }
 
         _ownAddress = own.Entry.Address;
-        if (All.Length > 0)
+        SharedFrame? frame = null;
+        foreach (var bond in All)
         {
-            var frame = BondMessage.OfEntry(BondMessage.PeerEntryUpdate, own.Bytes);
-            Send(new OutgoingFrame(_lastBond, IsForAll: true, frame, FrameKind.Message));
+            if (_context.Node.Told.TryTell(bond.Link, own))
+                bond.Send(frame ??= BondMessage.OfEntry(BondMessage.PeerEntryUpdate, own.Bytes), FrameKind.Message);
         }
 
+        frame?.Release();
         _ownTickets.Evaluate();
     }
 

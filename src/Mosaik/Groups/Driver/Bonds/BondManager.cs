@@ -5,6 +5,7 @@ using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
+using Mosaik.Networking.Frames;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
@@ -100,6 +101,7 @@ internal sealed partial class BondManager : IBondOwner
         CheckExpirations();
         _table.Advance(_context.Now);
         CarryOut();
+        CheckRoom();
     }
 
     /// <summary>The bond with a peer.</summary>
@@ -245,25 +247,29 @@ internal sealed partial class BondManager : IBondOwner
     /// <summary>All other bonds hear of a new one, so that their ends get to know each other.</summary>
     private void TellOthers(BondConnection formed)
     {
-        if (All.Length == 1)
-            return;
-        var frame = BondMessage.OfEntry(BondMessage.BondFormed, formed.Peer.Bytes);
+        SharedFrame? frame = null;
         foreach (var bond in All)
         {
-            if (bond != formed)
-                bond.Send(frame, FrameKind.Message);
+            if (bond != formed && IsHint(bond.Link, formed.Peer))
+                bond.Send(frame ??= BondMessage.OfEntry(BondMessage.BondFormed, formed.Peer.Bytes), FrameKind.Message);
         }
 
-        frame.Release();
+        frame?.Release();
     }
 
+    /// <summary>Whether the entry of a member says something to a peer: one that lists the group says it once for all groups.</summary>
+    private bool IsHint(Link link, SignedPeerEntry member) =>
+        _context.Node.Told.TryTell(link, member) || !member.Entry.Groups.Contains(_context.GroupId);
+
     /// <summary>The entries of all bonds, as far as they fit into a handshake message.</summary>
-    private List<SignedPeerEntry> EntriesOfBonds()
+    private List<SignedPeerEntry> EntriesOfBonds(Link link)
     {
         var entries = new List<SignedPeerEntry>();
         var room = MaxHandshakeEntryBytes;
         foreach (var bond in All)
         {
+            if (!IsHint(link, bond.Peer))
+                continue;
             room -= bond.Peer.Bytes.Length;
             if (room < 0)
                 break;

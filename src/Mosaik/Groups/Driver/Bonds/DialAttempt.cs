@@ -1,5 +1,6 @@
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
+using Mosaik.Networking.Driver.Sharing;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
@@ -18,9 +19,13 @@ internal sealed class DialAttempt(PeerId peer, long number) : IDisposable
 
     public CancellationToken Token => _stop.Token;
 
+    /// <summary>Whether its last link was a stream of a shared connection.</summary>
+    public bool IsShared { get; private set; }
+
     /// <summary>The link that was opened. False if the dial was aborted meanwhile; the link is closed then.</summary>
     public bool TryAttach(Link link)
     {
+        IsShared = link.Connection is StreamConnection;
         lock (_lock)
         {
             if (_abortedWith is null)

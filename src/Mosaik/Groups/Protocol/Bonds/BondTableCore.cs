@@ -1,6 +1,8 @@
+using System.Diagnostics;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Quic;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
@@ -56,6 +58,9 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         }
     }
 
+    /// <summary>Whether a peer that is to be dialled had no room when it was last.</summary>
+    public bool IsRefusedForRoom => _peers.Values.Any(static peer => peer is { IsTarget: true, HasNoRoom: true });
+
     /// <summary>Where we are with a peer.</summary>
     public DialPhase PhaseOf(PeerId peer) => _peers.TryGetValue(peer, out var known) ? known.Phase : DialPhase.Idle;
 
@@ -93,6 +98,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
 
         if (!isTarget && known.Phase == DialPhase.Idle)
             _peers.Remove(peer);
+        Check();
     }
 
     /// <summary>Begins the dials whose time has come.</summary>
@@ -103,6 +109,8 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
             if (known.Phase is DialPhase.Delayed or DialPhase.Backoff && known.Until <= now)
                 Dial(peer, known);
         }
+
+        Check();
     }
 
     /// <summary>
@@ -144,6 +152,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         else if (known.Phase == DialPhase.Dialling)
             Abort(peer, known, known.IsStartSent ? CloseCode.AlreadyBonded : CloseCode.Cancelled);
         SetBonded(known, bond, incarnation, now);
+        Check();
     }
 
     /// <summary>A dial has succeeded. False if its connection is not the one to be kept.</summary>
@@ -152,7 +161,16 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         if (!IsCurrentDial(peer, dial))
             return false;
         SetBonded(_peers[peer], bond, incarnation, now);
+        Check();
         return true;
+    }
+
+    /// <summary>What a dial that has failed says about the room of its peer. True if it is new that there is none.</summary>
+    public bool NoteRoom(PeerId peer, bool hasRoom)
+    {
+        if (!_peers.TryGetValue(peer, out var known) || known.HasNoRoom != hasRoom)
+            return false;
+        return known.HasNoRoom = !hasRoom;
     }
 
     /// <summary>A dial has failed.</summary>
@@ -168,6 +186,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         if (isRefused)
             known.Backoff = LongestBackoff;
         BackOff(peer, known, now);
+        Check();
     }
 
     /// <summary>A bond has ended. Of no effect if it was replaced before.</summary>
@@ -178,6 +197,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         if (now - known.BondedAt >= HealthyAfter)
             known.Backoff = TimeSpan.Zero;
         BackOff(peer, known, now);
+        Check();
     }
 
     /// <summary>This node's own address has changed: who could not be reached may be reached now.</summary>
@@ -189,6 +209,8 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
             if (known.Phase == DialPhase.Backoff)
                 Begin(peer, known, now);
         }
+
+        Check();
     }
 
     /// <summary>No more dials: the group is being left.</summary>
@@ -202,6 +224,8 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
             if (known.Phase != DialPhase.Bonded)
                 known.Phase = DialPhase.Idle;
         }
+
+        Check();
     }
 
     private static void SetBonded(Peer known, long bond, Incarnation? incarnation, TimeSpan now)
@@ -210,6 +234,22 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         known.Bond = bond;
         known.Incarnation = incarnation;
         known.BondedAt = now;
+        known.HasNoRoom = false;
+    }
+
+    /// <summary>What holds between two inputs.</summary>
+    [Conditional("CHECKED")]
+    private void Check()
+    {
+        foreach (var (peer, known) in _peers)
+        {
+            Invariant.Holds(known.IsTarget || known.Phase is DialPhase.Bonded or DialPhase.Idle);
+            Invariant.Holds(!known.IsTarget || known.Phase != DialPhase.Idle);
+            Invariant.Holds(known.Phase != DialPhase.Delayed || peer < self);
+            Invariant.Holds(known.Phase != DialPhase.Dialling || (known.Dial > 0 && known.Dial <= _lastDial));
+            Invariant.Holds(known.Phase != DialPhase.Bonded || !known.HasNoRoom);
+            Invariant.Holds(known.Backoff <= LongestBackoff);
+        }
     }
 
     private void Begin(PeerId peer, Peer known, TimeSpan now)
@@ -263,6 +303,8 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         public long Dial { get; set; }
 
         public bool IsStartSent { get; set; }
+
+        public bool HasNoRoom { get; set; }
 
         public long Bond { get; set; }
 

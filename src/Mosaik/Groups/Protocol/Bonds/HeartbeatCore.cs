@@ -1,4 +1,5 @@
 using Mosaik.Quic;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
@@ -70,6 +71,7 @@ internal sealed class HeartbeatCore
         if (now < NextTick)
             return Action.None;
         NextTick = now + Draw();
+        Invariant.Holds(NextTick > now && NextTick <= now + _interval);
         if (now - _lastSeen > _interval + _jitter && ++Missed >= _maxMissed)
             return Action.GiveUp;
         return isIdle ? Action.Ping : Action.None;

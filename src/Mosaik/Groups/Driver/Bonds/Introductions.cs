@@ -1,0 +1,40 @@
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver.Bonds;
+
+/// <summary>One exchange of catalogs with a peer that does not know this node, however many groups it has refused. Thread-safe.</summary>
+internal sealed class Introductions
+{
+    private readonly Lock _lock = new();
+    private readonly Dictionary<PeerId, Completion> _running = [];
+
+    /// <summary>Exchanges catalogs, or waits for who does. Whether that has helped the next dial shows.</summary>
+    public async ValueTask MeetAsync(GroupsContext context, EndpointAddress address, CancellationToken cancellationToken)
+    {
+        var own = new Completion(context.Scheduler);
+        Completion? running;
+        lock (_lock)
+        {
+            if (!_running.TryGetValue(address.Id, out running))
+                _running.Add(address.Id, own);
+        }
+
+        if (running is not null)
+        {
+            await running.WaitAsync(cancellationToken).ConfigureAwait(false);
+            return;
+        }
+
+        try
+        {
+            await context.Discovery.MeetAsync(address, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            lock (_lock)
+                _running.Remove(address.Id);
+            own.TrySetResult();
+        }
+    }
+}

@@ -1,0 +1,235 @@
+using Mosaik.Networking.Protocol;
+using Mosaik.Networking.Transport;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Networking.Driver.Sharing;
+
+/// <summary>
+/// A connection whose streams are links, opened by either end (docs/protocol/links.md#shared-connections). It ends when it has carried
+/// none for a while, or when the last one that was heard falls silent. Thread-safe.
+/// </summary>
+internal sealed class SharedConnection
+{
+    /// <summary>Links that the peer may have opened: more than its entry can list groups.</summary>
+    internal const int MaxLinks = 8192;
+
+    /// <summary>Streams that it may have beside those that were admitted. More wait with it, before their time runs.</summary>
+    internal const int MaxHandshakes = 512;
+
+    // What every transport allows, and how few may be left before more are.
+    private const int FirstAllowance = 100;
+    private const int Reserve = 64;
+
+    private static readonly TimeSpan OpenDeadline = TimeSpan.FromSeconds(10);
+
+    private readonly Lock _lock = new();
+    private readonly SortedDictionary<long, StreamConnection> _links = []; // they end in the same order in every run
+    private readonly HashSet<StreamConnection> _admitted = [];
+    private readonly TimeSpan _idleAfter;
+    private readonly ITimer _idle;
+    private int _opening;
+    private int _allowed = FirstAllowance;
+    private long _heardAt;
+    private bool _isOver;
+
+    /// <summary>Takes a connection over; <see cref="RunAsync"/> serves it.</summary>
+    public SharedConnection(LinkContext context, WireProtocol carried, ITransportConnection connection, TimeSpan idleAfter)
+    {
+        (Context, Carried, Connection, _idleAfter) = (context, carried, connection, idleAfter);
+        MadeAt = _heardAt = context.TimeProvider.GetTimestamp();
+        _idle = context.TimeProvider.StartTimer(static self => ((SharedConnection)self!).OnIdle(), this, idleAfter, Timeout.InfiniteTimeSpan);
+    }
+
+    public LinkContext Context { get; }
+
+    /// <summary>The protocol of its links.</summary>
+    public WireProtocol Carried { get; }
+
+    public ITransportConnection Connection { get; }
+
+    /// <summary>A timestamp of the node's clock.</summary>
+    public long MadeAt { get; }
+
+    /// <summary>When bytes came last on any of its links.</summary>
+    public long HeardAt => Volatile.Read(ref _heardAt);
+
+    /// <summary>Whether links can be opened on it.</summary>
+    public bool IsOpen => !Volatile.Read(ref _isOver) && Connection.CloseInfo is null;
+
+    /// <summary>Opens a link's stream, as soon as the peer allows one more.</summary>
+    /// <exception cref="LinkException">It has ended; with <see cref="CloseCode.NoCapacity"/>: the peer is there, and allows none.</exception>
+    public async ValueTask<StreamConnection> OpenAsync(CancellationToken cancellationToken)
+    {
+        var (peer, heardAt) = (Connection.RemoteId, HeardAt);
+        using var deadline = new Deadline(Context.TimeProvider, OpenDeadline, "Opening a stream", peer, null, cancellationToken);
+        lock (_lock)
+            _opening++;
+        try
+        {
+            return Add(await Connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, deadline.Token).ConfigureAwait(false), isDialler: true);
+        }
+        catch (OperationCanceledException e) when (deadline.IsExpired)
+        {
+            throw HeardAt == heardAt
+                ? deadline.ToException(e)
+                : new LinkException(LinkPhase.Open, LinkErrorKind.Io, peer, $"{peer:S} allows no more streams.", CloseCode.NoCapacity, e);
+        }
+        catch (TransportException e)
+        {
+            throw new LinkException(LinkPhase.Open, LinkErrorKind.Io, peer, $"The connection to {peer:S} failed: {e.Message}", null, e);
+        }
+        finally
+        {
+            lock (_lock)
+            {
+                _opening--;
+                WatchIdleness();
+            }
+        }
+    }
+
+    /// <summary>Serves the links that the peer opens, until the connection has ended.</summary>
+    /// <param name="handler">Of the protocol of the links.</param>
+    /// <param name="used">Told of the first one.</param>
+    public async Task RunAsync(IProtocolHandler handler, Action? used)
+    {
+        var tasks = new TaskSet(Context.Scheduler);
+        using var termination = Context.Termination.UnsafeRegister(static self => ((SharedConnection)self!).Abort(CloseCode.Cancelled), this);
+        tasks.Start(RefuseOthersAsync);
+        try
+        {
+            for (; ; used = null)
+            {
+                var link = Add(await Connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional).ConfigureAwait(false), isDialler: false);
+                var inbound = new InboundConnection(Context, Carried, link, Context.TimeProvider.GetTimestamp());
+                used?.Invoke();
+                tasks.Start(() => ServeAsync(handler, inbound, link));
+            }
+        }
+        catch (TransportException)
+        {
+            // It has ended, and says how.
+        }
+
+        End(await Connection.WaitClosedAsync().ConfigureAwait(false));
+        await _idle.DisposeAsync().ConfigureAwait(false);
+        await tasks.WhenEmptyAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>Bytes have come.</summary>
+    public void OnHeard() => Volatile.Write(ref _heardAt, Context.TimeProvider.GetTimestamp());
+
+    /// <summary>A link was closed, by either end.</summary>
+    public void OnClosed(StreamConnection link, TransportCloseInfo info)
+    {
+        bool isSilent;
+        lock (_lock)
+        {
+            _links.Remove(link.Id);
+            _admitted.Remove(link);
+
+            // Links that have heard the peer judge by their own patience. After them a new connection finds it sooner than this one.
+            isSilent = !info.IsRemote && info.Code == Carried.TimeoutCode && !_links.Values.Any(static other => other.WasHeard);
+            WatchIdleness();
+        }
+
+        if (isSilent)
+            Abort(info.Code);
+    }
+
+    private StreamConnection Add(ITransportStream stream, bool isDialler)
+    {
+        var link = new StreamConnection(this, stream, isDialler);
+        lock (_lock)
+            _links.Add(link.Id, link);
+        if (Connection.CloseInfo is { } ended)
+            link.OnEnded(ended); // the others may have been told already
+        return link;
+    }
+
+    private async Task ServeAsync(IProtocolHandler handler, InboundConnection inbound, StreamConnection link)
+    {
+        try
+        {
+            await handler.ServeAsync(inbound, Context.Termination).ConfigureAwait(false);
+            Admit(link);
+        }
+        catch (Exception e)
+        {
+            if (e is not (MosaikException or OperationCanceledException))
+                NetworkLog.HandlerFailed(Context.Logger, e, Carried.Alpn, link.RemoteId);
+            link.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name);
+        }
+    }
+
+    // Only links that their handler has kept raise the limit: a stranger gets no more streams than on any connection.
+    private void Admit(StreamConnection link)
+    {
+        int allowed;
+        lock (_lock)
+        {
+            if (!_links.ContainsKey(link.Id))
+                return;
+            _admitted.Add(link);
+            if (_admitted.Count + Reserve <= _allowed || _allowed == MaxLinks + MaxHandshakes)
+                return;
+            allowed = _allowed = Math.Min(_admitted.Count, MaxLinks) + MaxHandshakes;
+        }
+
+        Connection.AllowStreams(TransportStreamDirection.Bidirectional, allowed);
+    }
+
+    private async Task RefuseOthersAsync()
+    {
+        try
+        {
+            await Connection.AcceptStreamAsync(TransportStreamDirection.Unidirectional).ConfigureAwait(false);
+            Abort(CloseCode.ProtocolViolation);
+            Context.OnRefused("unexpected stream", Connection.RemoteId, Connection.Alpn);
+        }
+        catch (TransportException)
+        {
+            // The connection has ended, which is what this waits for.
+        }
+    }
+
+    private void WatchIdleness()
+    {
+        if (!_isOver && _links.Count + _opening == 0)
+            _idle.Change(_idleAfter, Timeout.InfiniteTimeSpan);
+    }
+
+    private void OnIdle()
+    {
+        lock (_lock)
+        {
+            if (_links.Count + _opening > 0)
+                return;
+            _isOver = true;
+        }
+
+        Abort(CloseCode.Cancelled);
+    }
+
+    private void Abort(CloseCode code)
+    {
+        Volatile.Write(ref _isOver, true);
+        Connection.Abort(code, code.Name);
+    }
+
+    private void End(TransportCloseInfo info)
+    {
+        StreamConnection[] links;
+        lock (_lock)
+        {
+            _isOver = true;
+            links = [.. _links.Values];
+            _links.Clear();
+            _admitted.Clear();
+        }
+
+        foreach (var link in links)
+            link.OnEnded(info);
+    }
+}
