@@ -16,6 +16,15 @@ internal interface IDisk
     /// <summary>The names of the files in it, in ordinal order.</summary>
     IReadOnlyList<string> List();
 
+    /// <summary>The names of the folders in it, in ordinal order.</summary>
+    IReadOnlyList<string> ListFolders();
+
+    /// <summary>Keeps other processes out until the result is disposed, or this one ends; null when another one is in.</summary>
+    IDisposable? TryLock();
+
+    /// <summary>Whether an error of this disk says that there is no room.</summary>
+    bool IsFull(IOException error);
+
     /// <summary>The folder of that name inside this one; it is made when it is missing.</summary>
     IDisk Open(string folder);
 

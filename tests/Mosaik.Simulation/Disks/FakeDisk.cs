@@ -9,6 +9,8 @@ namespace Mosaik.Simulation.Disks;
 /// </summary>
 internal sealed class FakeDisk(RandomSource random)
 {
+    public const string NoRoom = "No space left on device";
+
     private readonly List<FakeFolder> _folders = [];
     private FakeFolder? _root;
 
@@ -60,7 +62,7 @@ internal sealed class FakeDisk(RandomSource random)
     internal void Grow(long bytes)
     {
         if (bytes > 0 && Used + bytes > Capacity)
-            throw new IOException("No space left on device");
+            throw new IOException(NoRoom);
     }
 
     internal bool TakeFailure()

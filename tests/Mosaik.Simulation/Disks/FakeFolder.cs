@@ -21,6 +21,15 @@ internal sealed class FakeFolder(FakeDisk disk, string path) : IDisk
     public IReadOnlyList<string> List() => [.. _names.Keys.Order(StringComparer.Ordinal)];
 
     /// <inheritdoc/>
+    public IReadOnlyList<string> ListFolders() => [.. _folders.Keys.Order(StringComparer.Ordinal)];
+
+    /// <inheritdoc/>
+    public IDisposable? TryLock() => new MemoryStream(); // worlds start one process at a time
+
+    /// <inheritdoc/>
+    public bool IsFull(IOException error) => error.Message == FakeDisk.NoRoom;
+
+    /// <inheritdoc/>
     public IDisk Open(string folder)
     {
         if (!_folders.TryGetValue(folder, out var found))

@@ -72,7 +72,7 @@ public sealed class SystemDiskTests : IDisposable
             return; // such a file is only there
         using var full = File.OpenHandle("/dev/full", FileMode.Open, FileAccess.Write);
 
-        var thrown = Assert.Throws<IOException>(() => SystemFlush.Content(full, "/dev/full"));
+        var thrown = Assert.Throws<IOException>(() => SystemFiles.Calls.Flush(full, "/dev/full"));
 
         Assert.Contains("/dev/full", thrown.Message, StringComparison.Ordinal);
     }
@@ -80,13 +80,13 @@ public sealed class SystemDiskTests : IDisposable
     [Fact]
     public void One_owner_has_a_folder()
     {
-        using (var first = FolderLock.TryTake(_folder))
+        using (var first = new SystemDisk(_folder).TryLock())
         {
             Assert.NotNull(first);
-            Assert.Null(FolderLock.TryTake(_folder));
+            Assert.Null(new SystemDisk(_folder).TryLock());
         }
 
-        using var next = FolderLock.TryTake(_folder);
+        using var next = new SystemDisk(_folder).TryLock();
         Assert.NotNull(next);
     }
 }

@@ -3,44 +3,64 @@ namespace Mosaik.Storage.Driver;
 /// <summary>A folder of the operating system's. Local file systems only: those of a network promise too little.</summary>
 internal sealed class SystemDisk : IDisk
 {
+    private const string LockName = "lock";
+
     /// <param name="path">The folder; made when it is missing, for its owner alone.</param>
     public SystemDisk(string path)
     {
-        Path = System.IO.Path.GetFullPath(path);
-        if (Directory.Exists(Path))
-            return;
-        if (OperatingSystem.IsWindows())
-            Directory.CreateDirectory(Path);
-        else
-            Directory.CreateDirectory(Path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        if (System.IO.Path.GetDirectoryName(Path) is { } parent)
-            SystemFlush.Names(parent);
+        Path = System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path));
+        Create(Path);
     }
 
     /// <inheritdoc/>
     public string Path { get; }
 
     /// <inheritdoc/>
-    public IReadOnlyList<string> List() =>
-        [.. Directory.EnumerateFiles(Path).Select(System.IO.Path.GetFileName).OfType<string>().Order(StringComparer.Ordinal)];
+    public IReadOnlyList<string> List() => NamesOf(Directory.EnumerateFiles(Path));
+
+    /// <inheritdoc/>
+    public IReadOnlyList<string> ListFolders() => NamesOf(Directory.EnumerateDirectories(Path));
+
+    /// <inheritdoc/>
+    public IDisposable? TryLock() => SystemFiles.Calls.TryLock(Of(LockName));
+
+    /// <inheritdoc/>
+    public bool IsFull(IOException error) => SystemFiles.Calls.IsFull(error);
 
     /// <inheritdoc/>
     public IDisk Open(string folder) => new SystemDisk(Of(folder));
 
     /// <inheritdoc/>
-    public IDiskFile OpenFile(string name) => new SystemFile(Of(name), FileMode.Open);
+    public IDiskFile OpenFile(string name) => new SystemFile(Of(name), FileAccess.ReadWrite);
 
     /// <inheritdoc/>
-    public IDiskFile CreateFile(string name) => new SystemFile(Of(name), FileMode.Create);
+    public IDiskFile CreateFile(string name)
+    {
+        SystemFiles.Calls.CreateFile(Of(name));
+        return OpenFile(name);
+    }
 
     /// <inheritdoc/>
-    public void Rename(string from, string to) => SystemFlush.Rename(Of(from), Of(to));
+    public void Rename(string from, string to) => SystemFiles.Calls.Rename(Of(from), Of(to));
 
     /// <inheritdoc/>
     public void Delete(string name) => File.Delete(Of(name));
 
     /// <inheritdoc/>
-    public void FlushNames() => SystemFlush.Names(Path);
+    public void FlushNames() => SystemFiles.Calls.FlushNames(Path);
+
+    /// <summary>One folder after the other: each is only there after a power cut if the one above it was flushed.</summary>
+    private static void Create(string path)
+    {
+        if (Directory.Exists(path) || System.IO.Path.GetDirectoryName(path) is not { } parent)
+            return;
+        Create(parent);
+        SystemFiles.Calls.CreateFolder(path);
+        SystemFiles.Calls.FlushNames(parent);
+    }
+
+    private static string[] NamesOf(IEnumerable<string> paths) =>
+        [.. paths.Select(System.IO.Path.GetFileName).OfType<string>().Order(StringComparer.Ordinal)];
 
     private string Of(string name) => System.IO.Path.Combine(Path, name);
 }

@@ -1,0 +1,96 @@
+using System.Runtime.InteropServices;
+using System.Runtime.Versioning;
+using Microsoft.Win32.SafeHandles;
+
+namespace Mosaik.Storage.Driver;
+
+/// <summary>What Linux and macOS have in common.</summary>
+/// <remarks>
+/// The base class library cannot be asked to flush: <see cref="RandomAccess.FlushToDisk"/> and <see cref="FileStream.Flush(bool)"/> return as
+/// usual when fsync fails with an error of the disk (.NET 10.0). After such an error the kernel may take the pages for written, and the
+/// next call succeeds: so the error must be seen, and once is enough. Nor can it be asked to lock: a variable of the environment switches
+/// its locks off.
+/// </remarks>
+[UnsupportedOSPlatform("windows")]
+internal abstract class UnixFiles : FileCalls
+{
+    private const int Interrupted = 4;
+    private const int NoSpace = 28;
+    private const int ExclusiveWithoutWaiting = 2 | 4;
+    private const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+
+    /// <summary>EWOULDBLOCK.</summary>
+    protected abstract int WouldBlock { get; }
+
+    /// <summary>EDQUOT.</summary>
+    protected abstract int OverQuota { get; }
+
+    public override void CreateFolder(string path) => Directory.CreateDirectory(path, Owner | UnixFileMode.UserExecute);
+
+    public override void CreateFile(string path) => File.Open(path, new FileStreamOptions
+    {
+        Mode = FileMode.Create,
+        Access = FileAccess.ReadWrite,
+        Share = FileShare.ReadWrite | FileShare.Delete,
+        UnixCreateMode = Owner,
+        BufferSize = 0,
+    }).Dispose();
+
+    public override void Flush(SafeFileHandle file, string path)
+    {
+        while (FlushContent(file) < 0)
+            ThrowUnlessInterrupted(path);
+    }
+
+    public override void FlushNames(string folder)
+    {
+        using var handle = OpenFolder(folder);
+        if (handle.IsInvalid)
+            throw Error(folder);
+        while (FlushFolder(handle) < 0)
+            ThrowUnlessInterrupted(folder);
+    }
+
+    public override void Rename(string from, string to) => File.Move(from, to, overwrite: true);
+
+    public override SafeFileHandle? TryLock(string path)
+    {
+        SafeFileHandle handle;
+        try
+        {
+            handle = File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+        }
+        catch (IOException e) when (e.HResult == WouldBlock)
+        {
+            return null;
+        }
+
+        if (Lock(handle, ExclusiveWithoutWaiting) == 0)
+            return handle;
+        var error = Error(path);
+        handle.Dispose();
+        return error.HResult == WouldBlock ? null : throw error;
+    }
+
+    public override bool IsFull(IOException error) => error.HResult == NoSpace || error.HResult == OverQuota;
+
+    protected abstract SafeFileHandle OpenFolder(string path);
+
+    protected abstract int FlushContent(SafeFileHandle file);
+
+    protected abstract int FlushFolder(SafeFileHandle folder);
+
+    protected abstract int Lock(SafeFileHandle file, int operation);
+
+    private static void ThrowUnlessInterrupted(string path)
+    {
+        if (Marshal.GetLastPInvokeError() != Interrupted)
+            throw Error(path);
+    }
+
+    private static IOException Error(string path)
+    {
+        var code = Marshal.GetLastPInvokeError();
+        return new($"{Marshal.GetPInvokeErrorMessage(code)}: '{path}'", code);
+    }
+}
