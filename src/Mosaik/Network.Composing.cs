@@ -159,6 +159,7 @@ public sealed partial class Network
         var context = new GroupsContext(Discovery, LoggerOf("Groups"))
         {
             Options = _options.Groups,
+            Data = _data,
             Meter = MosaikDiagnostics.MeterOf(_options.MeterFactory),
         };
         var subsystem = new GroupsSubsystem(Local, context);

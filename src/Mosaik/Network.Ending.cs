@@ -77,6 +77,7 @@ public sealed partial class Network
             _transport.Abort();
         }
 
+        _data?.Dispose();
         NetworkLog.Stopped(_logger, NetworkId);
         if (cause is null)
             _completion.TrySetResult();

@@ -5,6 +5,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Diagnostics.Prometheus;
 using Mosaik.Discovery;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Monitoring;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
@@ -38,6 +39,7 @@ public sealed partial class Network : IAsyncDisposable
     private readonly List<ISubsystem> _subsystems = [];
     private readonly List<string> _ending = []; // steps of the end that are under way
     private readonly ITransport _transport;
+    private readonly DataFolder? _data;
     private readonly long _boundAt;
     private readonly MetricsEndpoint.Share? _metricsEndpoint;
     private NetworkDiscovery? _discovery;
@@ -48,9 +50,9 @@ public sealed partial class Network : IAsyncDisposable
     private NetworkMonitor? _monitor;
     private Task? _stop;
 
-    private Network(NetworkId networkId, NetworkOptions options, MetricsEndpoint.Share? metricsEndpoint)
+    private Network(NetworkId networkId, NetworkOptions options, MetricsEndpoint.Share? metricsEndpoint, DataFolder? data)
     {
-        _options = options;
+        (_options, _data) = (options, data);
         _metricsEndpoint = metricsEndpoint;
         _loggers = options.LoggerFactory is { } loggers ? new GuardedLoggerFactory(loggers) : null;
         _logger = LoggerOf("Networking");
@@ -59,7 +61,7 @@ public sealed partial class Network : IAsyncDisposable
         NetworkId = networkId;
 
         var metrics = new NetworkMetrics(MosaikDiagnostics.MeterOf(options.MeterFactory), networkId);
-        var secretKey = options.SecretKey ?? SecretKey.Random(options.Random);
+        var secretKey = data?.Key ?? options.SecretKey ?? SecretKey.Random(options.Random);
         using (CallerContext.Leave()) // its threads and its watch over the machine's addresses outlive the call
             _transport = Bind(options, secretKey, _loggers);
         _boundAt = options.TimeProvider.GetTimestamp();
@@ -114,6 +116,7 @@ public sealed partial class Network : IAsyncDisposable
     /// <returns>The running node.</returns>
     /// <exception cref="MosaikConfigurationException">A setting cannot work. Nothing was started.</exception>
     /// <exception cref="NetworkBindException">An address cannot be bound.</exception>
+    /// <exception cref="StorageException">The data directory cannot be read or written.</exception>
     /// <exception cref="MetricsEndpointException">That for metrics cannot be opened.</exception>
     public static ValueTask<Network> StartAsync(
         NetworkId networkId, NetworkOptions? options = null, CancellationToken cancellationToken = default) =>
@@ -151,13 +154,17 @@ public sealed partial class Network : IAsyncDisposable
     private static async ValueTask<Network> CreateAsync(NetworkId networkId, NetworkOptions options)
     {
         var metrics = options.PrometheusEndpoint is { } endPoint ? MetricsEndpoint.Open(endPoint, networkId) : null;
+        DataFolder? data = null;
         try
         {
-            return new Network(networkId, options, metrics);
+            data = DataFolder.Open(options.DataDirectory, options.Disk, networkId, options.SecretKey, options.Random, options.Scheduler);
+            return new Network(networkId, options, metrics, data);
         }
-        catch when (metrics is not null)
+        catch
         {
-            await metrics.DisposeAsync().ConfigureAwait(false);
+            data?.Dispose();
+            if (metrics is not null)
+                await metrics.DisposeAsync().ConfigureAwait(false);
             throw;
         }
     }

@@ -4,6 +4,7 @@ using System.Net;
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Mainline;
 using Mosaik.Networking;
 using Mosaik.Networking.Transport;
@@ -19,8 +20,14 @@ namespace Mosaik;
 /// </summary>
 public sealed record NetworkOptions
 {
-    /// <summary>The node's identity; null = a fresh one. Long-lived nodes keep theirs.</summary>
+    /// <summary>The node's identity; null = that in <see cref="DataDirectory"/>, or a fresh one. Long-lived nodes keep theirs.</summary>
     public SecretKey? SecretKey { get; init; }
+
+    /// <summary>
+    /// Where the node keeps its identity, its groups and its collections; null (the default) = in memory. A directory on a local file
+    /// system, for this node alone; it is made if it is missing.
+    /// </summary>
+    public string? DataDirectory { get; init; }
 
     /// <summary>
     /// Relays through which nodes reach each other where no direct way exists, as between two routers. A relay sees which nodes talk
@@ -150,6 +157,9 @@ public sealed record NetworkOptions
     /// <summary>How names of hosts are looked up. Tests have names of their own.</summary>
     internal Func<string, CancellationToken, Task<IPAddress[]>> HostLookup { get; init; } = Dns.GetHostAddressesAsync;
 
+    /// <summary>Tests have disks in memory, and small limits.</summary>
+    internal DiskSetup Disk { get; init; } = new();
+
     /// <summary>Makes the transport; null = QUIC (<see cref="QuicTransport"/>).</summary>
     public Func<TransportOptions, ITransport>? TransportFactory { get; init; }
 
@@ -173,6 +183,8 @@ public sealed record NetworkOptions
     /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
     public void Validate()
     {
+        if (DataDirectory is { } path && (string.IsNullOrWhiteSpace(path) || path.Contains('\0', StringComparison.Ordinal)))
+            throw Invalid(nameof(DataDirectory), "is no path; leave it null to keep everything in memory");
         NotNull(Relay, nameof(Relay));
         NotNull(BindAddresses, nameof(BindAddresses));
         NotNull(Discovery, nameof(Discovery));

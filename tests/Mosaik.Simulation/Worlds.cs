@@ -2,6 +2,7 @@ using Mosaik.Simulation.Collections;
 using Mosaik.Simulation.Discovery;
 using Mosaik.Simulation.Groups;
 using Mosaik.Simulation.Journal;
+using Mosaik.Simulation.Keeping;
 using Mosaik.Simulation.Quic;
 using Mosaik.Simulation.Raft;
 using Mosaik.Simulation.Streams;
@@ -14,7 +15,7 @@ internal static class Worlds
     /// <summary>The worlds, in the order in which they are listed.</summary>
     public static IReadOnlyList<IWorld> All { get; } =
         [new QuicWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
-        new DiscoveryWorldKind(null), new JournalWorldKind()];
+        new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind()];
 
     private static readonly IWorld[] Variants =
     [

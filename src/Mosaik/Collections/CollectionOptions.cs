@@ -7,8 +7,9 @@ namespace Mosaik.Collections;
 
 /// <summary>Settings of a collection on one node. Immutable; <c>with</c> makes a changed copy.</summary>
 /// <remarks>
-/// All members must agree on everything but <see cref="Preference"/>, <see cref="MaxCommandBytes"/>, <see cref="WriteTimeout"/> and the last
-/// six settings of <see cref="Sync"/>: with other values they form another collection of the same name, and neither sees the other.
+/// All members must agree on everything but <see cref="Preference"/>, <see cref="MaxCommandBytes"/>, <see cref="WriteTimeout"/>, the three
+/// settings about the data directory and the last six of <see cref="Sync"/>: with other values they form another collection of the same name,
+/// and neither sees the other.
 /// </remarks>
 public sealed record CollectionOptions
 {
@@ -35,6 +36,24 @@ public sealed record CollectionOptions
     /// collection nor divide it.
     /// </summary>
     public LeadershipPreference Preference { get; init; }
+
+    /// <summary>
+    /// Whether the collection is kept in <see cref="NetworkOptions.DataDirectory"/>; null (the default) = if there is one, true = it is an error
+    /// if there is none.
+    /// </summary>
+    public bool? IsStored { get; init; }
+
+    /// <summary>
+    /// Whether this node takes part in beginning the collection empty; default true. Set it to false in a system that has its data: a volume
+    /// that was not mounted looks like a first start.
+    /// </summary>
+    public bool MayFound { get; init; } = true;
+
+    /// <summary>
+    /// <see cref="Safety.Available"/> with a data directory: how long a restarted member waits for a majority of those that were there at
+    /// its last write, before it leads without them; default 30 s, infinite = for ever. They may have newer data.
+    /// </summary>
+    public TimeSpan ReunionTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Largest encoded write in bytes; default 16 MiB. A larger one is refused at the call.</summary>
     public int MaxCommandBytes { get; init; } = 16 * 1024 * 1024;

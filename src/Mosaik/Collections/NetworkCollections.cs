@@ -77,6 +77,10 @@ public sealed partial class NetworkCollections
             Tickets = options.Tickets,
             MaxCommandBytes = RaftWire.MaxCommand, // each handle has a limit of its own
             IsPlain = options.IsPlain,
+            IsStored = options.IsStored,
+            MayFound = options.MayFound,
+            ReunionTimeout = options.ReunionTimeout,
+            Label = $"{kind.Name} {store} of {string.Join(", ", names)}",
         };
         group.Validate();
         var id = GroupIdentity.IdOf(key, group.Consensus, signature, sync, group.Tickets, group.Safety);

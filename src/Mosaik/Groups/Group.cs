@@ -70,12 +70,12 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     public GroupState State => Status.State;
 
     /// <summary>
-    /// What this process is now: with <see cref="Safety.Majority"/> a voter only while it is in the last committed
+    /// What this process is now: with <see cref="Safety.Majority(int)"/> a voter only while it is in the last committed
     /// roster.
     /// </summary>
     public GroupRole Role => Status.IsVoter ? GroupRole.Voter : GroupRole.Learner;
 
-    /// <summary><see cref="Safety.Majority"/>: the last committed roster, ascending; otherwise empty.</summary>
+    /// <summary><see cref="Safety.Majority(int)"/>: the last committed roster, ascending; otherwise empty.</summary>
     public IReadOnlyList<GroupMember> Voters => Status.Voters;
 
     /// <summary>Completes when the group has ended on this node; faults if it ended by a failure.</summary>

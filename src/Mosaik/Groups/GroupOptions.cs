@@ -21,13 +21,13 @@ public sealed record GroupOptions
     public Safety Safety { get; init; } = Safety.Available;
 
     /// <summary>
-    /// <see cref="Safety.Majority"/>: whether this process votes; null = <see cref="GroupRole.Voter"/>. Must not be set with
-    /// the other profiles, where there is no such difference.
+    /// <see cref="Safety.Majority(int)"/>: whether this process votes; null = <see cref="GroupRole.Voter"/>. With
+    /// <see cref="Safety.Strict"/> peers that it does not name are learners. Must not be set with <see cref="Safety.Available"/>.
     /// </summary>
     public GroupRole? Role { get; init; }
 
     /// <summary>
-    /// <see cref="Safety.Majority"/>: a voter that the leader has not been bonded with for so long is replaced, if
+    /// <see cref="Safety.Majority(int)"/>: a voter that the leader has not been bonded with for so long is replaced, if
     /// another voter process is there; default 30 s, at least the election timeout. Infinite = only those that have
     /// left or were restarted are replaced.
     /// </summary>
@@ -40,7 +40,26 @@ public sealed record GroupOptions
     public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
 
     /// <summary>
-    /// Where the log is kept; null = in memory. Belongs to the group, which empties it at joining.
+    /// Whether the group is kept in <see cref="NetworkOptions.DataDirectory"/>; null (the default) = if there is one, true = it is an error
+    /// if there is none.
+    /// </summary>
+    public bool? IsStored { get; init; }
+
+    /// <summary>
+    /// Whether this node takes part in beginning the group empty; default true. Set it to false in a system that has its data: a volume
+    /// that was not mounted looks like a first start.
+    /// </summary>
+    public bool MayFound { get; init; } = true;
+
+    /// <summary>
+    /// <see cref="Safety.Available"/> with a data directory: how long a restarted member waits for a majority of those that were there at
+    /// its last write, before it leads without them; default 30 s, infinite = for ever. They may have newer data.
+    /// </summary>
+    public TimeSpan ReunionTimeout { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>
+    /// What holds the log while the group runs; null = memory. Belongs to the group, which empties it at joining: entries alone, without
+    /// term, vote and identity, are no memory to go on with. To keep a group use <see cref="NetworkOptions.DataDirectory"/>.
     /// </summary>
     public ILogStore? LogStore { get; init; }
 
@@ -92,7 +111,7 @@ public sealed record GroupOptions
     public int CommandQueueCapacity { get; init; } = 65_536;
 
     /// <summary>
-    /// The options of one of <paramref name="count"/> equal replicas: <see cref="Safety.Majority"/> with
+    /// The options of one of <paramref name="count"/> equal replicas: <see cref="Safety.Majority(int)"/> with
     /// <see cref="GroupRole.Voter"/>.
     /// </summary>
     /// <param name="count">How many processes run; at least 1.</param>
@@ -101,6 +120,9 @@ public sealed record GroupOptions
 
     /// <summary>For the simulation: a member that neither sends nor reads extensions, as one of Rust.</summary>
     internal bool IsPlain { get; init; }
+
+    /// <summary>What the group is, for people who look at its folder; null = the type of its machine.</summary>
+    internal string? Label { get; init; }
 
     /// <summary>For tests: how many calls of <see cref="RepeatableCalls"/> are remembered. All members must agree.</summary>
     internal int RememberedCalls { get; init; } = AppliedCalls.Capacity;
@@ -118,6 +140,10 @@ public sealed record GroupOptions
         Consensus.Validate();
         Safety.Validate();
         ValidateRole();
+        OptionCheck.Require(
+            ReunionTimeout == Timeout.InfiniteTimeSpan || (ReunionTimeout >= TimeSpan.Zero && ReunionTimeout <= TimeSpan.FromDays(365)),
+            nameof(ReunionTimeout),
+            "must be between zero and a year, or infinite");
         OptionCheck.AtLeast(MaxCommandBytes, 1);
         OptionCheck.AtLeast(MaxBatchBytes, 1);
         OptionCheck.AtLeast(MaxBatchCommands, 1);
@@ -127,7 +153,7 @@ public sealed record GroupOptions
 
     private void ValidateRole()
     {
-        if (Safety is Safety.MajorityProfile)
+        if (Safety.RosterSize > 0)
             OptionCheck.Require(Role is null or GroupRole.Voter or GroupRole.Learner, nameof(Role), "must be Voter or Learner");
         else
             OptionCheck.Require(Role is null, nameof(Role), "must not be set with this Safety");

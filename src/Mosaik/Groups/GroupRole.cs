@@ -1,6 +1,6 @@
 namespace Mosaik.Groups;
 
-/// <summary>What a process is in a group that counts its voters (<see cref="Safety.Majority"/>).</summary>
+/// <summary>What a process is in a group that counts its voters (<see cref="Safety.Majority(int)"/>).</summary>
 public enum GroupRole
 {
     /// <summary>Replicates and serves, but never votes and is never counted.</summary>

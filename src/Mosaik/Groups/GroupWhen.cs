@@ -70,7 +70,7 @@ public sealed class GroupWhen
     public GroupCondition Authorized() => On(static s => s.IsAuthorized && s.State != GroupState.Terminated);
 
     /// <summary>
-    /// <see cref="Safety.Majority"/>: online, and all voters of the last committed roster are there: the next process
+    /// <see cref="Safety.Majority(int)"/>: online, and all voters of the last committed roster are there: the next process
     /// of a rolling restart may be stopped. In other profiles: online.
     /// </summary>
     /// <returns>The condition.</returns>

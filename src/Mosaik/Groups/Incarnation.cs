@@ -4,8 +4,8 @@ using Mosaik.Quic;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// 16 random bytes drawn when a process joins a group: they tell a restarted process from the one before it, whose
-/// memory it has not.
+/// 16 random bytes that name a member's memory: they tell a restarted process from the one before it, whose memory it has not. A voter
+/// with a data directory keeps them there, and is the same member after a restart.
 /// </summary>
 /// <remarks>Ordered like the bytes. All zero stands for a peer that sends none.</remarks>
 public readonly record struct Incarnation : IComparable<Incarnation>

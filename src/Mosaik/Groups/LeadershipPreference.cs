@@ -15,7 +15,7 @@ public readonly record struct LeadershipPreference
     public static LeadershipPreference Normal => default;
 
     /// <summary>
-    /// Never: it replicates, serves others, and abstains from votes. A voter of <see cref="Safety.Majority"/> votes, and leads where no
+    /// Never: it replicates, serves others, and abstains from votes. A voter of <see cref="Safety.Majority(int)"/> votes, and leads where no
     /// other voter has all that is committed.
     /// </summary>
     public static LeadershipPreference Observer => new(0, isObserver: true);

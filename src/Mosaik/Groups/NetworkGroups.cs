@@ -196,6 +196,7 @@ public sealed class NetworkGroups
         ArgumentNullException.ThrowIfNull(key);
         options ??= new GroupOptions();
         options.Validate();
+        options = ForThisNode(options);
         if (options.AnnouncedRole == GroupRole.Voter && machine.Preference.IsObserver)
             throw new MosaikConfigurationException(nameof(GroupOptions.Role), "must be Learner for a machine that observes only");
         var sync = machine.StateSync;
@@ -227,6 +228,19 @@ public sealed class NetworkGroups
             FirstJoined.TrySetResult();
             return instance;
         }
+    }
+
+    /// <summary>The options, as far as they depend on who this node is and what it has.</summary>
+    private GroupOptions ForThisNode(GroupOptions options)
+    {
+        if (options.IsStored == true && Context.Data is null)
+            throw new MosaikConfigurationException(nameof(options.IsStored), "is true, so NetworkOptions.DataDirectory has to be set");
+        if (options.Safety is not Safety.StrictProfile)
+            return options;
+        if (!options.Safety.Admits(Context.LocalId))
+            return options with { Role = GroupRole.Learner };
+        return Context.Data is not null && options.IsStored != false ? options : throw new MosaikConfigurationException(
+            nameof(options.Safety), "is Strict and names this node as a voter, which has to be stored: set NetworkOptions.DataDirectory");
     }
 
     private GroupInstance<TCommand, TQuery, TResult> Again<TCommand, TQuery, TResult>(
@@ -265,13 +279,16 @@ public sealed class NetworkGroups
         var context = new GroupContext(Context, key, id, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
         {
             RequiresExtendedPeers = machine.RequiresExtendedPeers,
+            Label = options.Label ?? machine.GetType().Name,
             KeepsStateSync = scheme?.KeepsMessages ?? true,
         };
         adapter.Enter(context);
         adapter.Once = options.RepeatableCalls ? new OnceCalls(options.RememberedCalls, context.Loop) : null;
         adapter.Watch = context.ApplyWatch;
         var log = options.LogStore ?? new InMemoryLogStore();
-        var driver = new GroupDriver(context, log, adapter, SettingsOf(context, sync as LogReplaySync), scheme, OnFailed);
+        var data = options.IsStored == false ? null : Context.Data;
+        var settings = SettingsOf(context, sync as LogReplaySync) with { IsDurable = data is not null && context.CountsVoters };
+        var driver = new GroupDriver(context, new CoreParts(settings, log, adapter, scheme), data, OnFailed);
         adapter.Traces = driver.Traces;
         return new GroupInstance<TCommand, TQuery, TResult>(driver, options, adapter);
     }
@@ -283,7 +300,10 @@ public sealed class NetworkGroups
         {
             Self = context.LocalId,
             Incarnation = context.Incarnation,
-            Voters = options.Safety is Safety.MajorityProfile majority ? majority.Size : 0,
+            Voters = options.Safety.RosterSize,
+            Members = (options.Safety as Safety.MajorityProfile)?.Members ?? 0,
+            MayFound = options.MayFound,
+            ReunionTimeout = options.ReunionTimeout,
             IsVoter = options.Role != GroupRole.Learner,
             HeartbeatInterval = consensus.HeartbeatInterval,
             ElectionTimeout = consensus.ElectionTimeout,

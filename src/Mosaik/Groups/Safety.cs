@@ -27,21 +27,40 @@ public abstract record Safety
     /// <summary>The digest that enters the group's id; null for <see cref="Available"/>.</summary>
     internal abstract UniqueId? Digest { get; }
 
+    /// <summary>How many voters the roster has; 0 = there is none.</summary>
+    internal virtual int RosterSize => 0;
+
+    /// <summary>As it is written in settings.</summary>
+    internal abstract string Text { get; }
+
     /// <summary>
     /// An acknowledged write survives while a majority of <paramref name="size"/> voters keeps its memory; strong
-    /// queries are linearizable; without a majority writes fail.
+    /// queries are linearizable; without a majority writes fail. The group begins when <paramref name="size"/> members are there, of at most
+    /// 2 × <paramref name="size"/> − 1; those that are not needed as voters are spares.
     /// </summary>
     /// <param name="size">The number of voters; at least 1.</param>
     /// <returns>The profile.</returns>
-    public static Safety Majority(int size) => new MajorityProfile(size);
+    public static Safety Majority(int size) => new MajorityProfile(size, null);
 
     /// <summary>
-    /// Textbook Raft among named voters with durable logs. This build has no durable log store: joining with it is
-    /// refused.
+    /// <see cref="Majority(int)"/> among many equal members: the group begins when more than half of them are there, and at least
+    /// <paramref name="size"/>. Members must agree on both numbers.
+    /// </summary>
+    /// <param name="size">The number of voters; at least 1.</param>
+    /// <param name="members">The most members that can be voters and run at the same time; at least <paramref name="size"/>.</param>
+    /// <returns>The profile.</returns>
+    public static Safety Majority(int size, int members) => new MajorityProfile(size, members);
+
+    /// <summary>
+    /// <see cref="Majority(int)"/> whose voters are these peers and no others, each with a data directory. The group begins when all of
+    /// them are there. Other members are learners.
     /// </summary>
     /// <param name="voters">The voters.</param>
     /// <returns>The profile.</returns>
     public static Safety Strict(params IEnumerable<PeerId> voters) => new StrictProfile([.. voters]);
+
+    /// <summary>Whether a peer may be a voter.</summary>
+    internal virtual bool Admits(PeerId peer) => true;
 
     /// <summary>Checks the profile's own values.</summary>
     /// <exception cref="MosaikConfigurationException">A value cannot work.</exception>
@@ -71,22 +90,35 @@ public abstract record Safety
         }
 
         internal override UniqueId? Digest => null;
+
+        internal override string Text => "Available";
     }
 
-    /// <summary><see cref="Safety.Majority"/>.</summary>
+    /// <summary><see cref="Safety.Majority(int)"/>.</summary>
     public sealed record MajorityProfile : Safety
     {
-        internal MajorityProfile(int size) => Size = size;
+        internal MajorityProfile(int size, int? members) => (Size, Members) = (size, members);
 
         /// <summary>The number of voters.</summary>
         public int Size { get; }
 
-        internal override UniqueId? Digest => DigestOf(1, Size, 0, []);
+        /// <summary>The most members that can be voters; null = 2 × <see cref="Size"/> − 1.</summary>
+        public int? Members { get; }
+
+        internal override UniqueId? Digest => Members is { } members
+            ? DigestOf(1, Size, 0, []).Derive(FormattableString.Invariant($"members/{members}"))
+            : DigestOf(1, Size, 0, []);
+
+        internal override int RosterSize => Size;
+
+        internal override string Text => FormattableString.Invariant($"Majority:{Size}:{Members}").TrimEnd(':');
 
         internal override void Validate()
         {
             if (Size < 1)
                 throw new MosaikConfigurationException(nameof(GroupOptions.Safety), "needs at least 1 voter");
+            if (Members < Size)
+                throw new MosaikConfigurationException(nameof(GroupOptions.Safety), $"has {Size} voters, so it needs at least as many members");
         }
     }
 
@@ -100,13 +132,22 @@ public abstract record Safety
 
         internal override UniqueId? Digest => DigestOf(2, Voters.Length, 1, Voters);
 
+        internal override int RosterSize => Voters.Length;
+
+        internal override string Text => "Strict:" + string.Join(',', Voters);
+
         /// <inheritdoc/>
         public bool Equals(StrictProfile? other) => other is not null && Voters.SequenceEqual(other.Voters);
 
         /// <inheritdoc/>
         public override int GetHashCode() => Digest.GetHashCode();
 
-        internal override void Validate() => throw new MosaikConfigurationException(
-            nameof(GroupOptions.Safety), "is Strict, which needs a durable log store; this build has none");
+        internal override bool Admits(PeerId peer) => Voters.Contains(peer);
+
+        internal override void Validate()
+        {
+            if (Voters.IsEmpty)
+                throw new MosaikConfigurationException(nameof(GroupOptions.Safety), "needs at least 1 voter");
+        }
     }
 }

@@ -23,8 +23,17 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>The loop that owns the group's state.</summary>
     public GroupLoop Loop { get; } = new(node.Scheduler, node.TimeProvider);
 
-    /// <summary>Drawn once per join.</summary>
-    public Incarnation Incarnation { get; } = Incarnation.Random(node.Random);
+    /// <summary>The memory that this member has: drawn once per join, unless it is on a disk.</summary>
+    public Incarnation Incarnation { get; private set; } = Incarnation.Random(node.Random);
+
+    /// <summary>Where the memory is on a disk: what was drawn for this join.</summary>
+    public Incarnation? Start { get; private set; }
+
+    /// <summary>What the group is, for people who look at its folder.</summary>
+    public string Label { get; init; } = "";
+
+    /// <summary>Runs on the loop before the machine is used.</summary>
+    public Action? Prepare { get; set; }
 
     /// <summary>Looks after the machine.</summary>
     public ApplyWatch ApplyWatch { get; } = new(node.TimeProvider, node.Logger, id);
@@ -55,4 +64,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public LogLimiter LogLimiter => Node.LogLimiter;
 
     public TimeSpan Now => Node.Now;
+
+    /// <summary>This member is the one that its folder remembers. Before there is a bond.</summary>
+    public void Remember(Incarnation incarnation) => (Start, Incarnation) = (Incarnation, incarnation);
 }

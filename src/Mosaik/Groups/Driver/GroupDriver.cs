@@ -1,11 +1,12 @@
 using Mosaik.Discovery;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Groups.Driver.Telling;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Groups.Protocol.Raft;
-using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
@@ -28,7 +29,9 @@ internal sealed partial class GroupDriver : IBondObserver
 
     private readonly GroupContext _context;
     private readonly GroupLoop _loop;
+    private readonly CoreParts _parts;
     private readonly RaftCore _core;
+    private readonly GroupKeeper? _keeper;
     private readonly RaftBatches _batches = new();
     private readonly BondManager _bonds;
     private readonly CatalogChanges _catalog = new();
@@ -41,13 +44,21 @@ internal sealed partial class GroupDriver : IBondObserver
     private Task _running = Task.CompletedTask;
     private long _heardAt;
 
-    public GroupDriver(
-        GroupContext context, ILogStore log, IRaftMachine machine, RaftSettings settings, ISyncScheme? sync, Action<GroupDriver> failed)
+    // Whether the effects of the last turn wait for the disk.
+    private bool _isHeld;
+
+    /// <param name="context">Of the group.</param>
+    /// <param name="parts">Of its core.</param>
+    /// <param name="data">Where it is kept; null = in memory.</param>
+    /// <param name="failed">Is told when it has ended by itself.</param>
+    public GroupDriver(GroupContext context, CoreParts parts, DataFolder? data, Action<GroupDriver> failed)
     {
+        var (settings, log, machine, sync) = _parts = parts;
         _context = context;
+        _keeper = data is null ? null : new GroupKeeper(context, data, log);
         _loop = context.Loop;
         _failed = failed;
-        _core = new RaftCore(settings, log, machine, context.Random, sync);
+        _core = new RaftCore(settings, _keeper?.Log ?? log, machine, context.Random, sync);
         _bonds = new BondManager(context, this);
         _calls = new GroupCalls(context, _core);
         _teller = new GroupTeller(context, log is InMemoryLogStore memory
@@ -105,7 +116,8 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>This node is a voter from now on; without effect if it is one. From any thread.</summary>
     public void BecomeVoter()
     {
-        _promotion.Request();
+        if (_context.Options.Safety.Admits(_context.LocalId))
+            _promotion.Request();
         _loop.Wake();
     }
 
@@ -118,8 +130,10 @@ internal sealed partial class GroupDriver : IBondObserver
     {
         Invariant.Holds(_loop.IsCurrent);
         var member = new GroupMember(bond.PeerId, bond.Extension?.Incarnation ?? Incarnation.None);
-        var isVoter = bond.Extension?.Role == GroupRole.Voter;
-        _core.BondUp(bond.Number, member, bond.IsExtended, isVoter, _context.Now, _batches.Filling);
+        var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.Admits(bond.PeerId);
+        var traits = (bond.Extension?.Start is null ? BondTraits.None : BondTraits.Durable)
+            | ((bond.Extension?.Capabilities & BondExtension.FoundsAmongMany) > 0 ? BondTraits.FoundsAmongMany : BondTraits.None);
+        _core.BondUp(bond.Number, member, bond.IsExtended, isVoter, _context.Now, _batches.Filling, traits);
     }
 
     /// <inheritdoc/>
@@ -148,15 +162,15 @@ internal sealed partial class GroupDriver : IBondObserver
         Exception? cause = null;
         try
         {
-            Begin();
+            Begin(_keeper is null ? null : await _keeper.OpenAsync(_parts.Settings, _parts.Sync?.State).ConfigureAwait(false));
             while (!_ending.IsDue)
             {
-                var batch = Turn();
-
-                // Whatever has to be on disk before something leaves is waited for here, and nowhere else.
-                if (!Finish(batch))
+                if (!(Turn() is { } batch ? Finish(batch) : _loop.HasItems))
                     await _loop.WaitAsync(TimeToNextDeadline()).ConfigureAwait(false);
             }
+
+            if (_keeper is not null)
+                await SettleAsync(_keeper).ConfigureAwait(false);
         }
         catch (Exception error)
         {
@@ -166,17 +180,25 @@ internal sealed partial class GroupDriver : IBondObserver
         }
 
         End(cause);
+        if (_keeper is not null)
+            await _keeper.CloseAsync(cause).ConfigureAwait(false);
     }
 
-    private void Begin()
+    private void Begin(OpenedJournal? opened)
     {
         _loop.Enter();
         try
         {
+            _context.Prepare?.Invoke();
+            opened?.Load(_parts.Sync?.State);
+
             // Until its own tickets have been looked at a node takes no part.
             if (_context.Options.Tickets.Count > 0)
                 _core.SetAuthorized(isAuthorized: false, _context.Now, _batches.Filling);
-            _core.Start(_context.Now, _batches.Filling);
+            if (opened is null)
+                _core.Start(_context.Now, _batches.Filling);
+            else
+                _core.Start(opened.Memory, _context.Now, _batches.Filling);
             _bonds.Start();
         }
         finally
@@ -185,35 +207,48 @@ internal sealed partial class GroupDriver : IBondObserver
         }
     }
 
-    /// <summary>One share for everybody, and what the core asks for because of it.</summary>
-    private RaftEffects Turn()
+    /// <summary>One share for everybody, and what the core asks for because of it; null while that must not leave.</summary>
+    private RaftEffects? Turn()
     {
         _loop.Enter();
         try
         {
+            _keeper?.Advance(_core, _batches.Filling);
             _loop.RunItems();
             TakeCatalog();
-            RunBonds();
-            if (_promotion.IsDue(_core, _context.Now))
-            {
-                _core.BecomeVoter();
-                _bonds.Renew(GroupRole.Voter);
-            }
-
-            _calls.Begin(this, _calls.MustHold(_core, _promotion), _batches.Filling);
-            NoteSignsOfLife();
-            _bonds.Advance();
-            _core.Advance(_context.Now, _batches.Filling);
+            if (IsStalled)
+                _bonds.Advance();
+            else
+                TakeInputs();
             var before = _core.LogPosition.Index;
             _core.Flush(_context.Now, _batches.Filling, moreFollows: Calls.HasCommandNext);
             if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > before)
                 _calls.OnBatch(_core.LogPosition.Index);
-            return _batches.HandOver(_core.Status);
+
+            // Whatever has to be on the disk before something leaves is waited for here, and nowhere else.
+            _keeper?.Plan(_core);
+            _isHeld = _keeper?.Holds(_core) == true;
+            return _isHeld ? null : _batches.HandOver(_core.Status);
         }
         finally
         {
             _loop.Leave();
         }
+    }
+
+    private void TakeInputs()
+    {
+        RunBonds();
+        if (_promotion.IsDue(_core, _context.Now))
+        {
+            _core.BecomeVoter();
+            _bonds.Renew(GroupRole.Voter);
+        }
+
+        _calls.Begin(this, _calls.MustHold(_core, _promotion), _batches.Filling);
+        NoteSignsOfLife();
+        _bonds.Advance();
+        _core.Advance(_context.Now, _batches.Filling);
     }
 
     /// <summary>Carries a turn out; whether something is left to do at once.</summary>
@@ -225,6 +260,8 @@ internal sealed partial class GroupDriver : IBondObserver
             CarryOut(batch);
             _batches.Return(batch);
             Traces.Advance();
+            if (IsStalled)
+                return _loop.HasItems;
             return _calls.HasWork(_calls.MustHold(_core, _promotion)) || _loop.HasItems || _bonds.HaveMessages;
         }
         finally
@@ -256,7 +293,7 @@ internal sealed partial class GroupDriver : IBondObserver
         foreach (var item in batch.Events)
             _log.Write(item);
         if (batch.Termination is { } reason)
-            throw new InvalidOperationException(reason);
+            throw batch.IsOldCopy && _keeper is not null ? _keeper.OldCopy(reason) : new InvalidOperationException(reason);
     }
 
     private void TakeCatalog()
@@ -298,11 +335,20 @@ internal sealed partial class GroupDriver : IBondObserver
 
     private TimeSpan TimeToNextDeadline()
     {
-        var next = _core.NextDeadline;
+        var next = _keeper?.NextDeadline(_core) ?? TimeSpan.MaxValue;
         if (_bonds.NextDeadline is { } other && other < next)
             next = other;
+        if (IsStalled)
+            return TimeUntil(next);
+        if (_core.NextDeadline is var due && due < next)
+            next = due;
         if (_calls.NextDeadline(_promotion) is var waiting && waiting < next)
             next = waiting;
+        return TimeUntil(next);
+    }
+
+    private TimeSpan TimeUntil(TimeSpan next)
+    {
         if (next == TimeSpan.MaxValue)
             return Timeout.InfiniteTimeSpan;
         var left = next - _context.Now;

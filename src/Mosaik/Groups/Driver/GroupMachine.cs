@@ -116,7 +116,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
             GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
         (Loop, _use.Loop) = (context.Loop, context.Loop);
         if (_use.HasState)
-            _ = context.Loop.PostAsync(Renew).AsTask(); // nothing else is in there yet: it waits for nobody
+            context.Prepare = Renew;
     }
 
     /// <summary>Answers a query of this node without a detour through bytes.</summary>

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
 using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Networking.Driver.Sharing;
 using Mosaik.Networking.Protocol;
@@ -16,6 +17,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public required GroupsOptions Options { get; init; }
 
     public required Meter Meter { get; init; }
+
+    /// <summary>Where groups are kept; null = in memory.</summary>
+    public DataFolder? Data { get; init; }
 
     /// <summary>Where bonds get their links. Set before a group can be joined.</summary>
     public SharedConnections Connections { get; set; } = null!; // see the summary

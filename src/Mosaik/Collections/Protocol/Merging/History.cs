@@ -25,6 +25,9 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
     /// <summary>States of the past.</summary>
     public Checkpoints Checkpoints { get; } = new(options);
 
+    /// <summary>Whether changes of a history that has ended here are still to be written.</summary>
+    public bool IsMerging => _merge is { IsOver: false };
+
     /// <summary>A command was applied to the replica's core.</summary>
     public void OnCommand(byte[] command, SnapshotRequest? request, CollectionCore core)
     {

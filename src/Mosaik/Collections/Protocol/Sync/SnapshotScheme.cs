@@ -13,6 +13,9 @@ internal sealed class SnapshotScheme(Replica replica, SnapshotSyncOptions option
     /// <inheritdoc/>
     public bool KeepsHistory => false;
 
+    /// <inheritdoc/>
+    public IKeptState State { get; } = new KeptItems(replica);
+
     /// <summary>Items are copied out of them: one must not hold on to all that came with it.</summary>
     public bool KeepsMessages => false;
 

@@ -36,7 +36,7 @@ internal sealed partial class BondManager
         if (_stopped)
             return CloseCode.GroupNotFound;
         var isSilent = _bonds.TryGet(peer, out var existing) && existing.HasMissedHeartbeat;
-        var verdict = _table.CheckInbound(peer, extension?.Incarnation, isSilent);
+        var verdict = _table.CheckInbound(peer, extension?.Process, isSilent);
         if (verdict == InboundVerdict.AlreadyBonded)
             return CloseCode.AlreadyBonded;
         if (!offer.IsValid || !IsSufficient(extension))
@@ -48,7 +48,7 @@ internal sealed partial class BondManager
 
         var number = ++_lastBond;
         var entries = EntriesOfBonds(offer.Link);
-        _table.AcceptInbound(peer, number, extension?.Incarnation, _context.Now);
+        _table.AcceptInbound(peer, number, extension?.Process, _context.Now);
         CarryOut();
         var bond = new BondConnection(_context, this, offer.Link, number, offer.Caller, extension);
         SendEnd(bond, entries);

@@ -169,7 +169,7 @@ internal sealed partial class BondManager
         var number = ++_lastBond;
         var entry = _context.Discovery.Catalog.GetSigned(dial.Peer) ?? _evidence.GetValueOrDefault(dial.Peer)?.Entry;
         var isWanted = !_stopped && entry is not null
-            && _table.OnDialCompleted(dial.Peer, dial.Number, number, end.Extension?.Incarnation, _context.Now);
+            && _table.OnDialCompleted(dial.Peer, dial.Number, number, end.Extension?.Process, _context.Now);
         if (!isWanted)
         {
             link.Abort(_stopped ? CloseCode.Cancelled : CloseCode.AlreadyBonded);

@@ -280,7 +280,9 @@ internal sealed partial class BondManager : IBondOwner
     }
 
     /// <summary>What this node says of itself in both handshake messages.</summary>
-    private BondExtension? OwnExtension() => Understood(new BondExtension(BondExtension.TrailingTlvs, _role, _context.Incarnation));
+    private BondExtension? OwnExtension() => Understood(new BondExtension(
+        BondExtension.TrailingTlvs | (_context.CountsVoters ? BondExtension.FoundsAmongMany : 0), _role, _context.Incarnation)
+    { Start = _context.Start });
 
     /// <summary>A plain member of a simulation sends no extension, and overlooks those of others.</summary>
     private BondExtension? Understood(BondExtension? extension) => _context.Options.IsPlain ? null : extension;

@@ -15,10 +15,20 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>Trailing TLVs are understood; always set.</summary>
     public const ulong TrailingTlvs = 1;
 
+    /// <summary>Any number of voters can found a group.</summary>
+    public const ulong FoundsAmongMany = 2;
+
     private const uint Version = 1;
     private const uint RoleType = 1;
     private const uint IncarnationType = 2;
-    private const int LongestTlvs = 2 * 16 + Groups.Incarnation.Length;
+    private const uint StartType = 3;
+    private const int LongestTlvs = 2 * (16 + Groups.Incarnation.Length);
+
+    /// <summary>Drawn at this start by a member whose incarnation is on its disk, as all that it answers for; null from others.</summary>
+    public Incarnation? Start { get; init; }
+
+    /// <summary>What tells this process from the one before it.</summary>
+    public Incarnation? Process => Start ?? Incarnation;
 
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;
 
@@ -35,14 +45,8 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
             tlvs.WriteBytes([(byte)role]);
         }
 
-        if (Incarnation is { } incarnation)
-        {
-            Span<byte> bytes = stackalloc byte[Groups.Incarnation.Length];
-            incarnation.CopyTo(bytes);
-            tlvs.WriteUInt32(IncarnationType);
-            tlvs.WriteBytes(bytes);
-        }
-
+        Write(ref tlvs, IncarnationType, Incarnation);
+        Write(ref tlvs, StartType, Start);
         writer.WriteBytes(tlvs.Written);
         tlvs.Dispose();
     }
@@ -62,10 +66,19 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         return TryReadTlvs(tlvs, capabilities, out extension);
     }
 
+    private static void Write(ref PostcardWriter tlvs, uint type, Incarnation? value)
+    {
+        if (value is not { } known)
+            return;
+        tlvs.WriteUInt32(type);
+        tlvs.WriteCount(Groups.Incarnation.Length);
+        known.CopyTo(tlvs.Take(Groups.Incarnation.Length));
+    }
+
     private static bool TryReadTlvs(ReadOnlySpan<byte> bytes, ulong capabilities, out BondExtension? extension)
     {
         extension = null;
-        var (role, incarnation) = ((GroupRole?)null, (Incarnation?)null);
+        var (role, incarnation, start) = ((GroupRole?)null, (Incarnation?)null, (Incarnation?)null);
         var seen = new HashSet<ulong>();
         var reader = new PostcardReader(bytes);
         while (!reader.IsAtEnd)
@@ -80,12 +93,15 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
                 case IncarnationType when value.Length == Groups.Incarnation.Length:
                     incarnation = Groups.Incarnation.FromRaw(value);
                     break;
+                case StartType when value.Length == Groups.Incarnation.Length:
+                    start = Groups.Incarnation.FromRaw(value);
+                    break;
                 case RoleType or IncarnationType:
                     return false;
             }
         }
 
-        extension = new BondExtension(capabilities, role, incarnation);
+        extension = new BondExtension(capabilities, role, incarnation) { Start = start };
         return true;
     }
 }

@@ -20,9 +20,6 @@ internal readonly record struct BatchHeader(
     /// <summary>Bytes before the body.</summary>
     public const int Length = 104;
 
-    /// <summary>The largest batch, and so the most that is read into memory on its word.</summary>
-    public const int MaxBodyLength = 1 << 28;
-
     private const int SumAt = Length - sizeof(ulong);
 
     /// <summary>The number of the batch after it.</summary>

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Journal;
@@ -19,4 +20,10 @@ internal interface IJournalReader
 
     /// <summary>Available: to which founding entries of the first term belong, and whether there were plain members.</summary>
     void Found(UniqueId? lineage, bool isMixed);
+
+    /// <inheritdoc cref="Remembered.Company"/>
+    void Company(IReadOnlyList<PeerId> peers);
+
+    /// <inheritdoc cref="Remembered.Marks"/>
+    void Marks(IReadOnlyList<DiskMark> marks);
 }

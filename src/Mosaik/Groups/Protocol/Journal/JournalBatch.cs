@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -12,9 +13,12 @@ internal sealed class JournalBatch
     // The largest prefix of a record: its kind and two numbers; that of an entry is its length.
     private const int MostPerRecord = 1 + 10 + 10 + 5 + UniqueId.Length;
     private const int MostPerEntry = 5;
+    private const int MostPerMember = GroupMember.Length + 10 + 10;
 
     private readonly List<Record> _records = [];
     private readonly List<ReadOnlyMemory<byte>> _entries = [];
+    private IReadOnlyList<PeerId>? _company;
+    private IReadOnlyList<DiskMark>? _marks;
 
     private enum Kind : byte
     {
@@ -22,16 +26,22 @@ internal sealed class JournalBatch
         Truncate = 2,
         Begin = 3,
         Founding = 4,
+        Company = 5,
+        Marks = 6,
     }
 
     /// <summary>Bytes of the entries in it.</summary>
     public long EntryBytes { get; private set; }
 
     /// <summary>Whether nothing has changed.</summary>
-    public bool IsEmpty => _records.Count == 0;
+    public bool IsEmpty => _records.Count == 0 && _company is null && _marks is null;
 
     /// <summary>At most so many bytes are written for it, behind the head.</summary>
-    public long MostBytes => EntryBytes + ((long)_entries.Count * MostPerEntry) + ((long)_records.Count * MostPerRecord);
+    public long MostBytes => EntryBytes + ((long)_entries.Count * MostPerEntry) + ((long)_records.Count * MostPerRecord)
+        + MostFor(_company?.Count) + MostFor(_marks?.Count);
+
+    /// <summary>At most so many bytes are added by what a batch says besides the log, about so many members.</summary>
+    public static int MostForHints(int members) => (3 * MostPerRecord) + (members * MostPerMember);
 
     /// <summary>An entry that follows the last one.</summary>
     public void Append(LogIndex index, Term term, ReadOnlyMemory<byte> bytes)
@@ -55,12 +65,18 @@ internal sealed class JournalBatch
     public void Found(UniqueId? lineage, bool isMixed) =>
         _records.Add(new Record(Kind.Founding, default, default, isMixed ? 1 : 0, lineage));
 
+    /// <inheritdoc cref="IJournalReader.Company"/>
+    public void Company(IReadOnlyList<PeerId> peers) => _company = peers;
+
+    /// <inheritdoc cref="IJournalReader.Marks"/>
+    public void Marks(IReadOnlyList<DiskMark> marks) => _marks = marks;
+
     /// <summary>Empty again, for the next one.</summary>
     public void Clear()
     {
         _records.Clear();
         _entries.Clear();
-        EntryBytes = 0;
+        (EntryBytes, _company, _marks) = (0, null, null);
     }
 
     /// <summary>Writes the body.</summary>
@@ -88,6 +104,8 @@ internal sealed class JournalBatch
             for (var i = 0; i < record.Count; i++)
                 writer.WriteBytes(_entries[entry++].Span);
         }
+
+        WriteMembers(ref writer);
     }
 
     /// <summary>Tells what a body says. False when it does not say it in this format, though its sum is right.</summary>
@@ -103,8 +121,47 @@ internal sealed class JournalBatch
         return true;
     }
 
+    private static int MostFor(int? members) => (members * MostPerMember) + MostPerRecord ?? 0;
+
+    private static bool TryReadCompany(ref PostcardReader reader, IJournalReader target)
+    {
+        if (!reader.TryReadCount(PeerId.Length, out var count))
+            return false;
+        var peers = new PeerId[count];
+        for (var i = 0; i < count; i++)
+        {
+            if (!reader.TryReadRaw(PeerId.Length, out var bytes))
+                return false;
+            peers[i] = PeerId.FromRawUnchecked(bytes);
+        }
+
+        target.Company(peers);
+        return true;
+    }
+
+    private static bool TryReadMarks(ref PostcardReader reader, IJournalReader target)
+    {
+        if (!reader.TryReadCount(GroupMember.Length, out var count))
+            return false;
+        var marks = new DiskMark[count];
+        for (var i = 0; i < count; i++)
+        {
+            if (!GroupMember.TryRead(ref reader, out var member) || !Term.TryRead(ref reader, out var term)
+                || !LogIndex.TryRead(ref reader, out var index))
+                return false;
+            marks[i] = new DiskMark(member, term, index);
+        }
+
+        target.Marks(marks);
+        return true;
+    }
+
     private static bool TryReadRecord(Kind kind, ref PostcardReader reader, IJournalReader target)
     {
+        if (kind == Kind.Company)
+            return TryReadCompany(ref reader, target);
+        if (kind == Kind.Marks)
+            return TryReadMarks(ref reader, target);
         if (kind == Kind.Founding)
             return TryReadFounding(ref reader, target);
         if (kind is not (Kind.Entries or Kind.Truncate or Kind.Begin) || !LogIndex.TryRead(ref reader, out var index))
@@ -153,6 +210,28 @@ internal sealed class JournalBatch
             return false;
         target.Found(lineage, isMixed);
         return true;
+    }
+
+    private void WriteMembers(ref PostcardWriter writer)
+    {
+        if (_company is { } peers)
+        {
+            writer.WriteByte((byte)Kind.Company);
+            writer.WriteCount(peers.Count);
+            foreach (var peer in peers)
+                writer.WriteRaw(peer.AsSpan());
+        }
+
+        if (_marks is not { } marks)
+            return;
+        writer.WriteByte((byte)Kind.Marks);
+        writer.WriteCount(marks.Count);
+        foreach (var mark in marks)
+        {
+            mark.Member.Write(ref writer);
+            mark.Term.Write(ref writer);
+            mark.Index.Write(ref writer);
+        }
     }
 
     /// <summary>A change; of entries the first one, and how many follow each other in one term.</summary>

@@ -11,7 +11,7 @@ internal sealed partial class JournalFiles
     /// <summary>Reads the journal, and gets ready to go on with it. An empty folder is one that remembers nothing.</summary>
     /// <param name="disk">The group's folder.</param>
     /// <param name="group">The group.</param>
-    /// <param name="incarnation">The memory that the folder is.</param>
+    /// <param name="incarnation">The memory that the folder becomes if it is empty.</param>
     /// <param name="random">For the salts of segments.</param>
     /// <param name="log">Is filled.</param>
     /// <param name="restored">What the member remembers.</param>
@@ -73,6 +73,8 @@ internal sealed partial class JournalFiles
 
     private RestoredLog ReplayAll(List<Segment> segments, ILogStore log)
     {
+        if (segments.Count == 0 && NamesOf(StateEnding).Any())
+            throw new JournalDamagedException("there are states, and no segments");
         if (segments.Count > 0 && segments[0].Header.FirstBatch != 1)
             throw new JournalDamagedException($"no state leads to {segments[0].Name}");
         return Replay(CollectionsMarshal.AsSpan(segments), new RestoredLog(log, null));
@@ -107,7 +109,9 @@ internal sealed partial class JournalFiles
             }
 
             CheckGroup(name, header.Group);
-            if (header.Number != number || header.Incarnation != _incarnation)
+            if (segments.Count == 0)
+                Incarnation = header.Incarnation;
+            if (header.Number != number || header.Incarnation != Incarnation)
                 throw new JournalDamagedException($"{name} belongs to another memory");
             segments.Insert(0, new Segment(name, header));
         }
@@ -150,7 +154,7 @@ internal sealed partial class JournalFiles
                 last = at;
                 restored.Take(batch);
                 if (!JournalBatch.TryRead(body, restored))
-                    throw new JournalDamagedException($"batch {batch.Number} in {segment.Name} says what this version does not know");
+                    throw new JournalFormatException($"batch {batch.Number} of {segment.Name}");
             }
 
             if (reader.HasLaterBatch())

@@ -29,7 +29,6 @@ internal sealed partial class JournalFiles : IDisposable
 
     private readonly IDisk _disk;
     private readonly GroupId _group;
-    private readonly Incarnation _incarnation;
     private readonly RandomSource _random;
     private readonly SegmentSizes _sizes;
 
@@ -41,9 +40,18 @@ internal sealed partial class JournalFiles : IDisposable
 
     private JournalFiles(IDisk disk, GroupId group, Incarnation incarnation, RandomSource random, SegmentSizes sizes)
     {
-        (_disk, _group, _incarnation, _random, _sizes) = (disk, group, incarnation, random, sizes);
+        (_disk, _group, Incarnation, _random, _sizes) = (disk, group, incarnation, random, sizes);
         WantedSegment = sizes.Smallest;
     }
+
+    /// <summary>The group's folder.</summary>
+    public IDisk Disk => _disk;
+
+    /// <summary>The memory that the journal is.</summary>
+    public Incarnation Incarnation { get; private set; }
+
+    /// <summary>Of the segment that is written to; 0 before the first batch.</summary>
+    public ulong SegmentNumber => _segment.Number;
 
     /// <summary>How large the next segment is that <see cref="PrepareSegment"/> makes; null while the current one has room.</summary>
     public long? WantedSegment { get; private set; }
@@ -59,6 +67,34 @@ internal sealed partial class JournalFiles : IDisposable
     /// everything else.
     /// </summary>
     public static void PrepareSegment(IDisk disk, long length)
+    {
+        try
+        {
+            FillWithZeros(disk, length);
+        }
+        catch (IOException)
+        {
+            disk.Delete(Prepared); // it takes the room that is missing, and nobody knows what is in it
+            throw;
+        }
+    }
+
+    /// <summary>Gives segments and states names that no start looks at.</summary>
+    public static void PutAside(IDisk disk)
+    {
+        var names = disk.List();
+        foreach (var name in names.Where(static n => (NumberOf(n, SegmentEnding) ?? NumberOf(n, StateEnding)) is not null))
+        {
+            var aside = name + ".damaged";
+            for (var again = 2; names.Contains(aside, StringComparer.Ordinal); again++)
+                aside = string.Create(CultureInfo.InvariantCulture, $"{name}.damaged-{again}");
+            disk.Rename(name, aside);
+        }
+
+        disk.FlushNames();
+    }
+
+    private static void FillWithZeros(IDisk disk, long length)
     {
         using var file = disk.CreateFile(Prepared);
         var chunk = ArrayPool<byte>.Shared.Rent((int)Math.Min(length, ZerosAtOnce));
@@ -77,8 +113,8 @@ internal sealed partial class JournalFiles : IDisposable
         file.Flush();
     }
 
-    /// <summary>Whether a batch begins a segment, for which one may have been prepared.</summary>
-    public bool NeedsSegmentFor(JournalBatch batch) => _file is null || _position + MostFor(batch) > _length;
+    /// <summary>Whether a batch with a body of so many bytes fits into the current segment.</summary>
+    public bool HasRoomFor(long body) => _file is not null && _position + JournalBlock.RoundUp(BatchHeader.Length + body) <= _length;
 
     /// <summary>Writes a batch; it is on the disk afterwards.</summary>
     /// <param name="batch">What has changed.</param>
@@ -88,7 +124,7 @@ internal sealed partial class JournalFiles : IDisposable
     public void Write(JournalBatch batch, Term term, GroupMember? vote, LogIndex committed)
     {
         var most = MostFor(batch);
-        if (NeedsSegmentFor(batch))
+        if (!HasRoomFor(batch.MostBytes))
             BeginSegment(most);
         var buffer = ArrayPool<byte>.Shared.Rent(checked((int)most));
         try
@@ -117,10 +153,12 @@ internal sealed partial class JournalFiles : IDisposable
     /// <param name="term">The current term.</param>
     /// <param name="vote">Who was voted for in it.</param>
     /// <param name="committed">What is known to be committed.</param>
+    /// <param name="isEntries">Whether the state is the entries themselves.</param>
     public void GoOnFrom(
-        StateWriter state, LogCursor cursor, LogIndex rosterIndex, JournalBatch rest, Term term, GroupMember? vote, LogIndex committed)
+        StateWriter state, LogCursor cursor, LogIndex rosterIndex, JournalBatch rest, Term term, GroupMember? vote, LogIndex committed,
+        bool isEntries = false)
     {
-        state.WriteHeader(new StateHeader(_group, cursor, _nextBatch, rosterIndex));
+        state.WriteHeader(new StateHeader(_group, cursor, _nextBatch, rosterIndex, isEntries));
         state.Dispose();
         _disk.Rename(StateWriter.Name, NameOf(_nextBatch, StateEnding));
         _disk.FlushNames();
@@ -165,7 +203,7 @@ internal sealed partial class JournalFiles : IDisposable
             PrepareSegment(_disk, Math.Max(WantedSegment ?? _sizes.Smallest, least));
         _file?.Dispose();
         _file = null;
-        var segment = new SegmentHeader(_group, _incarnation, _segment.Number + 1, _nextBatch, NewSalt());
+        var segment = new SegmentHeader(_group, Incarnation, _segment.Number + 1, _nextBatch, NewSalt());
         var block = new byte[JournalBlock.Size];
         segment.Write(block);
         using (var file = _disk.OpenFile(Prepared))

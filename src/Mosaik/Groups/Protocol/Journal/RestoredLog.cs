@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Journal;
@@ -13,10 +14,12 @@ internal sealed class RestoredLog : IJournalReader
     {
         _log = log;
         State = state;
-        log.ResetTo(state?.Header.Cursor ?? LogCursor.Zero);
+        log.ResetTo(state is { Header.IsEntries: false } ? state.Header.Cursor : LogCursor.Zero);
+        if (state is { Header.IsEntries: true } && !state.Pieces.All(piece => JournalBatch.TryRead(piece.Span, this)))
+            throw new JournalFormatException($"the state at entry {state.Header.Cursor.Index}");
     }
 
-    /// <summary>The state that the log begins behind; null when it begins with the first entry.</summary>
+    /// <summary>The state that the journal goes on from; null when it was read from its first batch.</summary>
     public StoredState? State { get; }
 
     /// <summary>The term in which the member was.</summary>
@@ -34,16 +37,20 @@ internal sealed class RestoredLog : IJournalReader
     /// <summary>Available: whether the group has had plain members.</summary>
     public bool IsMixed { get; private set; }
 
+    /// <inheritdoc cref="Remembered.Company"/>
+    public IReadOnlyList<PeerId> Peers { get; private set; } = [];
+
+    /// <inheritdoc cref="Remembered.Marks"/>
+    public IReadOnlyList<DiskMark> DiskMarks { get; private set; } = [];
+
+    /// <summary>Bytes of the entries that were read.</summary>
+    public long EntryBytes { get; private set; }
+
     /// <summary>Whether nothing was ever written.</summary>
     public bool IsEmpty => State is null && Term.IsZero && _log.Last.IsZero;
 
     /// <summary>What the head of a batch says; the later one counts.</summary>
-    public void Take(in BatchHeader batch)
-    {
-        (Term, Vote) = (batch.Term, batch.Vote);
-        if (batch.Committed > Committed)
-            Committed = batch.Committed;
-    }
+    public void Take(in BatchHeader batch) => (Term, Vote, Committed) = (batch.Term, batch.Vote, batch.Committed);
 
     /// <inheritdoc/>
     public void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes)
@@ -51,6 +58,7 @@ internal sealed class RestoredLog : IJournalReader
         if (index != _log.Last.Index.Next)
             throw new JournalDamagedException($"entry {index} follows entry {_log.Last.Index}");
         _log.Append(term, bytes.ToArray());
+        EntryBytes += bytes.Length;
     }
 
     /// <inheritdoc/>
@@ -63,8 +71,17 @@ internal sealed class RestoredLog : IJournalReader
         if (_log.TermAt(cursor.Index) != cursor.Term)
             throw new JournalDamagedException($"the state at entry {cursor.Index} cannot be read");
         _log.Truncate(cursor.Index.Next);
+
+        // Its batch says all that is to be known besides the log.
+        (Lineage, IsMixed, Peers, DiskMarks) = (null, false, [], []);
     }
 
     /// <inheritdoc/>
     public void Found(UniqueId? lineage, bool isMixed) => (Lineage, IsMixed) = (lineage, isMixed);
+
+    /// <inheritdoc/>
+    public void Company(IReadOnlyList<PeerId> peers) => Peers = peers;
+
+    /// <inheritdoc/>
+    public void Marks(IReadOnlyList<DiskMark> marks) => DiskMarks = marks;
 }

@@ -10,8 +10,9 @@ namespace Mosaik.Groups.Protocol.Journal;
 /// <param name="Cursor">The last entry that the state has.</param>
 /// <param name="FirstBatch">The batch from which on the journal goes on from it; it begins a segment.</param>
 /// <param name="RosterIndex">Majority: where the roster entry stands that is the first piece; 0 = there is none.</param>
+/// <param name="IsEntries">Whether the pieces are all entries up to the cursor, and not what a machine has made of them.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct StateHeader(GroupId Group, LogCursor Cursor, ulong FirstBatch, LogIndex RosterIndex)
+internal readonly record struct StateHeader(GroupId Group, LogCursor Cursor, ulong FirstBatch, LogIndex RosterIndex, bool IsEntries)
 {
     private const int SumAt = JournalBlock.Size - sizeof(ulong);
 
@@ -29,6 +30,7 @@ internal readonly record struct StateHeader(GroupId Group, LogCursor Cursor, ulo
         BinaryPrimitives.WriteUInt64LittleEndian(block[56..], Cursor.Index.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(block[64..], FirstBatch);
         BinaryPrimitives.WriteUInt64LittleEndian(block[72..], RosterIndex.Value);
+        block[80] = IsEntries ? (byte)1 : (byte)0;
         BinaryPrimitives.WriteUInt64LittleEndian(block[SumAt..], XxHash3.HashToUInt64(block[..SumAt]));
     }
 
@@ -49,7 +51,8 @@ internal readonly record struct StateHeader(GroupId Group, LogCursor Cursor, ulo
                 new Term(BinaryPrimitives.ReadUInt64LittleEndian(block[48..])),
                 new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(block[56..]))),
             BinaryPrimitives.ReadUInt64LittleEndian(block[64..]),
-            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(block[72..])));
+            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(block[72..])),
+            block[80] != 0);
         return true;
     }
 }

@@ -9,6 +9,9 @@ namespace Mosaik.Groups.Protocol.Journal;
 /// <param name="Pieces">The state, in the pieces in which it was written.</param>
 internal sealed record StoredState(StateHeader Header, IReadOnlyList<ReadOnlyMemory<byte>> Pieces)
 {
+    /// <summary>Bytes of all pieces.</summary>
+    public long Bytes => Pieces.Sum(static piece => (long)piece.Length);
+
     /// <summary>Reads a file; null when anything in it is damaged.</summary>
     /// <exception cref="JournalFormatException">A later version has written it.</exception>
     public static StoredState? Read(IDisk disk, string name)

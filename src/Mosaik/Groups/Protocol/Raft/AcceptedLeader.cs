@@ -36,6 +36,12 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// <summary>The index of the last answer: the end of its log, as far as it is verified here.</summary>
     public ulong Told { get; private set; }
 
+    /// <summary>The answer of which it has got a part only, because the rest was not on the disk yet.</summary>
+    public Answer? Owed { get; set; }
+
+    /// <summary>More is on the disk.</summary>
+    public void TellOwed() => Pending ??= Owed;
+
     /// <summary>Answers are cumulative: the last one of a turn says everything.</summary>
     public void Tell(BondView bond, ulong index, Vote vote) => Pending = new Answer(bond, Told = index, vote);
 

@@ -28,6 +28,9 @@ internal sealed class BondTable
     /// <summary>Whether exactly this process is bonded.</summary>
     public bool Contains(GroupMember member) => Find(member) is not null;
 
+    /// <summary>Whether exactly this member is bonded as a voter. One with a disk may come back as a learner.</summary>
+    public bool HasVoter(GroupMember member) => Find(member) is { IsVoter: true };
+
     public void Add(BondView bond)
     {
         _bonds.Insert(~Search(bond.Peer), bond);

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>A bonded peer as the core knows it.</summary>
-internal sealed class BondView(long number, GroupMember member, bool isExtended, bool isVoter)
+internal sealed class BondView(long number, GroupMember member, bool isExtended, bool isVoter, BondTraits traits = BondTraits.None)
 {
     /// <summary>By which frames name it: no other bond of the group has it, and later ones have greater ones.</summary>
     public long Number => number;
@@ -20,6 +20,12 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
 
     /// <summary>Majority: whether the peer announced the role Voter.</summary>
     public bool IsVoter { get; } = isVoter;
+
+    /// <inheritdoc cref="BondTraits.FoundsAmongMany"/>
+    public bool FoundsAmongMany => (traits & BondTraits.FoundsAmongMany) != 0;
+
+    /// <inheritdoc cref="BondTraits.Durable"/>
+    public bool IsDurable => (traits & BondTraits.Durable) != 0;
 
     /// <summary>
     /// Majority: whether the peer has said that its log is not empty. It stays so as long as the process lives.

@@ -16,4 +16,7 @@ internal enum EntryKind : byte
 
     /// <summary>The roster changes by one member.</summary>
     RosterChange = 4,
+
+    /// <summary>A roster of fewer members than usual, on its way back from one.</summary>
+    Rebuild = 5,
 }

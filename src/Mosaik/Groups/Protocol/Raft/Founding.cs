@@ -32,6 +32,9 @@ internal sealed class Founding(BondTable bonds, bool isOnly)
     public bool IsOther(UniqueId? lineage) =>
         !isOnly && !IsMixed && lineage is not null && Lineage is not null && lineage != Lineage;
 
+    /// <summary>What this node knew before it was started again.</summary>
+    public void Restore(UniqueId? lineage, bool isMixed) => (Lineage, IsMixed) = (lineage, isMixed);
+
     /// <summary>This node leads term 1.</summary>
     public void Begin(GroupMember self) => Lineage = isOnly ? null : Raft.Lineage.Of(self);
 

@@ -14,6 +14,7 @@ internal sealed partial class RaftCore
     private void Leave()
     {
         Invariant.Holds(_log.Committed <= _log.Last);
+        Invariant.Holds(_log.Stored <= _log.Last.Index);
         Invariant.Holds(_log.Last.Term <= _term);
         Invariant.Holds(_log.Rosters.LastIndex <= _log.Last.Index.Value);
         Invariant.Holds(_leading is null || (_election is null && _following is null));

@@ -82,6 +82,7 @@ internal sealed partial class RaftCore
         _election = null;
         _leading = new Leadership(_settings, _turn, _bonds, _log, _pending, committee, _parts, _term);
         _timer.Stop();
+        _reunion.OnElected();
         _turn.Raise(new RaftEvent.LeaderElected(_settings.Self, _term));
         if (_term == Term.One)
             _founding.Begin(_settings.Member);
@@ -187,6 +188,8 @@ internal sealed partial class RaftCore
             return _electorate.LeavesItToOthers ? Record(candidate, Vote.Abstained) : Vote.Denied;
         }
 
+        if (_electorate.HoldsBack(last))
+            return Vote.Denied;
         return Record(candidate, _electorate.Judge(isEqual: _log.Last == last, _timer.IsYoung));
     }
 

@@ -184,6 +184,7 @@ internal sealed partial class RaftCore
         leader.IsVerified = true;
         _timer.OnCaughtUp();
         _plainPace.Completed();
+        _reunion.OnVerified();
         leader.Tell(bond, index, _electorate.IsCounted ? Vote.Granted : Vote.Abstained);
         _log.CommitUpTo(Math.Min(leaderCommit.Value, index));
     }
@@ -220,7 +221,7 @@ internal sealed partial class RaftCore
             return;
         leader.OnTold();
         var tail = new MessageTail(null, _settings.IsMajority ? leader.HighestRound : null);
-        _turn.Send(answer.To, RaftFrames.AppendEntriesResponse(_term, new LogIndex(answer.Index), answer.Vote, tail));
+        _turn.Send(answer.To, RaftFrames.AppendEntriesResponse(_term, Vouch(leader, answer), answer.Vote, tail));
     }
 
     /// <summary>The bond with the leader is gone. It is followed until it is missed, or has another bond.</summary>

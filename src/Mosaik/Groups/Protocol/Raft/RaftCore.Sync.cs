@@ -17,8 +17,6 @@ internal sealed partial class RaftCore : ISyncHost
 
     PlainPace ISyncHost.PlainPace => _plainPace;
 
-    bool ISyncHost.IsMixed => _founding.IsMixed;
-
     bool ISyncHost.IsLeader => _leading is not null;
 
     TimeSpan ISyncHost.Now => _turn.Now;
@@ -26,8 +24,6 @@ internal sealed partial class RaftCore : ISyncHost
     RandomSource ISyncHost.Random => _random;
 
     UniqueId? ISyncHost.LineageToSend => _log.LineageToSend;
-
-    (LogIndex Index, RosterEntry Entry)? ISyncHost.CommittedRosterEntry => _log.Rosters.LastCommitted(Committed.Index.Value);
 
     void ISyncHost.Send(PeerId to, SharedFrame frame) => _turn.Send(to, frame);
 

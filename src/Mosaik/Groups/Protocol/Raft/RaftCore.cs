@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
@@ -23,12 +24,12 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// entries and the machine are in <see cref="RaftLog"/>. The core takes messages apart, and goes from role to role.</para>
 /// <para>What its owner owes it. Safety rests on the order:</para>
 /// <list type="number">
-/// <item><b>Ask.</b> <see cref="Start"/> once, then any inputs, one after the other, at times that never go back. After one or more of
+/// <item><b>Ask.</b> <see cref="Start(TimeSpan, RaftEffects)"/> once, then any inputs, one after the other, at times that never go back. After one or more of
 /// them <see cref="Flush"/> once: it appends and broadcasts what was submitted, answers the leader cumulatively and announces commits.
 /// All of them fill the same <see cref="RaftEffects"/>.</item>
-/// <item><b>Store.</b> The inputs have changed <see cref="Term"/>, <see cref="VotedFor"/> and the log store. Frames, completions and what is
-/// published about the group promise that all of it is kept: nothing of them leaves before that is so. It is at once where a
-/// process that ends is another member when it comes back, as here: memory is enough.</item>
+/// <item><b>Store.</b> The inputs have changed <see cref="Term"/>, <see cref="VotedFor"/> and the log store. Where a member comes
+/// back with its name (<see cref="RaftSettings.IsDurable"/>), nothing of the effects leaves before term and vote are on its disk. Entries
+/// may follow later: the core answers for them when <see cref="OnStored"/> says so. Elsewhere memory is enough.</item>
 /// <item><b>Send.</b> The frames in their order on each bond, then the closes. A frame may be lost only together with all that
 /// follow it there, except for what <see cref="FrameKinds.MayBeSkipped"/> allows.</item>
 /// <item><b>Apply.</b> The machine has been called for all that was committed. What is left is to tell of it: first what was taken back,
@@ -54,6 +55,8 @@ internal sealed partial class RaftCore
     private readonly Electorate _electorate;
     private readonly ElectionTimer _timer;
     private readonly Parts _parts;
+    private readonly Witness _witness;
+    private readonly Reunion _reunion;
 
     private Term _term;
     private GroupMember? _vote;
@@ -69,7 +72,7 @@ internal sealed partial class RaftCore
 
     /// <summary>A core that has not started.</summary>
     /// <param name="settings">Validated settings.</param>
-    /// <param name="log">Cleared by <see cref="Start"/>: without term and vote old entries mean nothing.</param>
+    /// <param name="log">Cleared by a start without a memory: without term and vote old entries mean nothing.</param>
     /// <param name="machine">In its initial state.</param>
     /// <param name="random">For timers, stripe and request ids.</param>
     /// <param name="sync">How members that are behind catch up; null = log replay.</param>
@@ -83,9 +86,11 @@ internal sealed partial class RaftCore
         _pending = new PendingCalls(random, machine, settings.IsMajority);
         _plainPace = new PlainPace(settings.ReplayAnswerBytes);
         _log = new RaftLog(settings, log, machine, _pending, _founding, _turn, _sync.KeepsHistory, OnCommitted);
+        _witness = new Witness(settings, _turn, _bonds, _log);
+        _reunion = new Reunion(settings, _turn, _bonds);
         _electorate = settings.IsMajority
             ? new RosterElectorate(settings, _turn, _bonds, _log.Rosters, machine)
-            : new PresentElectorate(settings, _bonds, machine, random);
+            : new PresentElectorate(settings, _bonds, machine, random, _reunion);
         _timer = new ElectionTimer(settings, _turn, machine, _electorate, random);
         _parts = new Parts(settings, _turn, _bonds, _log, _founding);
         _provider = _sync.CreateProvider(this);
@@ -131,6 +136,8 @@ internal sealed partial class RaftCore
         IsRosterComplete = IsRosterComplete,
         IsVoter = IsEffectiveVoter,
         Voters = Voters,
+        IsDurable = IsDurable,
+        Attendance = _electorate.Attendance,
         CommitteeSize = CommitteeSize,
         Committed = Committed,
         Log = _log.Last,
@@ -188,6 +195,7 @@ internal sealed partial class RaftCore
             var next = _leading?.NextDeadline ?? _timer.Deadline;
             next = Earlier(next, _pending.NextDeadline);
             next = Earlier(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
+            next = Earlier(next, _witness.NextDeadline(_term));
             return Earlier(next, _provider.NextDeadline);
         }
     }
@@ -223,11 +231,13 @@ internal sealed partial class RaftCore
     /// <param name="isVoter">Majority: whether the peer announced the role Voter.</param>
     /// <param name="now">The time.</param>
     /// <param name="effects">What to do.</param>
-    public void BondUp(long number, GroupMember member, bool isExtended, bool isVoter, TimeSpan now, RaftEffects effects)
+    /// <param name="traits">What else it has said of itself.</param>
+    public void BondUp(
+        long number, GroupMember member, bool isExtended, bool isVoter, TimeSpan now, RaftEffects effects, BondTraits traits = BondTraits.None)
     {
         Enter(now, effects);
         if (State != RaftState.Terminated && member.PeerId != _settings.Self)
-            AddBond(new BondView(number, member, isExtended, isVoter) { MadeAt = now });
+            AddBond(new BondView(number, member, isExtended, isVoter, traits) { MadeAt = now });
         Leave();
     }
 
@@ -328,6 +338,7 @@ internal sealed partial class RaftCore
         }
 
         _pending.Expire(_turn.Now, _turn.Effects);
+        _witness.Advance(_term);
         _provider.Advance(_turn.Now);
         CatchUp?.Advance(_turn.Now);
     }
@@ -349,6 +360,7 @@ internal sealed partial class RaftCore
             RaftMessageKind.Forward =>
                 ForwardMessage.Read(message, bond.IsExtended) is { } forward && OnForward(bond, forward),
             RaftMessageKind.StateSync => OnStateSync(bond, message),
+            RaftMessageKind.DiskMark => _witness.TryReceive(bond, message.Span, _term),
             _ => false,
         };
 
@@ -367,7 +379,9 @@ internal sealed partial class RaftCore
         _bonds.Add(bond);
         if (!bond.IsExtended)
             _founding.BecomeMixed(_following is { IsVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null);
-        _electorate.OnCome(bond.Member);
+        _witness.OnCome(bond, _term);
+        _reunion.OnBondsChanged();
+        _electorate.OnCome(bond);
         _leading?.OnCome(bond);
         _provider.BondUp(bond);
         CatchUp?.BondUp(bond);
@@ -378,6 +392,7 @@ internal sealed partial class RaftCore
         if (_bonds.Remove(peer) is not { } bond)
             return;
         bond.HasDeparted = departed;
+        _reunion.OnBondsChanged();
         _electorate.OnGone(bond.Member, departed);
         _leading?.OnGone(bond);
         _provider.BondDown(bond);
@@ -390,6 +405,7 @@ internal sealed partial class RaftCore
     // Members that catch up are served from what is committed; what they do not need any more may go.
     private void OnCommitted()
     {
+        _reunion.OnCommitted();
         _provider.Committed(_log.Committed);
         _log.Prune(_provider.SafeToPrune);
     }

@@ -34,6 +34,9 @@ internal sealed class RaftEffects
     /// <summary>Why the group has to end; null = it goes on.</summary>
     public string? Termination { get; set; }
 
+    /// <summary>Whether that is because the member's disk has less than it once had.</summary>
+    public bool IsOldCopy { get; set; }
+
     /// <summary>What is true of the core after all this; set by <see cref="RaftBatches.HandOver"/>.</summary>
     public RaftStatus Status { get; set; }
 
@@ -49,6 +52,7 @@ internal sealed class RaftEffects
         Queries.Clear();
         Events.Clear();
         Termination = null;
+        IsOldCopy = false;
         Status = default;
     }
 }

@@ -106,7 +106,7 @@ internal sealed partial class RaftLog
                 foreach (var member in entry.Roster.Members)
                     _turn.Raise(new RaftEvent.VoterAdded(member, at, members));
                 break;
-            case RosterChangeKind.Add:
+            case RosterChangeKind.Add or RosterChangeKind.Rebuild:
                 _turn.Raise(new RaftEvent.VoterAdded(entry.Subject, at, members));
                 break;
             default:

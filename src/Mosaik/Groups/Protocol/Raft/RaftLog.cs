@@ -92,9 +92,7 @@ internal sealed partial class RaftLog
     /// <summary>Appends an entry; false when it is about the roster and may not follow the one in force.</summary>
     public bool TryAppend(LogEntry entry)
     {
-        if (_settings.IsMajority && RosterEntry.IsAboutRoster(entry.Bytes.Span)
-            && (!RosterEntry.TryRead(entry.Bytes.Span, _settings.Voters, out var roster) || roster is null
-                || !Rosters.TryAppend(Last.Index.Value + 1, roster)))
+        if (_settings.IsMajority && !TryNoteRoster(Last.Index.Value + 1, entry.Bytes.Span))
             return false;
         Append(entry);
         return true;
@@ -130,6 +128,7 @@ internal sealed partial class RaftLog
             _founding.ForgetComparisons();
         _pending.Truncate(index, _store, _turn.Effects);
         _store.Truncate(new LogIndex(index));
+        LowerStored(Last.Index);
         Rosters.Truncate(index);
         if (index == 1)
             _founding.Forget();
@@ -157,6 +156,7 @@ internal sealed partial class RaftLog
         }
 
         _pending.Install(anchor.Index, _turn.Effects);
+        var before = Committed.Index;
         Committed = anchor;
         if (_settings.IsMajority && _store.TermAt(anchor.Index) == anchor.Term)
         {
@@ -165,12 +165,16 @@ internal sealed partial class RaftLog
         }
         else
         {
+            LowerStored(before);
             _store.ResetTo(anchor);
             Rosters.Reset(roster?.Index.Value ?? 0, roster?.Entry);
         }
 
         Rosters.Commit(anchor.Index.Value);
     }
+
+    private bool TryNoteRoster(ulong index, ReadOnlySpan<byte> entry) => !RosterEntry.IsAboutRoster(entry)
+        || (RosterEntry.TryRead(entry, _settings.Voters, out var roster) && roster is not null && Rosters.TryAppend(index, roster));
 
     /// <summary>The last committed entry that a state from elsewhere keeps; null when none is lost, as far as is known.</summary>
     public LogCursor? KeptBefore(LogCursor anchor, UniqueId? lineage, LogCursor? shared)

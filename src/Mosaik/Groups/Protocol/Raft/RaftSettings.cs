@@ -4,16 +4,29 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>Everything a core is told once. Validated by whoever makes it.</summary>
+/// <remarks>What can be set is known only when a disk has been read: that is before the core starts, and never afterwards.</remarks>
 internal sealed record RaftSettings
 {
     /// <summary>The local node.</summary>
     public required PeerId Self { get; init; }
 
-    /// <summary>Drawn for this join.</summary>
-    public required Incarnation Incarnation { get; init; }
+    /// <summary>The memory that this node has: drawn for this join, or kept on its disk.</summary>
+    public required Incarnation Incarnation { get; set; }
 
     /// <summary>The n of <c>Majority(n)</c>; 0 = <c>Available</c>.</summary>
     public int Voters { get; init; }
+
+    /// <summary>Majority: the most voters that run at the founding, if that was said; 0 = 2n − 1.</summary>
+    public int Members { get; init; }
+
+    /// <summary>Majority: whether this node answers only for what is on its disk, and is told so by <see cref="RaftCore.OnStored"/>.</summary>
+    public bool IsDurable { get; init; }
+
+    /// <summary>Whether this node takes part in beginning a group that has no entry.</summary>
+    public bool MayFound { get; set; } = true;
+
+    /// <summary>Available: how long a member that starts from its disk waits for those that it remembers; infinite = for ever.</summary>
+    public TimeSpan ReunionTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Majority: whether this process has the role Voter; false = Learner. Without meaning in Available.</summary>
     public bool IsVoter { get; init; } = true;

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
@@ -34,6 +35,12 @@ internal readonly record struct RaftStatus
 
     /// <summary>The last committed roster: always the same object for the same one.</summary>
     public IReadOnlyList<GroupMember> Voters { get; init; }
+
+    /// <summary>Whether all of them are known to have a disk.</summary>
+    public bool IsDurable { get; init; }
+
+    /// <summary>Who is there of those that a leader needs.</summary>
+    public Attendance Attendance { get; init; }
 
     /// <summary>Members that the leader counts; 0 elsewhere.</summary>
     public int CommitteeSize { get; init; }

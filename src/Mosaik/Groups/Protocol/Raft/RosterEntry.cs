@@ -17,6 +17,9 @@ internal sealed record RosterEntry(RosterChangeKind Change, GroupMember Subject,
 
     public static ReadOnlyMemory<byte> NoOp => NoOpEntry;
 
+    /// <summary>The entry with which one member goes on alone when a majority is gone for good. No leader writes it: an operator does.</summary>
+    public static RosterEntry Recovery(GroupMember survivor) => new(RosterChangeKind.Rebuild, survivor, new Roster([survivor]));
+
     /// <summary>Adds commands, each behind its kind. They share blocks of memory, because a call may have many small ones.</summary>
     public static void AddCommands(ReadOnlySpan<ReadOnlyMemory<byte>> commands, List<ReadOnlyMemory<byte>> entries)
     {
@@ -51,14 +54,14 @@ internal sealed record RosterEntry(RosterChangeKind Change, GroupMember Subject,
         {
             EntryKind.Command => true,
             EntryKind.NoOp => entry.Length == 1,
-            EntryKind.Founding or EntryKind.RosterChange => TryRead(entry, voters, out _),
+            EntryKind.Founding or EntryKind.RosterChange or EntryKind.Rebuild => TryRead(entry, voters, out _),
             _ => false,
         };
     }
 
     /// <summary>Whether an entry is about the roster.</summary>
     public static bool IsAboutRoster(ReadOnlySpan<byte> entry) =>
-        !entry.IsEmpty && (EntryKind)entry[0] is EntryKind.Founding or EntryKind.RosterChange;
+        !entry.IsEmpty && (EntryKind)entry[0] is EntryKind.Founding or EntryKind.RosterChange or EntryKind.Rebuild;
 
     public ReadOnlyMemory<byte> Encode()
     {
@@ -67,6 +70,11 @@ internal sealed record RosterEntry(RosterChangeKind Change, GroupMember Subject,
         if (Change == RosterChangeKind.Founding)
         {
             writer.WriteByte((byte)EntryKind.Founding);
+        }
+        else if (Change == RosterChangeKind.Rebuild)
+        {
+            writer.WriteByte((byte)EntryKind.Rebuild);
+            Subject.Write(ref writer);
         }
         else
         {
@@ -96,13 +104,20 @@ internal sealed record RosterEntry(RosterChangeKind Change, GroupMember Subject,
                 return false;
             change = operation == 0 ? RosterChangeKind.Add : RosterChangeKind.Remove;
         }
+        else if ((EntryKind)kind == EntryKind.Rebuild)
+        {
+            if (!GroupMember.TryRead(ref reader, out subject))
+                return false;
+            change = RosterChangeKind.Rebuild;
+        }
         else if ((EntryKind)kind != EntryKind.Founding)
         {
             return false;
         }
 
         var expected = change == RosterChangeKind.Add ? voters + 1 : voters;
-        if (!reader.TryReadCount(GroupMember.Length, out var count) || count != expected)
+        if (!reader.TryReadCount(GroupMember.Length, out var count)
+            || (change == RosterChangeKind.Rebuild ? count > expected : count != expected))
             return false;
         var members = new GroupMember[count];
         for (var i = 0; i < count; i++)
@@ -113,7 +128,7 @@ internal sealed record RosterEntry(RosterChangeKind Change, GroupMember Subject,
 
         var roster = new Roster(members);
         if (!reader.IsAtEnd || (change != RosterChangeKind.Founding
-            && roster.Contains(subject) != (change == RosterChangeKind.Add)))
+            && roster.Contains(subject) != (change != RosterChangeKind.Remove)))
             return false;
         value = new RosterEntry(change, subject, roster);
         return true;
@@ -123,7 +138,8 @@ internal sealed record RosterEntry(RosterChangeKind Change, GroupMember Subject,
     public bool Follows(Roster? before) => Change switch
     {
         RosterChangeKind.Founding => before is null,
-        RosterChangeKind.Add => before is not null && before.Count == Roster.Count - 1 && before.With(Subject).IsSameAs(Roster),
+        RosterChangeKind.Rebuild when Roster.Count == 1 => before is not null,
+        RosterChangeKind.Add or RosterChangeKind.Rebuild => before is not null && before.Count == Roster.Count - 1 && before.With(Subject).IsSameAs(Roster),
         _ => before is not null && before.Count == Roster.Count + 1 && before.Without(Subject).IsSameAs(Roster),
     };
 }
@@ -139,4 +155,7 @@ internal enum RosterChangeKind
 
     /// <summary>One member less.</summary>
     Remove,
+
+    /// <summary>One member alone, whatever was before; or one more, up to the usual number.</summary>
+    Rebuild,
 }

@@ -1,16 +1,16 @@
 namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>The machine as something that can be saved and loaded.</summary>
-internal interface IStateStore
+internal interface IStateStore : IKeptState
 {
-    /// <summary>The state as it is now, to be read piece by piece while the machine goes on.</summary>
-    ISavedState Save();
-
     /// <summary>Replaces the state. An exception ends the group.</summary>
     void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces);
+
+    /// <inheritdoc/>
+    void IKeptState.Restore(IReadOnlyList<ReadOnlyMemory<byte>> pieces, LogCursor cursor) => Load(pieces);
 }
 
-/// <summary>A state on its way to another member.</summary>
+/// <summary>A state on its way to another member, or to the disk.</summary>
 internal interface ISavedState : IDisposable
 {
     /// <summary>The next piece; never throws.</summary>

@@ -12,6 +12,9 @@ internal interface ISyncScheme
     /// <summary>Whether slices of received messages are kept; otherwise their memory is used again.</summary>
     bool KeepsMessages => true;
 
+    /// <summary>How the state is kept on a disk; null where the history is.</summary>
+    IKeptState? State => null;
+
     /// <summary>The part every member has, in every role.</summary>
     ISyncProvider CreateProvider(ISyncHost host);
 

@@ -19,6 +19,9 @@ internal sealed class StateScheme(IStateStore store) : ISyncScheme
     public bool KeepsHistory => false;
 
     /// <inheritdoc/>
+    public IKeptState State => store;
+
+    /// <inheritdoc/>
     public ISyncProvider CreateProvider(ISyncHost host) =>
         new StateProvider(host, store, new RetainedTail(host, TailEntries, TailBytes));
 

@@ -26,6 +26,11 @@ internal abstract class Committee
     /// <summary>Whether a quorum has to confirm that the leader leads still, before it answers a strong query.</summary>
     public virtual bool ConfirmsReads => false;
 
+    /// <summary>
+    /// Whether commands are appended. Not before a founding is committed: so whoever has one knows that the roster alone elects.
+    /// </summary>
+    public virtual bool TakesCommands => true;
+
     /// <summary>The greatest round that a quorum has answered.</summary>
     public virtual ulong ConfirmedRound => 0;
 
@@ -33,7 +38,7 @@ internal abstract class Committee
     public virtual TimeSpan Deadline => TimeSpan.MaxValue;
 
     /// <summary>The greatest index that a quorum has.</summary>
-    /// <param name="own">The leader's last one.</param>
+    /// <param name="own">The last one that the leader answers for.</param>
     public abstract ulong QuorumIndex(ulong own);
 
     /// <summary>Whether a member counts and has everything up to an index.</summary>

@@ -135,7 +135,7 @@ internal sealed class Leadership
             return false;
         if (_log.Committed.Term == _term && _reads.Begin(_replicator.Round + 1))
             _replicator.Want();
-        if (!_isLeaving)
+        if (!_isLeaving && _committee.TakesCommands)
             _calls.Append(_log, _replicator, _term);
         AdvanceCommit();
         NameSuccessor();
@@ -162,7 +162,7 @@ internal sealed class Leadership
 
     private void AdvanceCommit()
     {
-        var quorum = _committee.QuorumIndex(_log.Last.Index.Value);
+        var quorum = _committee.QuorumIndex(_log.Stored.Value);
         if (quorum <= _log.Committed.Index.Value || _log.Store.TermAt(new LogIndex(quorum)) != _term)
         {
             // What an earlier leader left open does not have to wait for a command if nobody who counts lacks it.

@@ -15,6 +15,7 @@ internal sealed class RosterCommittee : Committee
     private readonly RosterLog _rosters;
     private readonly RosterElectorate _electorate;
     private readonly Turn _turn;
+    private readonly BondTable _bonds;
     private readonly VoterProgress _progress;
     private readonly VoterReplacement _replacement;
 
@@ -22,7 +23,7 @@ internal sealed class RosterCommittee : Committee
         RaftSettings settings, Turn turn, BondTable bonds, RosterLog rosters, RosterElectorate electorate, Absences absences,
         ReadOnlyMemory<byte> opening)
     {
-        (_settings, _turn, _rosters, _electorate) = (settings, turn, rosters, electorate);
+        (_settings, _turn, _bonds, _rosters, _electorate) = (settings, turn, bonds, rosters, electorate);
         _progress = new VoterProgress(turn.Now);
         _replacement = new VoterReplacement(settings, turn, bonds, rosters, absences, _progress);
         Opening = opening;
@@ -37,6 +38,8 @@ internal sealed class RosterCommittee : Committee
     public override ReadOnlyMemory<byte>? Opening { get; }
 
     public override bool ConfirmsReads => true;
+
+    public override bool TakesCommands => !_electorate.Rule.IsInForce;
 
     public override ulong ConfirmedRound => OfQuorum(ulong.MaxValue, static (self, member) => self._progress.RoundOf(member));
 
@@ -85,8 +88,32 @@ internal sealed class RosterCommittee : Committee
     /// <param name="own">That of the leader, if it is a member.</param>
     /// <param name="valueOf">That of another member.</param>
     private T OfQuorum<T>(T own, Func<RosterCommittee, GroupMember, T> valueOf)
-        where T : unmanaged, IComparable<T> =>
-        _rosters.Current is { } roster ? Reached(roster, roster.Quorum, own, valueOf) : default;
+        where T : unmanaged, IComparable<T>
+    {
+        var reached = _rosters.Current is { } roster ? Reached(roster, roster.Quorum, own, valueOf) : default;
+        if (!_electorate.Rule.IsInForce)
+            return reached;
+        var founded = ReachedByFounders(own, valueOf);
+        return founded.CompareTo(reached) < 0 ? founded : reached;
+    }
+
+    /// <summary>The greatest value that as many voters reach as a founding needs, inside the roster or not.</summary>
+    private T ReachedByFounders<T>(T own, Func<RosterCommittee, GroupMember, T> valueOf)
+        where T : unmanaged, IComparable<T>
+    {
+        List<T> values = [own];
+        foreach (var bond in _bonds)
+        {
+            if (bond.IsVoter)
+                values.Add(valueOf(this, bond.Member));
+        }
+
+        // Those that are missing have what one has that never answered.
+        while (values.Count < _electorate.Rule.Founders)
+            values.Add(valueOf(this, default));
+        values.Sort();
+        return values[^_electorate.Rule.Founders];
+    }
 
     /// <summary>The greatest value that so many members of the roster reach.</summary>
     private T Reached<T>(Roster roster, int members, T own, Func<RosterCommittee, GroupMember, T> valueOf)

@@ -28,6 +28,8 @@ internal sealed class VoterReplacement(
     {
         if (rosters.Current is not { } roster)
             return null;
+        if (roster.Count < settings.Voters)
+            return ProposeRebuild(roster, committed);
         var change = roster.Count <= settings.Voters ? ProposeAdd(roster, committed) : ProposeRemove(roster);
         return change is not null && CanCommit(change.Roster) ? change : null;
     }
@@ -40,7 +42,19 @@ internal sealed class VoterReplacement(
         return _removal is { } removal && removal.Member == member ? removal.Reason : null;
     }
 
-    private bool IsPresent(GroupMember member) => member == settings.Member || bonds.Contains(member);
+    private bool IsPresent(GroupMember member) => member == settings.Member || bonds.HasVoter(member);
+
+    /// <summary>A roster that was made anew from one member grows to its size by whoever comes.</summary>
+    private RosterEntry? ProposeRebuild(Roster roster, ulong committed)
+    {
+        foreach (var bond in bonds)
+        {
+            if (IsCandidate(bond, roster, committed) && roster.With(bond.Member) is var grown && CanCommit(grown))
+                return new RosterEntry(RosterChangeKind.Rebuild, bond.Member, grown);
+        }
+
+        return null;
+    }
 
     private RosterEntry? ProposeAdd(Roster roster, ulong committed)
     {
@@ -133,7 +147,7 @@ internal sealed class VoterReplacement(
         var answering = 0;
         foreach (var member in proposed.Members)
         {
-            var isAnswering = member == settings.Member || (bonds.Contains(member)
+            var isAnswering = member == settings.Member || (bonds.HasVoter(member)
                 && progress.HeardAt(member) is { } heard && turn.Now - heard <= settings.ElectionTimeout);
             answering += isAnswering ? 1 : 0;
         }

@@ -99,4 +99,7 @@ internal enum RaftMessageKind : byte
 
     /// <summary>A message of the machine's state sync.</summary>
     StateSync = 5,
+
+    /// <summary>What a member has had on its disk; only between those that have one. Far from the numbers that Rust may come to use.</summary>
+    DiskMark = 64,
 }

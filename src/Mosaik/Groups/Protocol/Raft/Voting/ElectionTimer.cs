@@ -37,10 +37,13 @@ internal sealed class ElectionTimer(
     private double Factor => (double)machine.Preference.Factor * (IsOutsider ? OutsiderFactor : 1);
 
     /// <summary>This node joins.</summary>
-    public void Start()
+    /// <param name="knowsRoster">Whether it knows who counts, and has no need to wait for whoever else may be there.</param>
+    public void Start(bool knowsRoster = false)
     {
         _joinedAt = turn.Now;
         _firstTimeout = settings.BootstrapDelay + DrawTimeout();
+        if (knowsRoster)
+            _firstTimeout = TimeSpan.Zero;
         Restart();
     }
 

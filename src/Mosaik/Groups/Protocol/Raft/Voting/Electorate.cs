@@ -26,6 +26,9 @@ internal abstract class Electorate(IRaftMachine machine)
     /// <summary>Whether all are there that ought to count.</summary>
     public virtual bool IsComplete => true;
 
+    /// <summary>Who is there of those that a leader needs.</summary>
+    public virtual Attendance Attendance => default;
+
     /// <summary>Whether who hears a leader does not help to depose it.</summary>
     public virtual bool KeepsLeader => false;
 
@@ -60,7 +63,11 @@ internal abstract class Electorate(IRaftMachine machine)
 
     /// <summary>Whether those that are bonded are enough, and not too many, to ask for their votes.</summary>
     /// <param name="last">The last entry of the own log.</param>
-    public virtual bool MayAsk(LogCursor last) => true;
+    public abstract bool MayAsk(LogCursor last);
+
+    /// <summary>Whether a candidate gets no vote though its log is not shorter: nobody should lead with it yet.</summary>
+    /// <param name="last">The last entry of the candidate's log.</param>
+    public abstract bool HoldsBack(LogCursor last);
 
     /// <summary>Whether a process is known not to count.</summary>
     public virtual bool IsOutsider(GroupMember member) => false;
@@ -91,7 +98,7 @@ internal abstract class Electorate(IRaftMachine machine)
     }
 
     /// <summary>A process is bonded.</summary>
-    public virtual void OnCome(GroupMember member)
+    public virtual void OnCome(BondView bond)
     {
         // Nobody is missed here.
     }

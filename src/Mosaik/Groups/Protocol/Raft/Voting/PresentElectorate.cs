@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Quic;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
@@ -8,7 +9,8 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// Available: whoever is bonded votes and counts, so that every part of a divided group goes on
 /// (docs/protocol/groups.md#elections).
 /// </summary>
-internal sealed class PresentElectorate(RaftSettings settings, BondTable bonds, IRaftMachine machine, RandomSource random)
+internal sealed class PresentElectorate(
+    RaftSettings settings, BondTable bonds, IRaftMachine machine, RandomSource random, Reunion reunion)
     : Electorate(machine)
 {
     private const int StripeBits = 20;
@@ -28,6 +30,10 @@ internal sealed class PresentElectorate(RaftSettings settings, BondTable bonds, 
         var next = (current.Value >> StripeBits << StripeBits) | _stripe;
         return new Term(next > current.Value ? next : next + (1UL << StripeBits));
     }
+
+    public override bool MayAsk(LogCursor last) => reunion.Allows(last);
+
+    public override bool HoldsBack(LogCursor last) => reunion.IsWaiting;
 
     public override Vote Judge(bool isEqual, bool isYoung) =>
         isYoung || !isEqual || Preference.IsObserver ? Vote.Abstained : Vote.Granted;

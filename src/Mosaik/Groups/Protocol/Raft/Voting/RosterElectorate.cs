@@ -12,6 +12,7 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(30);
 
     private readonly Absences _absences = new(settings, turn, rosters);
+    private readonly FoundingRule _rule = new(settings, rosters);
     private bool _isVoter = settings.IsVoter;
     private Term _outrun;
     private TimeSpan _nextTooManyVoters;
@@ -41,6 +42,28 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
         }
     }
 
+    public override Attendance Attendance
+    {
+        get
+        {
+            if (rosters.Current is not { } roster)
+                return new Attendance(0, _rule.Founders, BondedVoters + (_isVoter ? 1 : 0), 0, settings.MayFound);
+            var (present, forgetful) = (0, 0);
+            foreach (var member in roster.Members)
+            {
+                if (IsPresent(member))
+                    present++;
+                else if ((member.PeerId == settings.Self ? settings.Member : bonds.Find(member.PeerId)?.Member ?? member) != member)
+                    forgetful++;
+            }
+
+            return new Attendance(roster.Count, roster.Quorum, present, forgetful);
+        }
+    }
+
+    /// <summary>How many voters are needed besides a quorum of the roster.</summary>
+    public FoundingRule Rule => _rule;
+
     public override bool KeepsLeader => true;
 
     protected override bool StandsInAtNeed => true;
@@ -61,16 +84,18 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
     public override Term NextTerm(Term current) => _outrun > current ? _outrun.Next : current.Next;
 
     /// <inheritdoc/>
-    /// <remarks>A log without entries may only begin with the vote of exactly n processes. Everybody else with a log may ask.</remarks>
+    /// <remarks>A log without entries may only begin among as many as <see cref="FoundingRule"/> allows. Everybody else with a log may ask.</remarks>
     public override bool MayAsk(LogCursor last)
     {
         if (!last.Index.IsZero)
             return true;
         var voters = BondedVoters + 1;
-        if (voters > settings.Voters)
-            ReportTooManyVoters(voters, settings.Voters);
-        return voters == settings.Voters && !IsFoundedAround();
+        if (voters > _rule.MostFounding)
+            ReportTooManyVoters(voters, _rule.MostFounding);
+        return settings.MayFound && voters >= _rule.Founders && voters <= _rule.MostFounding && !IsFoundedAround();
     }
+
+    public override bool HoldsBack(LogCursor last) => last.Index.IsZero && !settings.MayFound;
 
     /// <inheritdoc/>
     /// <remarks>A process that the roster in force here does not name.</remarks>
@@ -86,9 +111,11 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
 
     public override bool IsElected(Election election)
     {
+        if (_rule.IsInForce && election.Granted.Count < _rule.Founders)
+            return false;
         if (rosters.Current is { } roster)
             return roster.Members.Count(election.IsGranted) >= roster.Quorum;
-        return election.Granted.Count == settings.Voters;
+        return election.Granted.Count >= settings.Voters;
     }
 
     /// <inheritdoc/>
@@ -98,7 +125,7 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
     public override Committee Elect(Election election, LogCursor last)
     {
         var opening = rosters.Current is null
-            ? new RosterEntry(RosterChangeKind.Founding, default, new Roster(election.Granted)).Encode()
+            ? new RosterEntry(RosterChangeKind.Founding, default, _rule.Choose(election, bonds)).Encode()
             : RosterEntry.NoOp;
         return new RosterCommittee(settings, turn, bonds, rosters, this, _absences, opening);
     }
@@ -118,16 +145,20 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
     public void ReportSurplus()
     {
         var voters = BondedVoters + (_isVoter ? 1 : 0);
-        var limit = settings.Voters + (settings.Voters / 2);
+        var limit = _rule.MostLater;
         if (voters > limit)
             ReportTooManyVoters(voters, limit);
     }
 
-    public override void OnCome(GroupMember member) => _absences.Forget(member);
+    public override void OnCome(BondView bond)
+    {
+        _rule.OnCome(bond);
+        _absences.Forget(bond.Member);
+    }
 
     public override void OnGone(GroupMember member, bool departed) => _absences.Note(member, departed);
 
-    private bool IsPresent(GroupMember member) => member == settings.Member || bonds.Contains(member);
+    private bool IsPresent(GroupMember member) => member == settings.Member ? _isVoter : bonds.HasVoter(member);
 
     // A voter that has a log denies every founding. Asking all the same would only make terms grow, and a leader to
     // whom such a term is answered steps down: with a patient candidate among the others nobody would ever lead for

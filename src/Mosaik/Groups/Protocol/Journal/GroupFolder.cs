@@ -1,0 +1,109 @@
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Remembering;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+using Mosaik.Storage;
+
+namespace Mosaik.Groups.Protocol.Journal;
+
+/// <summary>The folder of one group, and what is done with one that is not as it was left (docs/protocol/storage.md#starting).</summary>
+/// <param name="disk">The folder.</param>
+/// <param name="group">The group.</param>
+/// <param name="about">What it is.</param>
+/// <param name="voters">The n of Majority(n); 0 = Available.</param>
+internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, int voters)
+{
+    /// <summary>Reads the folder; an empty one becomes the memory of a new member.</summary>
+    /// <param name="log">Is filled.</param>
+    /// <param name="mayRenew">Whether others may have what is damaged here, so that it can be put aside.</param>
+    /// <param name="random">For incarnation and salts.</param>
+    /// <param name="sizes">Of segments.</param>
+    /// <exception cref="IOException">It cannot be used; the message says why.</exception>
+    public OpenedJournal Open(ILogStore log, bool mayRenew, RandomSource random, SegmentSizes sizes)
+    {
+        var found = GroupFile.Read(disk);
+        if (found?.Condition == FolderCondition.OldCopy)
+            throw new OldCopyException();
+        if (found?.Condition == FolderCondition.Damaged)
+            return Renew("found by an earlier start", log, random, sizes);
+        try
+        {
+            return Read(found, found?.Condition ?? FolderCondition.Whole, log, random, sizes);
+        }
+        catch (JournalDamagedException damage) when (mayRenew)
+        {
+            // First: some of the files, under the old incarnation, would pass for a member that has promised less.
+            (about with { Condition = FolderCondition.Damaged }).Write(disk);
+            return Renew(damage.Message, log, random, sizes);
+        }
+    }
+
+    /// <summary>
+    /// Majority, when a majority is gone for good: this member becomes the whole roster, and all entries that it has are committed. It adds
+    /// whoever comes, up to the usual number. All other members must begin empty.
+    /// </summary>
+    /// <param name="journal">Of a member that does not run, and has entries.</param>
+    /// <param name="self">Its peer.</param>
+    public static void Recover(OpenedJournal journal, PeerId self)
+    {
+        // Far above what those can have reached who went on without it: its entry must not be taken for one of theirs.
+        const ulong Lead = 1 << 20;
+        if (journal.Log.Last.Index.IsZero)
+            throw new InvalidOperationException("This member has nothing of the group.");
+        var (member, term) = (new GroupMember(self, journal.Files.Incarnation), new Term(journal.Memory.Term.Value + Lead));
+        var (index, batch) = (journal.Log.Last.Index.Next, new JournalBatch());
+        batch.Append(index, term, RosterEntry.Recovery(member).Encode());
+        journal.Files.Write(batch, term, member, index);
+        journal.Files.Write(new JournalBatch(), term, member, index);
+    }
+
+    /// <summary>It must never be used again, whoever is there to say so at the next start.</summary>
+    public void MarkAsOldCopy() => (about with { Condition = FolderCondition.OldCopy }).Write(disk);
+
+    private OpenedJournal Renew(string damage, ILogStore log, RandomSource random, SegmentSizes sizes)
+    {
+        JournalFiles.PutAside(disk);
+        return Read(null, FolderCondition.Renewed, log, random, sizes) with { Damage = damage, IsNew = false };
+    }
+
+    private OpenedJournal Read(GroupFile? found, FolderCondition condition, ILogStore log, RandomSource random, SegmentSizes sizes)
+    {
+        var files = JournalFiles.Open(disk, group, Incarnation.Random(random), random, log, out var restored, sizes);
+        try
+        {
+            var isNew = files.SegmentNumber == 0;
+            if (isNew && found is not null)
+                throw new JournalDamagedException("all segments are gone");
+            if (isNew)
+                files.Write(new JournalBatch(), Term.Zero, null, LogIndex.Zero);
+            if (about with { Condition = condition } is var wanted && wanted != found)
+                wanted.Write(disk);
+            return new OpenedJournal(files, log, restored, MemoryOf(restored)) { IsRenewed = condition == FolderCondition.Renewed, IsNew = isNew };
+        }
+        catch
+        {
+            files.Dispose();
+            throw;
+        }
+    }
+
+    private Remembered MemoryOf(RestoredLog restored)
+    {
+        (LogIndex, RosterEntry)? roster = null;
+        if (restored.State is { Header.RosterIndex.IsZero: false } state)
+        {
+            if (state.Pieces.Count == 0 || !RosterEntry.TryRead(state.Pieces[0].Span, voters, out var entry) || entry is null)
+                throw new IOException($"The state at entry {state.Header.Cursor.Index} has a roster that this version does not know.");
+            roster = (state.Header.RosterIndex, entry);
+        }
+
+        return new Remembered(restored.Term, restored.Vote, restored.Committed)
+        {
+            Roster = roster,
+            Lineage = restored.Lineage,
+            IsMixed = restored.IsMixed,
+            Company = restored.Peers,
+            Marks = restored.DiskMarks,
+        };
+    }
+}

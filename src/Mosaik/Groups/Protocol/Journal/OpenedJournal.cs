@@ -1,0 +1,31 @@
+using Mosaik.Groups.Protocol.Raft.Remembering;
+using Mosaik.Groups.Protocol.Sync;
+
+namespace Mosaik.Groups.Protocol.Journal;
+
+/// <summary>The folder of a group, read and ready to go on.</summary>
+/// <param name="Files">Its files.</param>
+/// <param name="Log">The entries behind the state.</param>
+/// <param name="Restored">What was read.</param>
+/// <param name="Memory">What of that a core starts with.</param>
+internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, RestoredLog Restored, Remembered Memory)
+{
+    /// <summary>Whether it has ever taken the place of a damaged one: then the group exists, and must not be begun from here.</summary>
+    public bool IsRenewed { get; init; }
+
+    /// <summary>What was found damaged just now, and put aside.</summary>
+    public string? Damage { get; init; }
+
+    /// <summary>Whether the folder was made just now.</summary>
+    public bool IsNew { get; init; }
+
+    /// <summary>Gives a machine the state that the log begins behind, if there is one.</summary>
+    public void Load(IKeptState? machine)
+    {
+        if (Restored.State is not { Header.IsEntries: false } state)
+            return;
+        if (machine is null)
+            throw new InvalidDataException("The folder has the state of a machine, and this one cannot load any.");
+        machine.Restore(state.Header.RosterIndex.IsZero ? state.Pieces : [.. state.Pieces.Skip(1)], state.Header.Cursor);
+    }
+}

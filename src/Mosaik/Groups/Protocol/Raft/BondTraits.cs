@@ -1,0 +1,15 @@
+namespace Mosaik.Groups.Protocol.Raft;
+
+/// <summary>What a peer has said of itself in its handshake that not all say.</summary>
+[Flags]
+internal enum BondTraits
+{
+    /// <summary>Nothing.</summary>
+    None = 0,
+
+    /// <summary>It founds by <see cref="Voting.FoundingRule"/>.</summary>
+    FoundsAmongMany = 1,
+
+    /// <summary>It has on its disk what it answers for, and comes back as the same member.</summary>
+    Durable = 2,
+}

@@ -1,0 +1,53 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Protocol.Raft.Remembering;
+
+/// <summary>
+/// Available: when a member may lead that has just started. The later term wins, so the one with the oldest disk would take back what the
+/// others have, if it were up first and accepted a write (docs/protocol/groups.md#reunion).
+/// </summary>
+internal sealed class Reunion(RaftSettings settings, Turn turn, BondTable bonds)
+{
+    private TimeSpan _until;
+    private bool _hasFollowed;
+    private bool _isChanged;
+
+    /// <summary>The other members at the last commit, ascending: the same object until it changes.</summary>
+    public IReadOnlyList<PeerId> Company { get; private set; } = [];
+
+    /// <summary>Whether it waits for more of those that it remembers, and helps nobody to lead.</summary>
+    public bool IsWaiting => turn.Now < _until && 1 + Company.Count(bonds.Contains) <= (1 + Company.Count) / 2;
+
+    /// <summary>Whether it may ask for votes with a log that ends there.</summary>
+    public bool Allows(LogCursor last) => !IsWaiting && (settings.MayFound || _hasFollowed || !last.Index.IsZero);
+
+    public void Restore(IReadOnlyList<PeerId> company)
+    {
+        Company = company;
+        _until = settings.ReunionTimeout < TimeSpan.Zero ? TimeSpan.MaxValue : turn.Now + settings.ReunionTimeout;
+    }
+
+    /// <summary>This node has the log of a leader.</summary>
+    public void OnVerified() => (_until, _hasFollowed) = (TimeSpan.Zero, true);
+
+    /// <summary>This node leads.</summary>
+    public void OnElected() => (_until, _isChanged) = (TimeSpan.Zero, true);
+
+    /// <summary>A bond was made or has ended.</summary>
+    public void OnBondsChanged() => _isChanged = true;
+
+    /// <summary>
+    /// Only now the company changes: who sees the others go, and then goes itself, has nothing that they lack, and they may have more.
+    /// </summary>
+    public void OnCommitted()
+    {
+        if (!_isChanged || settings.IsMajority)
+            return;
+        _isChanged = false;
+        List<PeerId> present = [];
+        foreach (var bond in bonds)
+            present.Add(bond.Peer);
+        if (!present.SequenceEqual(Company))
+            Company = present;
+    }
+}

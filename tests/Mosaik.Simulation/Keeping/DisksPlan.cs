@@ -1,0 +1,37 @@
+using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Quic;
+
+namespace Mosaik.Simulation.Keeping;
+
+/// <summary>One run, drawn from its seed.</summary>
+/// <param name="Nodes">How many there are; all can be voters.</param>
+/// <param name="Voters">The n of Majority(n); 0 = Available.</param>
+/// <param name="Members">What the members are told of their number; 0 = nothing.</param>
+/// <param name="Tail">Entries that are kept behind a saved state; null = the machine saves none.</param>
+/// <param name="SlowestFlush">The usual longest time of a job, in milliseconds.</param>
+/// <param name="SaveAfterBlocks">When a state is saved.</param>
+/// <param name="Faults">How many there are.</param>
+internal sealed record DisksPlan(int Nodes, int Voters, int Members, int? Tail, int SlowestFlush, int SaveAfterBlocks, int Faults)
+{
+    public bool IsMajority => Voters > 0;
+
+    internal JournalLimits Limits => new()
+    {
+        Segments = new(5 * JournalBlock.Size, 12 * JournalBlock.Size),
+        SaveAfterBytes = SaveAfterBlocks * JournalBlock.Size,
+        BacklogBytes = 200,
+        SaveRetry = TimeSpan.FromSeconds(1),
+    };
+
+    public static DisksPlan Draw(RandomSource random)
+    {
+        int Any(params ReadOnlySpan<int> values) => values[random.NextBelow(values.Length)];
+        var voters = Any(0, 0, 1, 2, 3, 3, 3, 3, 3, 5);
+        var members = voters == 3 && random.NextBelow(6) == 0 ? 7 : 0;
+        var nodes = voters == 0 ? 1 + random.NextBelow(4)
+            : members > 0 ? 4 + random.NextBelow(4)
+            : voters + (random.NextBelow(2) == 0 ? 0 : random.NextBelow(Math.Min(voters, 3)));
+        return new DisksPlan(
+            nodes, voters, members, random.NextBelow(3) == 0 ? null : Any(1, 3, 20), Any(2, 20, 150, 400), Any(6, 20, 60), 2 + random.NextBelow(7));
+    }
+}

@@ -1,0 +1,213 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+using Mosaik.Simulation.Raft.Cluster;
+
+namespace Mosaik.Simulation.Keeping;
+
+/// <summary>One run: members, their bonds and their clients. What happens to them is in the other part.</summary>
+internal sealed partial class DisksWorld
+{
+    private static readonly GroupId Group = GroupId.From("disks");
+    private static readonly GroupFile About = new("disks", "any", "none");
+
+    private readonly RandomSource _script;
+    private readonly RandomSource _times;
+    private readonly Place[] _places;
+    private readonly DisksOracle _oracle = new();
+    private long _bonds;
+    private int _commands;
+    private bool _isCalm;
+    private bool _hasClients = true;
+
+    public DisksWorld(EventLoop loop)
+    {
+        Loop = loop;
+        Plan = DisksPlan.Draw(loop.Random.Stream("plan"));
+        (_script, _times, Random) = (loop.Random.Stream("script"), loop.Random.Stream("times"), loop.Random.Stream("members"));
+        _places = [.. Enumerable.Range(0, Plan.Nodes).Select(i => new Place(i, loop.Random.Stream($"disk/{i}")))];
+    }
+
+    public EventLoop Loop { get; }
+
+    public DisksPlan Plan { get; }
+
+    /// <summary>For the members.</summary>
+    public RandomSource Random { get; }
+
+    private IEnumerable<Process> Running => _places.Select(static place => place.Process).OfType<Process>();
+
+    /// <summary>How long a disk takes: now and then longer than an election.</summary>
+    public TimeSpan DiskTime() => _isCalm ? Milliseconds(_times, 5)
+        : Milliseconds(_times, _times.NextBelow(150) == 0 ? 4000 : Plan.SlowestFlush);
+
+    /// <summary>A disk has failed its member, which ends and is started again.</summary>
+    public void OnFailed(Place place, IOException error)
+    {
+        if (error is JournalDamagedException)
+            throw new InvariantViolationException("starts after every power cut", $"n{place.Index}: {error.Message}");
+        Loop.Record(place.Index, "fails");
+        Stop(place, losesPower: _script.NextBelow(2) == 0);
+        Later(2000, () => Start(place));
+    }
+
+    /// <summary>What a turn has asked for leaves.</summary>
+    public void CarryOut(Process process)
+    {
+        var effects = process.Effects;
+        if (effects.Termination is { } reason)
+        {
+            if (!effects.IsOldCopy || !process.Place.IsCopy)
+                throw new InvariantViolationException("nobody ends without a reason", $"{process}: {reason}");
+            Loop.Record(process.Place.Index, "is an old copy");
+            Stop(process.Place, losesPower: false);
+            return;
+        }
+
+        if (effects.Closes.Count > 0)
+            throw new InvariantViolationException("nobody ends without a reason", $"{process} closes a bond");
+        if (Plan.IsMajority && !process.Place.IsCopy)
+            _oracle.Look(process);
+        foreach (var outgoing in effects.Frames)
+        {
+            foreach (var wire in process.Bonds.Values.Where(w => outgoing.IsFor(w.Number)))
+                Send(process, wire, outgoing.Frame.Payload[1..].ToArray());
+        }
+
+        foreach (var done in effects.Commands.Where(c => c.IsDone && Plan.IsMajority))
+            _oracle.Acknowledged((string)done.Token);
+        foreach (var done in effects.Queries.Where(q => q.Outcome == QueryOutcome.Answered && Plan.IsMajority))
+            _oracle.Read(process, (int)done.Token, done.Result.IsEmpty ? 0 : done.Result.Span.Count((byte)',') + 1);
+        effects.Clear();
+    }
+
+    public override string ToString() => $"{Plan}\n{string.Join('\n', _places.AsEnumerable())}";
+
+    private static TimeSpan Milliseconds(RandomSource random, int most) => TimeSpan.FromMicroseconds(100 + random.NextBelow(most * 1000));
+
+    private void Later(int mostMilliseconds, Action action) => Loop.Schedule(Loop.Now + Milliseconds(_script, mostMilliseconds), action);
+
+    private OpenedJournal Open(Place place) => new GroupFolder(place.Disk.Root, Group, About, Plan.Voters)
+        .Open(new InMemoryLogStore(), mayRenew: place.IsFlipped, Random, Plan.Limits.Segments);
+
+    private void Start(Place place)
+    {
+        if (place.Process is not null)
+            return;
+        OpenedJournal opened;
+        try
+        {
+            opened = Open(place);
+        }
+        catch (IOException error)
+        {
+            OnFailed(place, error);
+            return;
+        }
+
+        var process = place.Process = new Process(this, place, opened);
+        Loop.Record(place.Index, opened.Damage is null ? "starts" : "starts anew", process.Core.LogPosition.Index.Value);
+        if (Plan.IsMajority && !place.IsCopy)
+            _oracle.Started(process);
+        place.IsFlipped = false;
+        process.Turn();
+    }
+
+    private void Stop(Place place, bool losesPower)
+    {
+        Loop.Record(place.Index, losesPower ? "loses power" : "is killed");
+        Loop.Faults.Count(losesPower ? FaultKind.PowerCut : FaultKind.Crash);
+        if (place.Process is { } process)
+        {
+            foreach (var wire in process.Bonds.Values)
+                Hang(wire.To, wire.Number, 3000);
+        }
+
+        (place.Process, place.Disk.OperationsLeft, place.Disk.FailsNextFlush, place.Disk.Capacity) = (null, int.MaxValue, false, long.MaxValue);
+        if (losesPower)
+            place.Disk.Cut();
+    }
+
+    /// <summary>One end of a bond will notice that it is gone, unless another has taken its place by then.</summary>
+    private void Hang(Process process, long number, int mostMilliseconds) => Later(mostMilliseconds, () => process.Give(() =>
+    {
+        if (process.Bonds.Remove(number, out var wire))
+            process.Core.BondDown(wire.To.Place.Peer, departed: false, Loop.Now, process.Effects);
+    }));
+
+    private void Send(Process from, Wire wire, byte[] message)
+    {
+        if (Plan.IsMajority && !from.Place.IsCopy)
+            _oracle.Sent(from, wire.To, message);
+        var at = Loop.Now + Milliseconds(_times, 10);
+        Loop.Schedule(wire.BusyUntil = at > wire.BusyUntil ? at : wire.BusyUntil, () => wire.To.Give(() =>
+        {
+            if (wire.To.Bonds.ContainsKey(wire.Number))
+                wire.To.Core.Receive(from.Place.Peer, message, Loop.Now, wire.To.Effects);
+        }));
+    }
+
+    /// <summary>Bonds come and go with the sides, and clients call: again and again.</summary>
+    private void Tick(HashSet<(Process, Process)> bonded)
+    {
+        foreach (var one in Running.ToArray())
+        {
+            foreach (var other in Running.Where(o => o.Place.Index > one.Place.Index).ToArray())
+            {
+                if (one.Place.Side != other.Place.Side && bonded.Remove((one, other)))
+                    Unbond(one, other);
+                else if (one.Place.Side == other.Place.Side && _script.NextBelow(2) == 0 && bonded.Add((one, other)))
+                    Bond(one, other);
+            }
+        }
+
+        for (var calls = _hasClients ? _script.NextBelow(3) : 0; calls > 0; calls--)
+            Call();
+        Later(250, () => Tick(bonded));
+    }
+
+    private void Bond(Process one, Process other)
+    {
+        var number = ++_bonds;
+        var traits = BondTraits.FoundsAmongMany | (Plan.IsMajority ? BondTraits.Durable : BondTraits.None);
+        foreach (var (near, far) in new[] { (one, other), (other, one) })
+        {
+            near.Give(() =>
+            {
+                foreach (var old in near.Bonds.Values.Where(w => w.To.Place == far.Place).ToArray())
+                    near.Bonds.Remove(old.Number);
+                near.Bonds.Add(number, new Wire(far, number));
+                near.Core.BondUp(number, far.Member, isExtended: true, isVoter: true, Loop.Now, near.Effects, traits);
+            });
+        }
+    }
+
+    private void Unbond(Process one, Process other)
+    {
+        foreach (var (near, far) in new[] { (one, other), (other, one) })
+        {
+            var newest = _bonds;
+            near.Give(() =>
+            {
+                foreach (var wire in near.Bonds.Values.Where(w => w.To == far && w.Number <= newest).ToArray())
+                {
+                    near.Bonds.Remove(wire.Number);
+                    near.Core.BondDown(far.Place.Peer, departed: false, Loop.Now, near.Effects);
+                }
+            });
+        }
+    }
+
+    private void Call()
+    {
+        if (_places[_script.NextBelow(_places.Length)].Process is not { } process)
+            return;
+        var (floor, command) = (_oracle.Floor, $"c{++_commands}");
+        if (_script.NextBelow(5) == 0)
+            process.Give(() => process.Core.Query(floor, default, isStrong: true, Loop.Now, process.Effects));
+        else
+            process.Give(() => process.Core.Submit(command, [JournalMachine.Encode(command)], SubmitMode.Execute, Loop.Now, process.Effects));
+    }
+}

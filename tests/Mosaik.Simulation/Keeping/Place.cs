@@ -1,0 +1,50 @@
+using Mosaik.Primitives;
+using Mosaik.Quic;
+using Mosaik.Simulation.Disks;
+
+namespace Mosaik.Simulation.Keeping;
+
+/// <summary>Where a member runs: its name stays, processes and disks come and go.</summary>
+internal sealed class Place(int index, RandomSource random)
+{
+    public int Index => index;
+
+    public PeerId Peer { get; } = PeerId.FromRawUnchecked([(byte)(index + 1), .. new byte[PeerId.Length - 1]]);
+
+    public FakeDisk Disk { get; set; } = new(random);
+
+    /// <summary>Null while it is down.</summary>
+    public Process? Process { get; set; }
+
+    /// <summary>Bonds exist between places of one side only.</summary>
+    public int Side { get; set; }
+
+    /// <summary>Why it may end: its disk is an old copy.</summary>
+    public bool IsCopy { get; set; }
+
+    /// <summary>Why it may begin anew: a bit on its disk was flipped.</summary>
+    public bool IsFlipped { get; set; }
+
+    /// <summary>The disk is gone, and an empty one is there.</summary>
+    public void Wipe() => (Disk, IsCopy, IsFlipped) = (new FakeDisk(random), false, false);
+
+    /// <summary>A disk with what this one has now.</summary>
+    public FakeDisk Copy()
+    {
+        var copy = new FakeDisk(random);
+        foreach (var name in Disk.Root.List())
+        {
+            using var from = Disk.Root.OpenFile(name);
+            using var to = copy.Root.CreateFile(name);
+            var bytes = new byte[from.Length];
+            from.Read(0, bytes);
+            to.Write(0, bytes);
+            to.Flush();
+        }
+
+        copy.Root.FlushNames();
+        return copy;
+    }
+
+    public override string ToString() => $"n{index} side {Side} {Process?.ToString() ?? "down"}";
+}

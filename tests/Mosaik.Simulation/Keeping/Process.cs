@@ -1,0 +1,164 @@
+using System.Text;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Simulation.Raft.Cluster;
+
+namespace Mosaik.Simulation.Keeping;
+
+/// <summary>One life of a member: a core and its journal, driven in the order that both ask of their owner.</summary>
+internal sealed class Process : IStateStore
+{
+    private readonly DisksWorld _world;
+    private readonly EventLoop _loop;
+    private readonly JournalCore _journal;
+    private readonly Queue<Action> _inputs = new();
+    private TimeSpan _wakesAt = TimeSpan.MaxValue;
+    private bool _isHeld;
+
+    public Process(DisksWorld world, Place place, OpenedJournal opened)
+    {
+        (_world, _loop, Place) = (world, world.Loop, place);
+        var plan = world.Plan;
+        Settings = new RaftSettings
+        {
+            Self = place.Peer,
+            Incarnation = plan.IsMajority ? opened.Files.Incarnation : Incarnation.Random(world.Random),
+            Voters = plan.Voters,
+            Members = plan.Members,
+            IsDurable = plan.IsMajority,
+            MayFound = !opened.IsRenewed,
+            BootstrapDelay = TimeSpan.FromSeconds(1),
+            ElectionTimeoutJitter = TimeSpan.FromSeconds(1),
+            VoterReplacementDelay = TimeSpan.FromSeconds(4),
+            ReplayBatchSize = 7,
+        };
+        var sync = plan.Tail is { } tail ? new StateScheme(this) { TailEntries = tail } : null;
+        _journal = new JournalCore(opened, new JournaledLog(opened.Log), sync?.State, plan.IsMajority, plan.Limits);
+        Core = new RaftCore(Settings, _journal.Log, Machine, world.Random, sync);
+        opened.Load(sync?.State);
+        Core.Start(opened.Memory, _loop.Now, Effects);
+    }
+
+    public Place Place { get; }
+
+    public RaftSettings Settings { get; }
+
+    public GroupMember Member => Settings.Member;
+
+    public JournalMachine Machine { get; } = new();
+
+    public RaftCore Core { get; }
+
+    public ILogStore Log => _journal.Log;
+
+    public RaftEffects Effects { get; } = new();
+
+    /// <summary>Its bonds by their numbers: who is at the other end.</summary>
+    public SortedDictionary<long, Wire> Bonds { get; } = [];
+
+    public bool IsAlive => Place.Process == this;
+
+    /// <summary>Whether all that it knows is on its disk, with an empty batch behind it.</summary>
+    public bool IsSettled => _journal.IsSettled(Core);
+
+    /// <summary>Something for the core: at once, unless it has to wait for the disk.</summary>
+    public void Give(Action input)
+    {
+        _inputs.Enqueue(input);
+        Turn();
+    }
+
+    public void Turn()
+    {
+        if (!IsAlive)
+            return;
+        try
+        {
+            _journal.Advance(Core, _loop.Now, Effects);
+            if (!_isHeld && !_journal.IsBacklogged)
+            {
+                while (_inputs.TryDequeue(out var input))
+                    input();
+                Core.Advance(_loop.Now, Effects);
+            }
+
+            Core.Flush(_loop.Now, Effects);
+            _journal.Plan(Core, _loop.Now);
+        }
+        catch (IOException error)
+        {
+            _world.OnFailed(Place, error);
+            return;
+        }
+
+        while (_journal.Jobs.TryDequeue(out var job))
+            Run(job);
+        _isHeld = _journal.Holds(Core);
+        if (!_isHeld)
+            _world.CarryOut(this);
+        WakeLater();
+    }
+
+    public override string ToString() => $"{Member} {Core.Role} t{Core.Term} {(Core.Online ? "online" : "offline")} last {Core.LogPosition} "
+        + $"stored {Core.Stored} committed {Core.Committed} roster {string.Join(' ', Core.RosterInForce)}{(_isHeld ? " held" : "")}";
+
+    ISavedState IKeptState.Save() => new Saved(new Queue<string[]>(Machine.Save().Chunk(10)));
+
+    void IStateStore.Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) =>
+        Machine.Load(pieces.SelectMany(static piece => Encoding.UTF8.GetString(piece.Span).Split('\n')));
+
+    // The work is done at some moment of its time, and the loop hears of it later.
+    private void Run(DiskJob job) => _loop.Schedule(_loop.Now + _world.DiskTime(), () =>
+    {
+        if (!IsAlive)
+            return;
+        job.Run();
+        _loop.Schedule(_loop.Now + (_world.DiskTime() / 4), () =>
+        {
+            job.IsDone = true;
+            Turn();
+        });
+    });
+
+    private void WakeLater()
+    {
+        var next = _journal.NextDeadline(Core);
+        if (!_isHeld && !_journal.IsBacklogged)
+            next = _inputs.Count > 0 ? _loop.Now : Core.NextDeadline < next ? Core.NextDeadline : next;
+        if (next >= _wakesAt)
+            return;
+        _wakesAt = next;
+        _loop.Schedule(next, () =>
+        {
+            if (_wakesAt != next)
+                return;
+            _wakesAt = TimeSpan.MaxValue;
+            Turn();
+        });
+    }
+
+    private sealed class Saved(Queue<string[]> pieces) : ISavedState
+    {
+        public SavedPiece TakeNext(out ReadOnlyMemory<byte> piece)
+        {
+            piece = pieces.TryDequeue(out var lines) ? Encoding.UTF8.GetBytes(string.Join('\n', lines)) : default;
+            return lines is null ? SavedPiece.End : SavedPiece.Piece;
+        }
+
+        public void Dispose() => pieces.Clear();
+    }
+}
+
+/// <summary>One direction of a bond.</summary>
+internal sealed class Wire(Process to, long number)
+{
+    public Process To => to;
+
+    /// <summary>By which both ends know it.</summary>
+    public long Number => number;
+
+    /// <summary>When the last message arrives.</summary>
+    public TimeSpan BusyUntil { get; set; }
+}

@@ -1,0 +1,90 @@
+using Mosaik.Collections;
+using Mosaik.Groups;
+
+namespace Mosaik.Tests.Groups.Keeping;
+
+/// <summary>Collections of nodes that have a data directory.</summary>
+public sealed class StoredCollectionTests : IDisposable
+{
+    private const int Writes = 60;
+
+    private readonly StoredWorld _stored = new();
+
+    public void Dispose() => _stored.Dispose();
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void Every_kind_comes_back_from_its_saved_state(bool isMajority) => _stored.Run(async () =>
+    {
+        var options = new CollectionOptions { Safety = isMajority ? Safety.Majority(1) : Safety.Available };
+        var host = (await _stored.StartAsync(1))[0];
+        var all = await OpenAsync(host.Node.Collections, options);
+        await all.Once.WriteAsync("first");
+        for (var i = 0; i < Writes; i++)
+        {
+            await all.Map.SetAsync($"key {i}", new string('v', i * 100));
+            await all.Vec.PushFrontAsync(i % 7);
+            await all.Set.AddAsync(i);
+            await all.Queue.SetAsync(-i, $"job {i}", i);
+            await all.Register.WriteAsync($"value {i}");
+            await all.Once.WriteAsync("later");
+            await _stored.World.DelayAsync(0.03);
+        }
+
+        var (before, revision) = (all.ToString(), all.Map.Revision);
+        await _stored.CutAsync(host);
+        var groups = host.Disk!.Root.Open("groups");
+        Assert.Equal(6, groups.ListFolders().Count(name => groups.Open(name).List().Any(static n => n.EndsWith(".state", StringComparison.Ordinal))));
+        await _stored.StartAsync(host);
+        all = await OpenAsync(host.Node.Collections, options);
+        await _stored.World.DelayAsync(1);
+        Assert.Equal(before, all.ToString());
+        Assert.Equal(revision, all.Map.Revision);
+    });
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void What_a_late_member_has_fetched_is_on_its_own_disk(bool isMajority) => _stored.Run(async () =>
+    {
+        var options = new CollectionOptions
+        {
+            Safety = isMajority ? Safety.Majority(1) : Safety.Available,
+            Sync = new SnapshotSyncOptions { RetainedWrites = 2 },
+        };
+        var hosts = await _stored.StartAsync(2);
+        var map = hosts[0].Node.Collections.Map<int, int>("squares", options);
+        await map.When.Online();
+        for (var i = 0; i < Writes; i++)
+            await map.SetAsync(i, i * i);
+        var late = hosts[1].Node.Collections.MapReader<int, int>("squares", options);
+        await _stored.MeetAsync();
+        await late.When.Online();
+        await map.SetAsync(Writes, 0);
+        await _stored.World.DelayAsync(2);
+        await _stored.CutAsync(hosts);
+
+        // Reading needs nobody else.
+        await _stored.StartAsync(hosts[1]);
+        late = hosts[1].Node.Collections.MapReader<int, int>("squares", options);
+        await _stored.World.UntilAsync(() => late.Count == Writes + 1, 1, "the map is read");
+        Assert.Equal(49, late[7]);
+    });
+
+    private static async Task<AllKinds> OpenAsync(NetworkCollections collections, CollectionOptions options)
+    {
+        var all = new AllKinds(
+            collections.Map<string, string>("map", options), collections.Vec<int>("vec", options), collections.Set<int>("set", options),
+            collections.PriorityQueue<int, string, int>("queue", options: options), collections.Register<string>("register", options),
+            collections.Once<string>("once", options));
+        foreach (var when in new[] { all.Map.When, all.Vec.When, all.Set.When, all.Queue.When, all.Register.When, all.Once.When })
+            await when.Online();
+        return all;
+    }
+
+    private sealed record AllKinds(
+        Map<string, string> Map, Vec<int> Vec, Set<int> Set, PriorityQueue<int, string, int> Queue, Register<string> Register, Once<string> Once)
+    {
+        public override string ToString() =>
+            string.Join('|', string.Join(',', Map), string.Join(',', Vec), string.Join(',', Set), string.Join(',', Queue), Register.Value, Once.Value);
+    }
+}

@@ -1,0 +1,359 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+using LinesGroup = Mosaik.Groups.Group<string, Mosaik.Groups.Unit, string>;
+
+namespace Mosaik.Tests.Groups.Keeping;
+
+/// <summary>Groups of nodes that have a data directory.</summary>
+public sealed class StoredGroupTests : IDisposable
+{
+    private static readonly GroupOptions Three = GroupOptions.Replicas(3);
+
+    private readonly StoredWorld _stored = new();
+    private readonly List<string> _written = [];
+
+    private GroupWorld World => _stored.World;
+
+    public void Dispose() => _stored.Dispose();
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void What_was_acknowledged_outlives_power_cuts_of_all_and_the_folder_stays_small(bool saves) => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(3);
+        var groups = await _stored.JoinAsync(hosts, Three, saves);
+        await _stored.CompleteAsync(groups);
+        var (voters, id) = (groups[0].Voters, groups[0].Id);
+        for (var round = 0; round < 3; round++)
+        {
+            await WriteAsync(groups[round], 70);
+            await _stored.CutAsync(hosts);
+            groups = await RestartAsync(hosts, Three, saves);
+            await _stored.HasAsync(_written, groups);
+        }
+
+        Assert.Equal(voters, groups[0].Voters);
+        Assert.All(groups, static group => Assert.True(group.IsDurable));
+
+        // A block for each flush would be more than 210 of them.
+        Assert.All(hosts, host => Assert.InRange(host.Disk!.Used, 0, 110 * JournalBlock.Size));
+        Assert.Equal(2, hosts[0].FolderOf(id).List().Count(static name => name.EndsWith(".state", StringComparison.Ordinal)));
+    });
+
+    [Fact]
+    public void A_write_is_acknowledged_after_the_flush() => _stored.Run(async () =>
+    {
+        var (_, groups) = await ClusterAsync();
+        await World.DelayAsync(3);
+        _stored.Latency = 0.7;
+        var start = World.Now;
+        await groups[0].ExecuteAsync("slow");
+        Assert.InRange((World.Now - start).TotalSeconds, 0.7, 1.0);
+    });
+
+    [Fact]
+    public void A_call_that_is_repeated_after_a_restart_of_all_is_executed_once() => _stored.Run(async () =>
+    {
+        var options = Three with { RepeatableCalls = true };
+        var (hosts, groups) = await ClusterAsync(options, saves: true);
+        await groups[0].ExecuteOnceAsync("once", UniqueId.From("order 1"));
+        _written.Add("once");
+        await WriteAsync(groups[0], 60);
+        await _stored.CutAsync(hosts);
+        groups = await RestartAsync(hosts, options, saves: true);
+        await _stored.CompleteAsync(groups);
+        await groups[1].ExecuteOnceAsync("once", UniqueId.From("order 1"));
+        await _stored.HasAsync(_written, groups);
+    });
+
+    [Fact]
+    public void A_running_group_becomes_durable_by_a_rolling_restart() => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await ClusterAsync(Three with { IsStored = false });
+        for (var i = 0; i < hosts.Length; i++)
+        {
+            await WriteAsync(groups[i], 3);
+            Assert.False(groups[i].IsDurable);
+            await _stored.StopAsync(hosts[i]);
+            groups[i] = (await RestartAsync([hosts[i]], Three))[0];
+            await _stored.CompleteAsync(groups);
+        }
+
+        Assert.All(groups, static group => Assert.True(group.IsDurable));
+        await _stored.CutAsync(hosts);
+        await _stored.HasAsync(_written, await RestartAsync(hosts, Three));
+    });
+
+    [Fact]
+    public void A_machine_that_is_joined_again_at_once_begins_with_what_its_folder_has() => _stored.Run(async () =>
+    {
+        var (node, machine) = ((await _stored.StartAsync(1))[0].Node, new Lines(saves: true));
+        var group = node.Groups.Join(StoredWorld.Key, machine, GroupOptions.Replicas(1));
+        await _stored.CompleteAsync(group);
+        await WriteAsync(group, 50);
+        await group.DisposeAsync();
+        group = node.Groups.Join(StoredWorld.Key, machine, GroupOptions.Replicas(1));
+        await _stored.HasAsync(_written, group);
+
+        // The folder is still in use then.
+        var leaving = group.DisposeAsync();
+        await _stored.HasAsync(_written, node.Groups.Join(StoredWorld.Key, new Lines(saves: true), GroupOptions.Replicas(1)));
+        await leaving;
+    });
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void A_disk_that_is_lost_or_damaged_is_a_new_member(bool isDamaged) => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await ClusterAsync();
+        await WriteAsync(groups[0], 5);
+        var (before, folder) = (groups[0].Voters, hosts[2].FolderOf(groups[0].Id));
+        await _stored.CutAsync(hosts);
+        if (isDamaged)
+            Damage(folder);
+        else
+            hosts[2].Disk = _stored.NewDisk();
+        groups = await RestartAsync(hosts, Three);
+        await _stored.HasAsync(_written, groups);
+        Assert.Equal(2, groups[0].Voters.Intersect(before).Count());
+        Assert.Equal(isDamaged, hosts[2].Log.Lines.Exists(static line => line.Id == 4102));
+        Assert.Equal(isDamaged, folder.List().Contains("0000000000000001.log.damaged"));
+    });
+
+    [Fact]
+    public void Damaged_members_never_begin_the_group_anew() => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await ClusterAsync();
+        await WriteAsync(groups[0], 5);
+        await _stored.CutAsync(hosts);
+        foreach (var host in hosts)
+            Damage(host.FolderOf(groups[0].Id));
+        for (var start = 0; start < 2; start++)
+        {
+            groups = await RestartAsync(hosts, Three);
+            await World.DelayAsync(30);
+            Assert.All(groups, static group => Assert.Contains("must not begin it anew", group.MissingVoters, StringComparison.Ordinal));
+            await _stored.CutAsync(hosts);
+        }
+    });
+
+    [Theory]
+    [InlineData(StorageProblem.Damaged), InlineData(StorageProblem.NewerFormat)]
+    public void The_only_voter_leaves_a_folder_that_it_cannot_use_as_it_is(StorageProblem problem) => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await ClusterAsync(GroupOptions.Replicas(1), count: 1);
+        await WriteAsync(groups[0], 3);
+        await _stored.StopAsync(hosts[0]);
+        var folder = hosts[0].FolderOf(groups[0].Id);
+        if (problem == StorageProblem.Damaged)
+            Damage(folder);
+        else
+            TextFile.WriteText(folder, "group", "format: 2\n");
+        var names = folder.List().Where(static name => !name.EndsWith(".tmp", StringComparison.Ordinal)).ToArray();
+        var error = await _stored.FailureAsync((await RestartAsync(hosts, GroupOptions.Replicas(1)))[0]);
+        Assert.Equal(problem, error.Problem);
+        Assert.Contains(groups[0].Id.ToString(), error.Path, StringComparison.Ordinal);
+        Assert.Equal(names, folder.List().Intersect(names));
+    });
+
+    [Fact]
+    public void Two_lost_disks_of_three_are_named_and_one_member_can_go_on() => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await ClusterAsync();
+        await WriteAsync(groups[0], 5);
+        foreach (var host in hosts)
+            host.Key = SecretKey.Parse(TextFile.ReadText(host.Disk!.Root, "key")!.Trim());
+        await World.DelayAsync(1);
+        await _stored.CutAsync(hosts);
+        (hosts[1].Disk, hosts[2].Disk) = (_stored.NewDisk(), _stored.NewDisk());
+        groups = await RestartAsync(hosts, Three);
+        await World.DelayAsync(20);
+        Assert.StartsWith("2 of 3 voters have lost their memory", groups[0].MissingVoters, StringComparison.Ordinal);
+
+        await _stored.StopAsync(hosts[0]);
+        var folder = hosts[0].FolderOf(groups[0].Id);
+        var opened = new GroupFolder(folder, groups[0].Id, GroupFile.Read(folder)!, 3)
+            .Open(new InMemoryLogStore(), mayRenew: false, Mosaik.Quic.RandomSource.Cryptographic, new SegmentSizes());
+        GroupFolder.Recover(opened, hosts[0].Key!.PeerId);
+        opened.Files.Dispose();
+        groups[0] = (await RestartAsync([hosts[0]], Three))[0];
+        await _stored.HasAsync(_written, groups);
+        Assert.Null(groups[0].MissingVoters);
+    });
+
+    [Fact]
+    public void A_folder_that_is_put_back_from_a_copy_is_refused_for_good() => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await ClusterAsync();
+        var copy = _stored.Copy(hosts[0].Disk!);
+        await WriteAsync(groups[0], 5);
+        await World.DelayAsync(3);
+        await _stored.CutAsync(hosts);
+        hosts[0].Disk = copy;
+        groups = await RestartAsync(hosts, Three);
+        Assert.Equal(StorageProblem.OldCopy, (await _stored.FailureAsync(groups[0])).Problem);
+        await World.UntilAsync(() => groups[1].IsOnline, 30, "the others go on");
+        await WriteAsync(groups[1], 1);
+
+        await _stored.StopAsync(hosts[0]);
+        await _stored.CutAsync(hosts[1..]);
+        Assert.Equal(StorageProblem.OldCopy, (await _stored.FailureAsync((await RestartAsync([hosts[0]], Three))[0])).Problem);
+    });
+
+    [Theory]
+    [InlineData(StorageProblem.Full), InlineData(StorageProblem.Failed)]
+    public void A_disk_that_fails_ends_the_group_on_its_node_only(StorageProblem problem) => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await ClusterAsync();
+        var (victim, leader) = (Array.FindIndex(groups, static g => !g.IsLeader), groups.Single(static g => g.IsLeader));
+        var other = hosts[victim].Node.Groups.Join(GroupKey.FromSecret("other"), new GroupOptions { IsStored = false });
+        await World.DelayAsync(3);
+        if (problem == StorageProblem.Full)
+            hosts[victim].Disk!.Capacity = 0;
+        else
+            hosts[victim].Disk!.FailsNextFlush = true;
+        await WriteAsync(leader, 40);
+        Assert.Equal(problem, (await _stored.FailureAsync(groups[victim])).Problem);
+        Assert.Equal(GroupState.Running, other.State);
+
+        hosts[victim].Disk!.Capacity = long.MaxValue;
+        var voters = leader.Voters;
+        groups[victim] = (await _stored.JoinAsync([hosts[victim]], Three))[0];
+        await _stored.HasAsync(_written, groups);
+        Assert.Equal(voters, leader.Voters);
+    });
+
+    [Fact]
+    public void A_flush_that_never_ends_ends_the_group_and_its_calls() => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await ClusterAsync(GroupOptions.Replicas(1), count: 1);
+        await World.DelayAsync(3);
+        _stored.Latency = 100;
+        var ended = await Assert.ThrowsAsync<GroupTerminatedException>(async () => await groups[0].ExecuteAsync("never"));
+        Assert.Equal((OfflineOutcome.Unknown, StorageProblem.Failed), (ended.Outcome, ((StorageException)ended.InnerException!).Problem));
+        Assert.Contains(hosts[0].Log.Lines, static line => line.Id == 4105);
+        await World.DelayAsync(100);
+    });
+
+    [Theory]
+    [InlineData(5, null), InlineData(4, null), InlineData(7, 7)]
+    public void Any_number_of_equal_members_found_one_group_and_spares_step_in(int count, int? members) => _stored.Run(async () =>
+    {
+        var options = new GroupOptions { Safety = members is { } most ? Safety.Majority(3, most) : Safety.Majority(3) };
+        var (hosts, groups) = await ClusterAsync(options, count);
+        await WriteAsync(groups[^1], 3);
+        Assert.All(groups, group => Assert.Equal(groups[0].Voters, group.Voters));
+        var lost = Array.FindIndex(hosts, host => host.Node.Local.Id == groups[0].Voters[0].PeerId);
+        await _stored.CutAsync(hosts[lost]);
+        await World.DelayAsync(45);
+        await _stored.HasAsync(_written, [.. groups.Where((_, i) => i != lost)]);
+    });
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void Members_that_may_not_found_wait_for_the_data(bool isMajority) => _stored.Run(async () =>
+    {
+        var options = isMajority ? Three : new GroupOptions();
+        var hosts = await _stored.StartAsync(3);
+        var groups = await _stored.JoinAsync(hosts, options with { MayFound = false });
+        await World.DelayAsync(30);
+        Assert.All(groups, static group => Assert.Null(group.Leader));
+        foreach (var group in groups)
+            await group.DisposeAsync();
+        groups = await _stored.JoinAsync(hosts, options);
+        await _stored.CompleteAsync(groups);
+        await WriteAsync(groups[0], 3);
+        await World.DelayAsync(1);
+        await _stored.CutAsync(hosts);
+        await _stored.HasAsync(_written, await RestartAsync(hosts, options with { MayFound = false }));
+    });
+
+    [Fact]
+    public void Strict_has_the_voters_that_it_names_and_no_others() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(4);
+        PeerId[] named = [.. hosts[..3].Select(static host => host.Node.Local.Id).Order()];
+        var options = new GroupOptions { Safety = Safety.Strict(named) };
+        Assert.Throws<MosaikConfigurationException>(() => hosts[0].Node.Groups.Join(StoredWorld.Key, options with { IsStored = false }));
+        var groups = await _stored.JoinAsync(hosts[1..], options);
+        await World.DelayAsync(20);
+        Assert.Equal("2 of the 3 voters are there that the group needs to begin", groups[0].MissingVoters);
+        groups = [.. await _stored.JoinAsync(hosts[..1], options), .. groups];
+        await _stored.CompleteAsync(groups);
+        await WriteAsync(groups[3], 3);
+        await _stored.StopAsync(hosts[0]);
+        await World.DelayAsync(60);
+        Assert.Equal(named, groups[3].Voters.Select(static voter => voter.PeerId));
+        await _stored.CutAsync(hosts[1..]);
+        await _stored.HasAsync(_written, await RestartAsync(hosts, options));
+    });
+
+    [Fact]
+    public void In_Available_the_stalest_member_waits_for_the_others_and_in_the_end_goes_on_alone() => _stored.Run(async () =>
+    {
+        var options = new GroupOptions();
+        var (hosts, groups) = await ClusterAsync(options);
+        await WriteAsync(groups[0], 3);
+        await _stored.StopAsync(hosts[0]);
+        await World.DelayAsync(5);
+        await WriteAsync(groups[1], 3);
+        await _stored.StopAsync(hosts[1]);
+        await _stored.StopAsync(hosts[2]);
+
+        var stale = (await RestartAsync(hosts[..1], options))[0];
+        await World.DelayAsync(20);
+        Assert.False(stale.IsOnline);
+        groups = [stale, .. await RestartAsync(hosts[1..], options)];
+        await _stored.CompleteAsync(groups);
+        await WriteAsync(stale, 1);
+        await _stored.HasAsync(_written, groups);
+
+        await World.DelayAsync(2);
+        await _stored.CutAsync(hosts);
+        var start = World.Now;
+        await _stored.HasAsync(_written, await RestartAsync(hosts[..1], options));
+        Assert.InRange((World.Now - start).TotalSeconds, 30, 35);
+    });
+
+    [Fact]
+    public void A_changed_machine_begins_empty_and_says_where_the_old_data_is() => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await ClusterAsync(new GroupOptions(), count: 1);
+        await _stored.StopAsync(hosts[0]);
+        await _stored.CompleteAsync(await RestartAsync(hosts, new GroupOptions(), saves: true));
+        Assert.Contains(groups[0].Id.ToString(), hosts[0].Log.Lines.Single(static line => line.Id == 4104).Text, StringComparison.Ordinal);
+    });
+
+    private static void Damage(Mosaik.Storage.IDisk folder)
+    {
+        using var file = folder.OpenFile("0000000000000001.log");
+        file.Write(JournalBlock.Size + 32, "x"u8);
+        file.Flush();
+    }
+
+    private async Task<(StoredWorld.Host[] Hosts, LinesGroup[] Groups)> ClusterAsync(GroupOptions? options = null, int count = 3, bool saves = false)
+    {
+        var hosts = await _stored.StartAsync(count);
+        var groups = await _stored.JoinAsync(hosts, options ?? Three, saves);
+        await _stored.CompleteAsync(groups);
+        return (hosts, groups);
+    }
+
+    private async Task<LinesGroup[]> RestartAsync(StoredWorld.Host[] hosts, GroupOptions options, bool saves = false)
+    {
+        foreach (var host in hosts)
+            await _stored.StartAsync(host);
+        return await _stored.JoinAsync(hosts, options, saves);
+    }
+
+    private async Task WriteAsync(LinesGroup group, int count)
+    {
+        for (var i = 0; i < count; i++)
+        {
+            _written.Add($"line {_written.Count}");
+            await group.ExecuteAsync(_written[^1]);
+        }
+    }
+}

@@ -1,0 +1,175 @@
+using System.Text;
+using Mosaik.Groups;
+using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Primitives;
+using Mosaik.Simulation.Disks;
+using Mosaik.Storage;
+using Mosaik.Testing;
+using Mosaik.Tests.Networking;
+using LinesGroup = Mosaik.Groups.Group<string, Mosaik.Groups.Unit, string>;
+
+namespace Mosaik.Tests.Groups.Keeping;
+
+/// <summary>Whole nodes under virtual time, each with a disk in memory that outlives its processes.</summary>
+internal sealed class StoredWorld : IDisposable
+{
+    public static readonly GroupKey Key = GroupKey.FromSecret("lines");
+
+    private static readonly JournalLimits Small = new()
+    {
+        Segments = new(8 * JournalBlock.Size, 16 * JournalBlock.Size),
+        SaveAfterBytes = 20 * JournalBlock.Size,
+    };
+
+    private readonly SimulationRandom _random = new(7);
+    private readonly List<Host> _hosts = [];
+
+    public GroupWorld World { get; } = new();
+
+    /// <summary>How long a job of a disk takes, in seconds.</summary>
+    public double Latency { get; set; } = 0.002;
+
+    public void Run(Func<Task> scenario) => World.Run(scenario);
+
+    public void Dispose() => World.Dispose();
+
+    public FakeDisk NewDisk() => new(_random);
+
+    public async Task<Host[]> StartAsync(int count)
+    {
+        Host[] hosts = [.. Enumerable.Range(0, count).Select(_ => new Host { Disk = NewDisk() })];
+        _hosts.AddRange(hosts);
+        foreach (var host in hosts)
+            await StartAsync(host);
+        return hosts;
+    }
+
+    /// <summary>Starts a process, which gets to know those that run.</summary>
+    public async Task StartAsync(Host host)
+    {
+        var disk = new DiskSetup { Disk = host.Disk?.Root, Limits = Small, Latency = () => World.DelayAsync(Latency) };
+        host.Running = await World.Discovery.StartAsync(configure: o => o with { SecretKey = host.Key, Disk = disk, LoggerFactory = host.Log });
+        await MeetAsync();
+    }
+
+    public Task MeetAsync() => World.DiscoverAsync([.. _hosts.Select(static h => h.Running).OfType<Network>()]);
+
+    /// <summary>The power goes, for all at the same moment.</summary>
+    public async Task CutAsync(params Host[] hosts)
+    {
+        foreach (var host in hosts)
+        {
+            host.Disk?.OperationsLeft = 0;
+            World.Transports.Crash(GroupWorld.HostOf(host.Node));
+            host.Node.Abort();
+        }
+
+        foreach (var host in hosts)
+        {
+            await StopAsync(host);
+            host.Disk?.OperationsLeft = int.MaxValue;
+            host.Disk?.Cut();
+        }
+    }
+
+    public async Task StopAsync(Host host)
+    {
+        await host.Node.DisposeAsync();
+        host.Running = null;
+    }
+
+    public async Task<LinesGroup[]> JoinAsync(IEnumerable<Host> hosts, GroupOptions options, bool saves = false)
+    {
+        LinesGroup[] groups = [.. hosts.Select(host => host.Node.Groups.Join(Key, new Lines(saves), options))];
+        await MeetAsync();
+        return groups;
+    }
+
+    public Task CompleteAsync(params LinesGroup[] groups) =>
+        World.UntilAsync(() => groups.All(static g => g.When.RosterComplete().IsMet), 60, "the roster is complete");
+
+    /// <summary>All have exactly these lines.</summary>
+    public async Task HasAsync(IEnumerable<string> lines, params LinesGroup[] groups)
+    {
+        await CompleteAsync(groups);
+        foreach (var group in groups)
+            Assert.Equal(string.Join('\n', lines), (await group.QueryAsync(default, Consistency.Strong)).Result);
+    }
+
+    /// <summary>Why a group has ended.</summary>
+    public async Task<StorageException> FailureAsync(LinesGroup group)
+    {
+        var ended = await Assert.ThrowsAsync<GroupTerminatedException>(() => group.Completion.WaitAsync(TimeSpan.FromSeconds(90), World.Time));
+        return Assert.IsType<StorageException>(ended.InnerException);
+    }
+
+    /// <summary>A disk with the files that another has now.</summary>
+    public FakeDisk Copy(FakeDisk disk)
+    {
+        var copy = NewDisk();
+        Copy(disk.Root, copy.Root);
+        return copy;
+    }
+
+    private static void Copy(IDisk from, IDisk to)
+    {
+        foreach (var name in from.List())
+        {
+            using var source = from.OpenFile(name);
+            using var target = to.CreateFile(name);
+            var bytes = new byte[source.Length];
+            source.Read(0, bytes);
+            target.Write(0, bytes);
+            target.Flush();
+        }
+
+        to.FlushNames();
+        foreach (var folder in from.ListFolders())
+            Copy(from.Open(folder), to.Open(folder));
+    }
+
+    /// <summary>Where a node runs.</summary>
+    internal sealed class Host
+    {
+        public FakeDisk? Disk { get; set; }
+
+        /// <summary>Null = that of the disk.</summary>
+        public SecretKey? Key { get; set; }
+
+        public ListLogger Log { get; } = new();
+
+        public Network? Running { get; set; }
+
+        public Network Node => Running ?? throw new InvalidOperationException("It is down.");
+
+        public IDisk FolderOf(GroupId group) => Disk!.Root.Open(DataFolder.GroupsName).Open(group.ToString());
+    }
+}
+
+/// <summary>A machine that keeps its commands, and can save them or not.</summary>
+[WireName("lines")]
+internal sealed class Lines(bool saves) : IStateMachine<string, Unit, string>, ISnapshotable, IResettable
+{
+    private readonly List<string> _all = [];
+
+    public UniqueId Signature { get; } = UniqueId.From("lines v1");
+
+    public IStateSync StateSync { get; } = saves ? new SnapshotSync(typeof(Lines)) { RetainedCommands = 5 } : new LogReplaySync(typeof(Lines));
+
+    public void Apply(string command, in ApplyContext context) => _all.Add(command);
+
+    public string Query(Unit query) => string.Join('\n', _all);
+
+    public IEnumerable<ReadOnlyMemory<byte>> Save() =>
+        _all.ToArray().Chunk(7).Select(static lines => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(string.Join('\n', lines)));
+
+    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+    {
+        _all.Clear();
+        foreach (var piece in pieces)
+            _all.AddRange(Encoding.UTF8.GetString(piece.Span).Split('\n'));
+    }
+
+    public void Reset() => _all.Clear();
+}
