@@ -1,4 +1,5 @@
 using Mosaik.Simulation.Collections;
+using Mosaik.Simulation.Collections.Splits;
 using Mosaik.Simulation.Discovery;
 using Mosaik.Simulation.Groups;
 using Mosaik.Simulation.Journal;
@@ -20,7 +21,7 @@ internal static class Worlds
     private static readonly IWorld[] Variants =
     [
         new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true), new CollectionsWorldKind(CollectionsVariant.Founding),
-        new CollectionsWorldKind(CollectionsVariant.Plain),
+        new CollectionsWorldKind(CollectionsVariant.Plain), new SplitsWorldKind(),
     ];
 
     /// <summary>The world of a name.</summary>
