@@ -39,7 +39,7 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
         for (var i = 0; i < commands.Length; i++)
         {
             var asked = core.Apply(commands[i]);
-            History?.OnCommand(commands[i], asked, core);
+            History?.OnCommand(commands[i], index, asked, core);
 
             // The state right after the request, whatever else is in the batch: so all members offer the same.
             if (asked is { } request && request.Requester != self && (clock() - request.RequestedAt).Duration() <= replayGuard)

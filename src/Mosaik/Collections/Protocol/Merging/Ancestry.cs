@@ -14,7 +14,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 internal sealed class Ancestry
 {
     private const int MaxTerms = 256;
-    private const int MaxLength = 2 + (MaxTerms * 20) + (2 * VersionVector.MaxLength);
+    private const int MaxLength = 2 + (MaxTerms * 20) + (2 * VersionVector.MaxLength) + 10;
 
     // The last entry of each term, ascending. Begins with the place before the first entry, as long as it is known from there on.
     private readonly List<LogCursor> _ends;
@@ -29,6 +29,9 @@ internal sealed class Ancestry
 
     /// <summary>Those that somebody has begun to merge.</summary>
     public VersionVector Claimed { get; private set; } = new();
+
+    /// <summary>Where the last marker is in the own log; 0 = there is none.</summary>
+    public ulong LastMarker { get; private set; }
 
     /// <summary>That of a history of which nothing is known before an entry.</summary>
     public static Ancestry Since(LogCursor first) => new([first]);
@@ -49,7 +52,8 @@ internal sealed class Ancestry
         }
 
         return VersionVector.Read(ref reader) is { } merged && VersionVector.Read(ref reader) is { } claimed
-            ? new Ancestry(ends) { Merged = merged, Claimed = claimed }
+            && reader.TryReadUInt64(out var lastMarker)
+            ? new Ancestry(ends) { Merged = merged, Claimed = claimed, LastMarker = lastMarker }
             : null;
     }
 
@@ -73,8 +77,9 @@ internal sealed class Ancestry
     }
 
     /// <summary>A marker is in the log.</summary>
-    public void Note(MergeMarker marker)
+    public void Note(MergeMarker marker, ulong index)
     {
+        LastMarker = index;
         if (marker.Kind == MergeMarkerKind.Done)
             Merged = VersionVector.Union(Merged, marker.Entries);
         else
@@ -84,7 +89,7 @@ internal sealed class Ancestry
     /// <summary>A copy that goes on to an entry, and no further.</summary>
     public Ancestry At(LogCursor last)
     {
-        var copy = new Ancestry([.. _ends]) { Merged = Merged, Claimed = Claimed };
+        var copy = new Ancestry([.. _ends]) { Merged = Merged, Claimed = Claimed, LastMarker = LastMarker };
         copy.Advance(last);
         return copy;
     }
@@ -129,6 +134,7 @@ internal sealed class Ancestry
             end.Write(ref writer);
         Merged.Write(ref writer);
         Claimed.Write(ref writer);
+        writer.WriteUInt64(LastMarker);
         return bytes.AsMemory(0, writer.Position);
     }
 }

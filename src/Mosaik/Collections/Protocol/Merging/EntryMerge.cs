@@ -56,7 +56,7 @@ internal sealed class EntryMerge(CollectionCore rules, PeerId self, MergeScope s
         }
 
         // Changed and changed back here, and another member has brought the first change.
-        foreach (var key in Scope.IsClaimed ? replay.Outdated : [])
+        foreach (var key in Scope.IsClaimed || Scope.IsCrossed ? replay.Outdated : [])
         {
             if (Rules.Find(mine, key) is var item && StoredItem.AreSame(item, Rules.Find(replay.Base, key)))
                 Plan(key, item, written);
@@ -134,7 +134,7 @@ internal sealed class EntryMerge(CollectionCore rules, PeerId self, MergeScope s
             var (now, wanted) = (Rules.Find(_items, key), Rules.Find(key));
             if (StoredItem.AreSame(now, wanted))
                 continue;
-            commands.Add(Rules.Exchange(now, wanted));
+            commands.Add(MergeMarker.Sign(Rules.Exchange(now, wanted)));
             bytes += commands[^1].Length;
             _sent.Add(key);
         }

@@ -29,7 +29,7 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
     public bool IsMerging => _merge is { IsOver: false };
 
     /// <summary>A command was applied to the replica's core.</summary>
-    public void OnCommand(byte[] command, SnapshotRequest? request, CollectionCore core)
+    public void OnCommand(byte[] command, ulong index, SnapshotRequest? request, CollectionCore core)
     {
         _bytes += command.Length;
         if (request is null)
@@ -39,7 +39,7 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
         }
         else if (MergeMarker.Of(request.Value, command) is { } marker)
         {
-            Ancestry.Note(marker);
+            Ancestry.Note(marker, index);
             _merge?.OnMarker(marker, Ancestry.Merged);
         }
     }
@@ -76,12 +76,13 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
 
         // Where terms do not name entries nobody can say what is merged already.
         var told = host.IsMixed ? null : theirs;
-        var unfinished = _merge is not null && told?.Merged.Covers(_merge.Scope.Lost) != true ? _merge : null;
-        var scope = ScopeOf(parting, founding, told, lineage, unfinished, isCertain || kept is null);
+        var known = told is null ? new VersionVector() : VersionVector.Union(told.Merged, told.After(default, lineage));
+        var unfinished = _merge is not null && !known.Covers(_merge.Scope.Lost) ? _merge : null;
+        var scope = ScopeOf(parting, founding, told, known, unfinished, isCertain || kept is null);
         var merged = Math.Max(parting.Value, told is null ? 0 : Ancestry.LastIn(told.Merged, founding));
         var core = rules();
         Merge merge = core is VecCore ? new ElementMerge(core, self, scope) : new EntryMerge(core, self, scope);
-        var replay = new Replay(rules(), parting.Value, merged, items);
+        var replay = new Replay(rules, parting.Value, merged, items, known);
         var steps = Compare(merge, replay, Checkpoints.From(parting.Value, host.Log, _state), items, unfinished);
         return new Installation(items, steps) { Ancestry = theirs, Shared = shared, Certain = certain, Merge = merge };
     }
@@ -118,14 +119,15 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
         return Show(state);
     }
 
-    private MergeScope ScopeOf(LogIndex parting, UniqueId? founding, Ancestry? theirs, UniqueId? lineage, Merge? unfinished, bool isCertain)
+    private MergeScope ScopeOf(LogIndex parting, UniqueId? founding, Ancestry? theirs, VersionVector known, Merge? unfinished, bool isCertain)
     {
         if (theirs is null)
-            return new MergeScope(new(), new(), IsClaimed: false, isCertain);
-        var known = VersionVector.Union(theirs.Merged, theirs.After(default, lineage));
+            return new MergeScope(new(), new(), IsClaimed: false, IsCrossed: false, isCertain);
         var lost = VersionVector.Union(Ancestry.Merged, unfinished?.Scope.Lost ?? new(), Ancestry.After(parting, founding)).Beyond(known);
         var touched = VersionVector.Union(Ancestry.Claimed.Beyond(Ancestry.Merged).Beyond(known), lost);
-        return new MergeScope(lost, touched, theirs.Claimed.Beyond(theirs.Merged).Overlaps(lost), isCertain);
+        var brought = VersionVector.Union(Ancestry.LastMarker > parting.Value ? Ancestry.Claimed : new(), unfinished?.Scope.Lost ?? new());
+        var isCrossed = brought.Overlaps(known) || brought.Overlaps(theirs.Claimed);
+        return new MergeScope(lost, touched, theirs.Claimed.Beyond(theirs.Merged).Overlaps(lost), isCrossed, isCertain);
     }
 
     private IEnumerable<int> Compare(Merge merge, Replay replay, List<Stretch> stretches, Tree<StoredItem> theirs, Merge? unfinished)

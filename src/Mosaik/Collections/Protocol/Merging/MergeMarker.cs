@@ -17,6 +17,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionVector Entries)
 {
     private const ulong EntriesType = 0x17;
+    private const byte Signature = 0x18;
 
     /// <summary>The marker that a request is; null for a true request.</summary>
     /// <param name="request">The request.</param>
@@ -35,6 +36,13 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionV
         var entries = reader.TryReadUInt64(out var type) && type == EntriesType ? VersionVector.Read(ref reader) : null;
         return new MergeMarker((MergeMarkerKind)seconds, request.Requester, entries ?? new VersionVector());
     }
+
+    /// <summary>A command with a byte behind it, which says that it belongs to the merge whose turn it is.</summary>
+    public static byte[] Sign(byte[] command) => [.. command, Signature];
+
+    /// <summary>Whether a command was made by <see cref="Sign"/>.</summary>
+    public static bool IsSigned(CollectionCore rules, ReadOnlySpan<byte> command) =>
+        command is [.. var unsigned, Signature] && rules.IsWellFormed(unsigned);
 
     /// <summary>The command.</summary>
     public byte[] Encode(CollectionCore rules)

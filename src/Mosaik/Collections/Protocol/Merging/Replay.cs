@@ -1,25 +1,31 @@
 using System.IO.Hashing;
 using Mosaik.Collections.Persistent;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>Goes through a history that ends once more, for the states that a merge compares with.</summary>
-/// <param name="rules">A core of its own.</param>
+/// <param name="newRules">Makes a core of the kind.</param>
 /// <param name="shared">The last entry that the other history has too.</param>
 /// <param name="merged">The last one whose changes it has: the same, unless another member has merged some.</param>
 /// <param name="theirs">The state of the other history.</param>
-internal sealed class Replay(CollectionCore rules, ulong shared, ulong merged, Tree<StoredItem> theirs)
+/// <param name="known">The entries whose changes it has.</param>
+internal sealed class Replay(Func<CollectionCore> newRules, ulong shared, ulong merged, Tree<StoredItem> theirs, VersionVector known)
 {
     private const int BytesPerStep = 64;
 
+    private readonly CollectionCore _rules = newRules();
     private Tree<StoredItem>? _atParting = shared == 0 ? default(Tree<StoredItem>) : null;
-    private Tree<StoredItem>? _base = merged == 0 ? default(Tree<StoredItem>) : null;
+    private CollectionCore? _base = merged == 0 ? newRules() : null;
+
+    // Whose turn it is to merge into this history, and whether the other one has what that member brings.
+    private (PeerId Member, bool IsKnown)? _turn;
 
     /// <summary>The state that both histories had last.</summary>
     public Tree<StoredItem> AtParting => _atParting ?? default;
 
-    /// <summary>The last state whose changes the other history has.</summary>
-    public Tree<StoredItem> Base => _base ?? default;
+    /// <summary>The last state whose changes the other history has, with what was merged into both since.</summary>
+    public Tree<StoredItem> Base => _base?.FreezeItems() ?? default;
 
     /// <summary>False: these are later states, because the right ones are not kept. Then less is merged, and nothing wrongly.</summary>
     public bool IsExact { get; private set; } = true;
@@ -39,28 +45,36 @@ internal sealed class Replay(CollectionCore rules, ulong shared, ulong merged, T
     /// <summary>Does it; yields how much work each step was.</summary>
     public IEnumerable<int> Run(List<Stretch> stretches)
     {
+        var (hasKeys, index) = (_rules is not VecCore, 0UL);
         foreach (var (state, entries) in stretches)
         {
-            rules.Restore(state);
-            var index = state.Revision;
+            _rules.Restore(state);
+            (_turn, index) = (index == state.Revision ? _turn : null, state.Revision);
             Look(index);
             foreach (var entry in entries)
             {
-                if (_base is not null && _atParting is not null && rules is VecCore)
+                if (_base is not null && _atParting is not null && !hasKeys)
                     yield break;
-                var before = _base is null ? default : rules.FreezeItems();
-                rules.Apply(entry.Bytes.ToArray());
-                if (_base is not null && rules is not VecCore)
+                var (command, before) = (entry.Bytes.ToArray(), _base is null ? default : _rules.FreezeItems());
+                if (_rules.Apply(command) is { } request)
                 {
-                    foreach (var change in rules.Differences(before, rules.FreezeItems()))
+                    Note(MergeMarker.Of(request, command));
+                }
+                else if (_base is { } common && hasKeys)
+                {
+                    var isKnown = _turn is { IsKnown: true } && MergeMarker.IsSigned(_rules, command);
+                    foreach (var change in _rules.Differences(before, _rules.FreezeItems()))
                     {
-                        Note(change);
+                        if (isKnown)
+                            common.Put(change.Either, change.After);
+                        else
+                            Note(change, common.Find(change.Either));
                         yield return 1;
                     }
                 }
 
                 Look(++index);
-                yield return 1 + (entry.Bytes.Length / BytesPerStep);
+                yield return 1 + (command.Length / BytesPerStep);
             }
         }
     }
@@ -68,17 +82,27 @@ internal sealed class Replay(CollectionCore rules, ulong shared, ulong merged, T
     private void Look(ulong index)
     {
         if (_atParting is null && index >= shared)
-            _atParting = rules.FreezeItems();
-        if (_base is null && index >= merged)
-            (_base, IsExact) = (rules.FreezeItems(), index == merged);
+            _atParting = _rules.FreezeItems();
+        if (_base is not null || index < merged)
+            return;
+        (_base, IsExact) = (newRules(), index == merged);
+        _base.Restore(_rules.Freeze(index));
     }
 
-    private void Note(TreeChange<StoredItem> change)
+    private void Note(MergeMarker? marker)
+    {
+        if (marker is { Kind: MergeMarkerKind.Done })
+            _turn = _turn?.Member == marker.Member ? null : _turn;
+        else if (marker is not null && (_turn is null || marker.Kind == MergeMarkerKind.Takeover))
+            _turn = (marker.Member, known.Covers(marker.Entries));
+    }
+
+    private void Note(TreeChange<StoredItem> change, StoredItem? old)
     {
         var (key, was) = (change.Either, change.Before);
-        if (StoredItem.AreSame(was, change.After) || StoredItem.AreSame(was, rules.Find(Base, key)))
+        if (StoredItem.AreSame(was, change.After) || StoredItem.AreSame(was, old))
             return;
-        if (Superseded.Add(HashOf(rules, key, was)) && StoredItem.AreSame(was, rules.Find(theirs, key)))
+        if (Superseded.Add(HashOf(_rules, key, was)) && StoredItem.AreSame(was, _rules.Find(theirs, key)))
             Outdated.Add(key);
     }
 }
