@@ -157,7 +157,7 @@ public sealed class PubSubTests
     }
 
     [Fact]
-    public async Task Interrupted_nodes_leave_with_exit_code_0()
+    public async Task Interrupted_nodes_leave_in_good_order()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "sends SIGINT");
         await using var subscriber = ToolProcess.Mosaik("sub", "--network", "e2e-int", "--stream", "lines");
