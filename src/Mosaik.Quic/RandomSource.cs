@@ -63,14 +63,14 @@ public abstract class RandomSource
     /// </summary>
     /// <remarks>
     /// Every thread has its own store, so there is no lock and no byte is given out twice; bytes are zeroed as they are
-    /// given out. A .NET process does not fork, so a store is never copied.
+    /// given out. Virtual machines are cloned with their memory, the store included: so it serves numbers and ids, never a key.
     /// </remarks>
     private sealed class CryptographicSource : RandomSource
     {
         private const int StoreLength = 512;
 
-        // Longer requests go straight to the generator.
-        private const int LongestFromStore = 64;
+        // Longer requests, which may be keys, go straight to the generator.
+        private const int LongestFromStore = sizeof(ulong);
 
         [ThreadStatic]
         private static byte[]? Store;

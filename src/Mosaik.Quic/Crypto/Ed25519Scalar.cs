@@ -72,7 +72,10 @@ internal static class Ed25519Scalar
         SubtractIfAtLeast(sum, twice);
         SubtractIfAtLeast(sum, L);
         sum.CopyTo(destination);
-        wide.Clear();
+        // The result may be the nonce of a signature, which gives the key away. A plain Clear of a dead local may be left out.
+        CryptographicOperations.ZeroMemory(MemoryMarshal.AsBytes(sum));
+        CryptographicOperations.ZeroMemory(MemoryMarshal.AsBytes(high));
+        CryptographicOperations.ZeroMemory(MemoryMarshal.AsBytes(wide));
     }
 
     /// <summary>SHA-512 of three parts, one after the other, modulo L.</summary>
@@ -191,5 +194,6 @@ internal static class Ed25519Scalar
         Span<ulong> rest = stackalloc ulong[Words];
         sum.CopyTo(rest);
         SubtractFrom(sum, number, SubtractFrom(rest, number, ulong.MaxValue) - 1);
+        CryptographicOperations.ZeroMemory(MemoryMarshal.AsBytes(rest));
     }
 }

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 
 namespace Mosaik.Quic.Crypto;
@@ -52,7 +53,7 @@ public sealed class Ed25519SigningKey : IDisposable
         Ed25519Scalar.MultiplyAdd(challenge, Scalar, nonce, challenge);
         Ed25519Scalar.Write(challenge, signature[Ed25519Strict.PublicKeyLength..]);
         CryptographicOperations.ZeroMemory(bytes);
-        nonce.Clear();
+        CryptographicOperations.ZeroMemory(MemoryMarshal.AsBytes(nonce));
     }
 
     /// <summary>Zeroes the private key.</summary>

@@ -219,7 +219,7 @@ internal sealed partial class TlsClientHandshake
             return Fail(TlsAlert.IllegalParameter, "CertificateRequest with a context during the handshake");
         // Every other extension is ignored: some servers add status_request.
         if (!TlsExtensions.TryFind(block, ExtensionType.SignatureAlgorithms, out var schemes))
-            return Fail(TlsAlert.HandshakeFailure, "CertificateRequest without signature_algorithms");
+            return Fail(TlsAlert.MissingExtension, "CertificateRequest without signature_algorithms");
         if (!ClientHello.TryReadNumbers(schemes, out var numbers))
             return Fail(TlsAlert.DecodeError, "malformed signature_algorithms");
         if (!ClientHello.Contains(numbers, TlsConstants.Ed25519Scheme))

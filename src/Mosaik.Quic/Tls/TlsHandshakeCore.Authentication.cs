@@ -117,7 +117,7 @@ internal abstract partial class TlsHandshakeCore
         if (!reader.TryReadUInt16(out var scheme) || !reader.TryReadVector16(out var signature) || !reader.IsEmpty)
             return Fail(TlsAlert.DecodeError, "malformed CertificateVerify");
         if (scheme != TlsConstants.Ed25519Scheme)
-            return Fail(TlsAlert.DecryptError, "CertificateVerify with another scheme than Ed25519");
+            return Fail(TlsAlert.IllegalParameter, "CertificateVerify with another scheme than Ed25519");
         Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];
         Span<byte> input = stackalloc byte[MaxSignatureInputLength];
         var signed = BuildSignatureInput(ofServer, Transcript.Current(hash), input);

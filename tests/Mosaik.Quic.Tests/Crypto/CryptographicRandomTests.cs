@@ -1,3 +1,5 @@
+using System.Reflection;
+
 namespace Mosaik.Quic.Tests.Crypto;
 
 /// <summary>The store of random bytes in front of the generator.</summary>
@@ -18,6 +20,23 @@ public sealed class CryptographicRandomTests
                     Assert.True(seen.TryAdd(BitConverter.ToUInt64(bytes, at), true));
             }
         });
+    }
+
+    /// <summary>Two clones of a virtual machine have the same store, and must not come to the same keys.</summary>
+    [Theory]
+    [InlineData(16)]
+    [InlineData(32)]
+    public void A_key_was_not_in_memory_before_it_was_asked_for(int length)
+    {
+        var field = RandomSource.Cryptographic.GetType().GetField("Store", BindingFlags.Static | BindingFlags.NonPublic);
+        for (var i = 0; i < 3; i++)
+        {
+            RandomSource.Cryptographic.NextUInt64();
+            byte[] clone = [.. Assert.IsType<byte[]>(field?.GetValue(null))];
+            var key = new byte[length];
+            RandomSource.Cryptographic.Fill(key);
+            Assert.Equal(-1, clone.AsSpan().IndexOf(key));
+        }
     }
 
     [Fact]

@@ -35,7 +35,7 @@ public sealed class HostileClientFlightTests
         ["no CertificateVerify"] = (p => p.Edit = OnlyIn("CertificateVerify", _ => []), 10),
         ["Certificate twice"] = (p => p.Edit = OnlyIn("Certificate", m => [.. m, .. m]), 10),
         ["server context signed"] = (p => p.SignAsOtherRole = true, 51),
-        ["ECDSA scheme"] = (p => p.Scheme = 0x0403, 51),
+        ["ECDSA scheme"] = (p => p.Scheme = 0x0403, 47),
         ["wrong signature"] = (p => p.EditSignature = s => { s[3] ^= 4; return s; }, 51),
         ["long signature"] = (p => p.EditSignature = s => [.. s, 0], 51),
         ["malformed CertificateVerify"] =
