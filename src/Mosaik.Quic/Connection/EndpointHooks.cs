@@ -23,14 +23,14 @@ internal struct EndpointHooks
     /// <summary>Its place in the heap while <see cref="Deadline"/> is set.</summary>
     public int HeapIndex;
 
-    /// <summary>The connection counts as an unfinished incoming handshake of <see cref="Source"/>.</summary>
+    /// <summary>The connection counts as an unfinished incoming handshake.</summary>
     public bool IsUnfinishedHandshake;
 
     /// <summary>The connection is complete and waits to be accepted.</summary>
     public bool IsAwaitingAccept;
 
-    /// <summary>Which source the unfinished handshake is counted for.</summary>
-    public SourceKey Source;
+    /// <summary>Which source the unfinished handshake is counted for; null if it has not proved its address.</summary>
+    public SourceKey? Source;
 
     /// <summary>The destination id of the first Initial we saw, under which copies of it are routed.</summary>
     public ConnectionId FirstDestination;

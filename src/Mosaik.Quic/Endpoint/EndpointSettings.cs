@@ -23,10 +23,10 @@ internal sealed record EndpointSettings
     /// <summary>Unfinished incoming handshakes.</summary>
     public int MaxUnfinishedHandshakes { get; init; } = 1024;
 
-    /// <summary>Above so many of them, new sources are sent a Retry and sources are limited.</summary>
+    /// <summary>Above so many of them, clients have to prove their address, and sources are limited.</summary>
     public int HandshakePressureThreshold { get; init; } = 256;
 
-    /// <summary>Unfinished handshakes of one source under pressure.</summary>
+    /// <summary>Unfinished handshakes of one proved source under pressure.</summary>
     public int MaxUnfinishedHandshakesPerSource { get; init; } = 64;
 
     /// <summary>Complete incoming connections that wait to be accepted.</summary>

@@ -104,8 +104,7 @@ internal sealed partial class QuicEndpointCore
         {
             return DatagramOutcome.Dropped;
         }
-        var source = SourceKey.From(path.Remote.Address);
-        if (UnfinishedHandshakes >= _settings.MaxUnfinishedHandshakes || IsSourceExhausted(source))
+        if (UnfinishedHandshakes >= _settings.MaxUnfinishedHandshakes)
         {
             Statistics.HandshakesDropped++;
             return DatagramOutcome.Dropped;
@@ -131,6 +130,14 @@ internal sealed partial class QuicEndpointCore
                 return TryQueueClose(path, header, QuicError.InvalidToken);
             case RetryTokenVerdict.Unknown when !isProved && UnfinishedHandshakes >= _settings.HandshakePressureThreshold:
                 return TryQueueRetry(now, path, header);
+        }
+
+        // Anybody can write another's address on a packet: only what is proved counts against it.
+        SourceKey? source = isProved || retrySource is not null ? SourceKey.From(path.Remote.Address) : null;
+        if (source is { } proved && IsSourceExhausted(proved))
+        {
+            Statistics.HandshakesDropped++;
+            return DatagramOutcome.Dropped;
         }
 
         Span<byte> id = stackalloc byte[ConnectionId.MaxLength];
@@ -161,7 +168,8 @@ internal sealed partial class QuicEndpointCore
         connection.Hooks.IsUnfinishedHandshake = true;
         connection.Hooks.Source = source;
         UnfinishedHandshakes++;
-        _unfinishedBySource[source] = _unfinishedBySource.GetValueOrDefault(source) + 1;
+        if (source is { } counted)
+            _unfinishedBySource[counted] = _unfinishedBySource.GetValueOrDefault(counted) + 1;
         Statistics.ConnectionsAccepted++;
         return DatagramOutcome.Accepted;
     }

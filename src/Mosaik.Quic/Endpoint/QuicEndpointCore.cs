@@ -287,10 +287,8 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         }
         hooks.IsUnfinishedHandshake = false;
         UnfinishedHandshakes--;
-        if (_unfinishedBySource[hooks.Source] == 1)
-            _unfinishedBySource.Remove(hooks.Source);
-        else
-            _unfinishedBySource[hooks.Source]--;
+        if (hooks.Source is { } source && --_unfinishedBySource[source] == 0)
+            _unfinishedBySource.Remove(source);
         if (!connection.IsHandshakeComplete)
             return;
         hooks.IsAwaitingAccept = true;

@@ -241,7 +241,7 @@ public sealed class EndpointTests
     }
 
     [Fact]
-    public void Unfinished_handshakes_are_limited_and_sources_under_pressure()
+    public void Under_pressure_no_handshake_begins_without_a_proof()
     {
         var world = new World();
         var server = world.Add("10.0.0.2:2000", s => s with
@@ -267,17 +267,45 @@ public sealed class EndpointTests
         var one = IPEndPoint.Parse("1.1.1.1:1");
         for (var i = 0; i < 25; i++)
             server.Receive(new Datagram(one, server.Address, initials[i]));
-        // Up to the threshold a source may have any number of handshakes; above it, none that has ten.
+        // Up to the threshold a source may have any number of handshakes; above it everybody is sent a Retry.
         Assert.Equal(20, server.Core.UnfinishedHandshakes);
-        Assert.Equal(5UL, server.Core.Statistics.HandshakesDropped);
         for (var i = 25; i < 30; i++)
             server.Receive(new Datagram(IPEndPoint.Parse($"2.2.2.{i}:1"), server.Address, initials[i]));
-        // New sources are sent a Retry instead.
         Assert.Equal(20, server.Core.UnfinishedHandshakes);
-        Assert.Equal(5UL, server.Core.Statistics.RetriesSent);
+        Assert.Equal(10UL, server.Core.Statistics.RetriesSent);
         world.RunFor(11);
         Assert.Equal(0, server.Core.UnfinishedHandshakes);
         Assert.Equal(0, server.Core.ConnectionCount);
+    }
+
+    [Fact]
+    public void Who_proves_an_address_comes_before_those_who_only_name_it()
+    {
+        var world = new World();
+        var server = world.Add("10.0.0.2:2000");
+        var careless = world.Add("10.0.0.1:1000");
+        world.Filter = d => !d.To.Equals(careless.Address);
+        for (var i = 0; i < 800; i++)
+            careless.Connect(server);
+        world.RunFor(0.1);
+        Assert.Equal(256, server.Core.UnfinishedHandshakes);
+        var newcomer = world.Add("10.0.0.1:1001").Connect(server);
+        world.RunUntil(() => newcomer.Confirmed, 0.04, "a Retry and a handshake");
+    }
+
+    [Fact]
+    public void Under_pressure_a_proved_address_has_its_share_of_handshakes()
+    {
+        var world = new World();
+        var server = world.Add("10.0.0.2:2000", s => s with { HandshakePressureThreshold = 0, MaxUnfinishedHandshakesPerSource = 10 });
+        var greedy = world.Add("10.0.0.1:1000");
+        world.Filter = d => !d.To.Equals(greedy.Address) || HandshakeTests.Types(d.Bytes) == "Retry";
+        for (var i = 0; i < 15; i++)
+            greedy.Connect(server);
+        world.RunFor(0.1);
+        Assert.Equal((10, 5UL), (server.Core.UnfinishedHandshakes, server.Core.Statistics.HandshakesDropped));
+        var other = world.Add("10.0.0.3:1000").Connect(server);
+        world.RunUntil(() => other.Confirmed, 0.04, "a client from elsewhere");
     }
 
     [Fact]
