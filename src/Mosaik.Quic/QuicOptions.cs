@@ -22,6 +22,11 @@ public sealed record QuicOptions
     /// <summary>The largest <see cref="MaxDatagramSize"/>: 60,000.</summary>
     public const int LargestMaxDatagramSize = 60_000;
 
+    private readonly long? _connectionReceiveWindow;
+    private readonly long? _streamReceiveWindow;
+    private readonly long? _maxConnectionReceiveWindow;
+    private readonly long? _maxStreamReceiveWindow;
+
     /// <summary>The 32-byte Ed25519 seed (RFC 8032) that is this endpoint's identity. Required.</summary>
     public required ReadOnlyMemory<byte> IdentitySeed { get; init; }
 
@@ -52,12 +57,50 @@ public sealed record QuicOptions
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Bytes a peer may have sent on all streams of a connection that the application has not yet read.
+    /// Bytes a peer may have sent on all streams of a connection that the application has not yet read: 16 MiB at first, and up to
+    /// <see cref="MaxConnectionReceiveWindow"/>.
     /// </summary>
-    public long ConnectionReceiveWindow { get; init; } = 16 * 1024 * 1024;
+    public long ConnectionReceiveWindow
+    {
+        get => _connectionReceiveWindow ?? 16 * 1024 * 1024;
+        init => _connectionReceiveWindow = value;
+    }
 
-    /// <summary>Bytes a peer may have sent on one stream that the application has not yet read.</summary>
-    public long StreamReceiveWindow { get; init; } = 1_250_000;
+    /// <summary>
+    /// Bytes a peer may have sent on one stream that the application has not yet read: 1,250,000 at first, and up to
+    /// <see cref="MaxStreamReceiveWindow"/>.
+    /// </summary>
+    public long StreamReceiveWindow
+    {
+        get => _streamReceiveWindow ?? 1_250_000;
+        init => _streamReceiveWindow = value;
+    }
+
+    /// <summary>
+    /// What the window of a stream may grow to. It doubles while the application reads more than a quarter of it per round trip.
+    /// 16 MiB; but where <see cref="StreamReceiveWindow"/> or <see cref="ConnectionReceiveWindow"/> is set, windows grow only if
+    /// this is set as well.
+    /// </summary>
+    public long MaxStreamReceiveWindow
+    {
+        get => _maxStreamReceiveWindow
+            ?? (_streamReceiveWindow is null && _connectionReceiveWindow is null ? 16 * 1024 * 1024 : StreamReceiveWindow);
+        init => _maxStreamReceiveWindow = value;
+    }
+
+    /// <summary>
+    /// What the window of a connection may grow to. It grows by the same rule, and by as much as its streams do, so that one which is
+    /// not read any more takes no room from the others. Unless it is set, there is room for two streams to grow in full.
+    /// </summary>
+    public long MaxConnectionReceiveWindow
+    {
+        get => _maxConnectionReceiveWindow
+            ?? (long)Int128.Min(MaxVarInt, ConnectionReceiveWindow + (2 * ((Int128)MaxStreamReceiveWindow - StreamReceiveWindow)));
+        init => _maxConnectionReceiveWindow = value;
+    }
+
+    /// <summary>How fast this endpoint sends. <see cref="CongestionControl.Bbr"/> is for long ways that lose packets.</summary>
+    public CongestionControl CongestionControl { get; init; }
 
     /// <summary>Unacknowledged bytes one connection may hold; beyond it writers wait.</summary>
     public long SendWindow { get; init; } = 10_000_000;
@@ -90,11 +133,12 @@ public sealed record QuicOptions
     public int MaxUnfinishedHandshakes { get; init; } = 1024;
 
     /// <summary>
-    /// Above so many unfinished handshakes, <see cref="MaxUnfinishedHandshakesPerSource"/> is enforced.
+    /// Above so many unfinished handshakes, clients have to prove their address first, and
+    /// <see cref="MaxUnfinishedHandshakesPerSource"/> is enforced.
     /// </summary>
     public int HandshakePressureThreshold { get; init; } = 256;
 
-    /// <summary>Unfinished handshakes of one IPv4 address or IPv6 /64 under pressure.</summary>
+    /// <summary>Unfinished handshakes under pressure of one IPv4 address or IPv6 /64 that have proved to come from there.</summary>
     public int MaxUnfinishedHandshakesPerSource { get; init; } = 64;
 
     /// <summary>
@@ -211,6 +255,10 @@ public sealed record QuicOptions
             throw Invalid(nameof(HandshakeTimeout), "is not positive");
         InRange(ConnectionReceiveWindow, 1, MaxVarInt, nameof(ConnectionReceiveWindow));
         InRange(StreamReceiveWindow, 1, MaxVarInt, nameof(StreamReceiveWindow));
+        InRange(MaxStreamReceiveWindow, StreamReceiveWindow, MaxVarInt, nameof(MaxStreamReceiveWindow));
+        InRange(MaxConnectionReceiveWindow, ConnectionReceiveWindow, MaxVarInt, nameof(MaxConnectionReceiveWindow));
+        if (!Enum.IsDefined(CongestionControl))
+            throw Invalid(nameof(CongestionControl), $"is {CongestionControl}; Cubic and Bbr are allowed");
         InRange(SendWindow, 1, MaxVarInt, nameof(SendWindow));
         InRange(StreamSendBuffer, 1, int.MaxValue, nameof(StreamSendBuffer));
         InRange(MaxDatagramSize, SmallestMaxDatagramSize, LargestMaxDatagramSize, nameof(MaxDatagramSize));

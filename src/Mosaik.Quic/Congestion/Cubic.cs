@@ -19,7 +19,7 @@ namespace Mosaik.Quic.Congestion;
 /// </para>
 /// <para>Method order: that of <see cref="CongestionController"/>.</para>
 /// </remarks>
-internal sealed class Cubic(int maxDatagramSize = 1200) : CongestionController(maxDatagramSize)
+internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(maxDatagramSize)
 {
     /// <summary>The factor of a reduction (§4.6).</summary>
     public const double Beta = 0.7;

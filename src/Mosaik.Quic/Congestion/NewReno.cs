@@ -8,7 +8,7 @@ namespace Mosaik.Quic.Congestion;
 /// Method order: that of <see cref="CongestionController"/>. The simplest controller that is fair; <see cref="Cubic"/>
 /// is the default.
 /// </remarks>
-internal sealed class NewReno(int maxDatagramSize = 1200) : CongestionController(maxDatagramSize)
+internal sealed class NewReno(int maxDatagramSize = 1200) : LossBasedController(maxDatagramSize)
 {
     private long _acknowledged;     // bytes towards the next datagram of window
 

@@ -30,6 +30,9 @@ internal sealed class Pacer
     /// <summary>A full bucket is worth this much time.</summary>
     public static readonly TimeSpan BurstTime = TimeSpan.FromMilliseconds(2);
 
+    /// <summary>The same for an exact rate, which has no gain to make up for timers that are late.</summary>
+    public static readonly TimeSpan ExactBurstTime = TimeSpan.FromMilliseconds(8);
+
     /// <summary>The smoothed RTT below which nothing is paced.</summary>
     public static readonly TimeSpan MinPacedRtt = TimeSpan.FromMilliseconds(1);
 
@@ -48,9 +51,14 @@ internal sealed class Pacer
     /// <summary>
     /// Bytes the next batch may have: whole datagrams, 0 = wait, <see cref="long.MaxValue"/> = not paced.
     /// </summary>
-    public long Budget(TimeSpan now, TimeSpan smoothedRtt, long window, int maxDatagramSize)
+    /// <param name="now">The time.</param>
+    /// <param name="smoothedRtt">Of the path.</param>
+    /// <param name="window">Its congestion window.</param>
+    /// <param name="maxDatagramSize">Bytes of a datagram.</param>
+    /// <param name="exactRate">Bytes per tick, if the controller knows better than window and round-trip time.</param>
+    public long Budget(TimeSpan now, TimeSpan smoothedRtt, long window, int maxDatagramSize, double exactRate = 0)
     {
-        Refill(now, smoothedRtt, window, maxDatagramSize);
+        Refill(now, smoothedRtt, window, maxDatagramSize, exactRate);
         if (!_paced)
             return long.MaxValue;
         if (_refilling && _tokens < Quantum)
@@ -84,7 +92,7 @@ internal sealed class Pacer
     private double Quantum =>
         Math.Clamp(_bytesPerTick * BurstTime.Ticks, _maxDatagramSize, (double)MinBurstDatagrams * _maxDatagramSize);
 
-    private void Refill(TimeSpan now, TimeSpan smoothedRtt, long window, int maxDatagramSize)
+    private void Refill(TimeSpan now, TimeSpan smoothedRtt, long window, int maxDatagramSize, double exactRate)
     {
         _maxDatagramSize = maxDatagramSize;
         var wasPaced = _paced;
@@ -94,9 +102,10 @@ internal sealed class Pacer
             _filledAt = now;
             return;
         }
-        _bytesPerTick = Gain * window / smoothedRtt.Ticks;
+        _bytesPerTick = exactRate > 0 ? exactRate : Gain * window / smoothedRtt.Ticks;
         _capacity = Math.Clamp(
-            _bytesPerTick * BurstTime.Ticks, (double)MinBurstDatagrams * maxDatagramSize, (double)MaxBurstDatagrams * maxDatagramSize);
+            _bytesPerTick * (exactRate > 0 ? ExactBurstTime : BurstTime).Ticks,
+            (double)MinBurstDatagrams * maxDatagramSize, (double)MaxBurstDatagrams * maxDatagramSize);
         if (!_started || !wasPaced)
         {
             _started = true;

@@ -33,11 +33,17 @@ internal sealed record ConnectionSettings
     /// <summary>An incomplete handshake ends after this long.</summary>
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>initial_max_data and the window kept open afterwards.</summary>
+    /// <summary>initial_max_data and the first window.</summary>
     public ulong ConnectionReceiveWindow { get; init; } = 16 * 1024 * 1024;
 
-    /// <summary>initial_max_stream_data_* and the window kept open afterwards.</summary>
+    /// <summary>initial_max_stream_data_* and the first window.</summary>
     public ulong StreamReceiveWindow { get; init; } = 1_250_000;
+
+    /// <summary>What the window of a connection may grow to; nothing less than it begins with counts.</summary>
+    public ulong MaxConnectionReceiveWindow { get; init; }
+
+    /// <summary>The same for a stream.</summary>
+    public ulong MaxStreamReceiveWindow { get; init; }
 
     /// <summary>Unacknowledged bytes a connection may hold.</summary>
     public long SendWindow { get; init; } = 10_000_000;
@@ -77,8 +83,8 @@ internal sealed record ConnectionSettings
     /// <summary>Leave out packet numbers against optimistic acknowledgements.</summary>
     public bool SkipPacketNumbers { get; init; } = true;
 
-    /// <summary>CUBIC (RFC 9438); false: NewReno (RFC 9002).</summary>
-    public bool UseCubic { get; init; } = true;
+    /// <summary>Makes the controller of a path whose datagrams have so many bytes.</summary>
+    public Func<int, CongestionController> NewCongestionController { get; init; } = static size => new Cubic(size);
 
     /// <summary>The version a client starts with.</summary>
     public uint InitialVersion { get; init; } = PacketHeader.Version1;
@@ -102,6 +108,11 @@ internal sealed record ConnectionSettings
             HandshakeTimeout = Limit(options.HandshakeTimeout),
             ConnectionReceiveWindow = (ulong)options.ConnectionReceiveWindow,
             StreamReceiveWindow = (ulong)options.StreamReceiveWindow,
+            MaxConnectionReceiveWindow = (ulong)options.MaxConnectionReceiveWindow,
+            MaxStreamReceiveWindow = (ulong)options.MaxStreamReceiveWindow,
+            NewCongestionController = options.CongestionControl == CongestionControl.Bbr
+                ? static size => new Bbr(size)
+                : static size => new Cubic(size),
             SendWindow = options.SendWindow,
             StreamSendBuffer = options.StreamSendBuffer,
             MaxBidirectionalStreams = (ulong)options.MaxBidirectionalStreams,
@@ -112,10 +123,6 @@ internal sealed record ConnectionSettings
             InitialVersion = options.InitialVersion,
             KeyLog = keyLog,
         };
-
-    /// <summary>The controller for a new path.</summary>
-    public CongestionController NewCongestionController(int datagramSize) =>
-        UseCubic ? new Cubic(datagramSize) : new NewReno(datagramSize);
 
     private static TimeSpan Limit(TimeSpan timeout) => timeout < LongestTimeout ? timeout : LongestTimeout;
 }

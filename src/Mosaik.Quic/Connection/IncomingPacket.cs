@@ -22,6 +22,9 @@ internal ref struct IncomingPacket(TimeSpan now, in PathAddress path, Ecn ecn, S
     /// <summary>Bytes of the datagram as it arrived. Of a packet that has waited for its keys only the packet was kept.</summary>
     public readonly int DatagramLength = datagramLength;
 
+    /// <summary>Whether a client got it from an address at which it does not know its server: it is opened, but not read.</summary>
+    public bool IsFromElsewhere;
+
     /// <summary>What can be read without keys.</summary>
     public PacketHeader Header;
 

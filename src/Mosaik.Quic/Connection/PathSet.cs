@@ -10,7 +10,8 @@ namespace Mosaik.Quic.Connection;
 /// </summary>
 /// <remarks>
 /// <see cref="PathMigration"/> is the rule by which one path takes over from another; loss detection and connection ids are
-/// told here when it has. A server follows its client; a client moves by itself (<see cref="TryMove"/>).
+/// told here when it has. A server follows its client; a client moves by itself (<see cref="TryMove"/>), or when its
+/// server is heard from elsewhere only (<see cref="Admit"/>).
 /// </remarks>
 internal sealed class PathSet(
     PathMigration migration, bool isClient, LossDetector loss, ConnectionIds ids, ConnectionEvents events, RandomSource random,
@@ -30,13 +31,14 @@ internal sealed class PathSet(
     private ulong? _responsePending;
     private (PathAddress To, ulong Data, int Room, bool HasNewId)? _offPathResponse;
     private PathTrial? _trial;
+    private bool _mayMove;
     private bool _wantsFullSize;
 
     /// <summary>The path that data is sent on.</summary>
     public PathState Current => migration.Current;
 
-    /// <summary>Whether a client looks for its server at another address.</summary>
-    public bool IsMoving => _trial is not null;
+    /// <summary>Whether a client looks for its server at an address of its choice.</summary>
+    public bool IsMoving => _trial is { IsChosen: true };
 
     /// <summary>Whether PATH_CHALLENGE or PATH_RESPONSE waits to be written for the path in use.</summary>
     public bool HasPendingFrames => Current.HasChallenge || _responsePending is not null;
@@ -56,12 +58,12 @@ internal sealed class PathSet(
     }
 
     /// <summary>Decides whether a datagram from this source is looked at, and credits the path.</summary>
-    public bool Accept(TimeSpan now, in PathAddress from, int length)
+    public bool Accept(ref IncomingPacket packet)
     {
-        var path = Current;
-        if (from == path.Address)
+        var (now, path) = (packet.Now, Current);
+        if (packet.Path == path.Address)
         {
-            path.OnDatagramReceived(length);
+            path.OnDatagramReceived(packet.DatagramLength);
             if (!path.IsValidated)
             {
                 // The packet that validates an address during the handshake may have been a copy from another one.
@@ -71,12 +73,44 @@ internal sealed class PathSet(
             }
             return true;
         }
-        if (migration.HasLeft(from) || from == _trial?.Address)
+        if (_trial is { HasAsked: true } trial && packet.Path == trial.Address)
+        {
+            trial.OnDatagramReceived(packet.DatagramLength);
             return true;
-        // The server does not move (RFC 9000 §9). Copies of a client's first packets may come from any of its
-        // addresses; they are read, but neither credited nor answered there: iroh copies them to every address it
-        // knows.
-        return !isClient && _strayTrials.TryTake(now);
+        }
+        if (migration.HasLeft(packet.Path) && (!isClient || migration.HasJustMoved(now)))
+            return true;
+        // Copies of a client's first packets may come from any of its addresses; they are read, but neither credited nor
+        // answered there: iroh copies them to every address it knows.
+        packet.IsFromElsewhere = isClient;
+        return (!isClient || _mayMove) && _strayTrials.TryTake(now);
+    }
+
+    /// <summary>Decides whether an authentic packet is read.</summary>
+    /// <remarks>
+    /// A server does not move, and a client discards what comes from elsewhere (RFC 9000 §9). But hosts get other addresses: if such
+    /// a packet is the newest, and for a probe timeout nothing is heard on the path in use, the client looks for its server there.
+    /// Who merely forwards copies is not followed, since the originals still come.
+    /// </remarks>
+    public bool Admit(in IncomingPacket packet, bool isNewest)
+    {
+        if (!packet.IsFromElsewhere)
+        {
+            if (_trial is { IsChosen: false } needless && packet.Path == Current.Address)
+                GiveUp(needless);
+            return true;
+        }
+        if (!isNewest || IsMoving)
+            return false;
+        if (_trial is null || _trial.Address != packet.Path)
+        {
+            // Which of our addresses it was sent to does not matter: a client leaves that choice to the system.
+            var to = new PathAddress(packet.Path.Remote, null, packet.Path.DialSocket) { SharedSocket = packet.Path.SharedSocket };
+            _trial = new PathTrial(to, isChosen: false);
+            _trial.Begin(packet.Now + loss.ProbeTimeout, loss.ProbeTimeout);
+        }
+        _trial.OnDatagramReceived(packet.DatagramLength);
+        return false;
     }
 
     /// <summary>A client's Handshake packet proves that it receives where we sent (RFC 9000 §8.1).</summary>
@@ -100,7 +134,9 @@ internal sealed class PathSet(
         {
             return;
         }
-        Current.OnDatagramReceived(packet.DatagramLength);
+        // A client that asks another address of ours from where it was has been credited for this datagram already.
+        if (packet.Path != left)
+            Current.OnDatagramReceived(packet.DatagramLength);
         OnPathChanged(packet.Now);
         // A peer that changed its id on purpose gets a fresh one in return, so that observers cannot link the paths (§9.5).
         if (hasNewId)
@@ -135,7 +171,7 @@ internal sealed class PathSet(
     /// <returns>False if the connection is there already.</returns>
     public bool TryMove(in PathAddress to)
     {
-        _trial = to.IsSamePath(Current.Address) ? null : new PathTrial(to);
+        _trial = to.IsSamePath(Current.Address) ? null : new PathTrial(to, isChosen: true);
         return IsMoving;
     }
 
@@ -145,10 +181,11 @@ internal sealed class PathSet(
     /// <summary>Once the handshake is confirmed: no address may change before (RFC 9000 §9).</summary>
     public void BeginTrial(TimeSpan now, TransportParameters? peer)
     {
-        if (peer is { DisableActiveMigration: true })
-            EndTrial();
-        else
+        _mayMove = peer is not { DisableActiveMigration: true };
+        if (_mayMove)
             _trial?.Begin(now, loss.ProbeTimeout);
+        else
+            EndTrial();
     }
 
     /// <summary>Repeats challenges, and gives up paths that do not answer.</summary>
@@ -160,12 +197,8 @@ internal sealed class PathSet(
             ids.TryMove(tried.Remote, Current.Address.Remote);
             OnPathChanged(now);
         }
-        if (_trial is not { } trial || !trial.HasFailed(now))
-            return;
-        // A peer that is out of reach does not replace what is retired.
-        if (loss.ProbeTimeoutCount == 0)
-            ids.Remote.LeaveAllBut(null);
-        EndTrial();
+        if (_trial is { } trial && trial.HasFailed(now))
+            GiveUp(trial);
     }
 
     /// <summary>Writes what fits of the frames for the path in use, into a datagram of at most so many bytes.</summary>
@@ -218,9 +251,10 @@ internal sealed class PathSet(
             return true;
         }
         // With an id that no other address has seen (§9.5).
-        if (_trial is { } trial && trial.TryTakeChallenge(now, random, out data) && ids.Remote.TryUse(trial.Address.Remote, out var unseen))
+        if (_trial is { } trial && trial.TryTakeChallenge(now, random, out data, out var size) && size >= SmallestUsefulDatagram
+            && ids.Remote.TryUse(trial.Address.Remote, out var unseen))
         {
-            packet = Challenge(trial.Address, unseen, data);
+            packet = Challenge(trial.Address, unseen, data) with { Size = size };
             return true;
         }
         packet = default;
@@ -256,12 +290,19 @@ internal sealed class PathSet(
         return true;
     }
 
+    private void GiveUp(PathTrial trial)
+    {
+        // A peer that is out of reach does not replace what is retired.
+        if (trial.HasAsked && loss.ProbeTimeoutCount == 0)
+            ids.Remote.LeaveAllBut(null);
+        EndTrial();
+    }
+
     private void EndTrial()
     {
-        if (_trial is null)
-            return;
+        if (IsMoving)
+            events.Raise(ConnectionEventKind.MoveEnded);
         _trial = null;
-        events.Raise(ConnectionEventKind.MoveEnded);
     }
 
     private void OnPathChanged(TimeSpan now)

@@ -102,7 +102,7 @@ internal sealed partial class QuicConnectionCore
             case FrameType.DataBlocked:
                 return _streams.OnDataBlocked(frame.Limit);
             case FrameType.StreamDataBlocked:
-                return _streams.OnStreamDataBlocked(frame.StreamId, frame.Limit);
+                return _streams.OnStreamDataBlocked(frame.StreamId);
             case FrameType.StreamsBlockedBidirectional or FrameType.StreamsBlockedUnidirectional:
                 return _streams.OnStreamsBlocked(frame.Type == FrameType.StreamsBlockedBidirectional, frame.Limit);
             default:

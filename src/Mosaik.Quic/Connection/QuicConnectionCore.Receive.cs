@@ -29,19 +29,13 @@ internal sealed partial class QuicConnectionCore
         if (datagram.IsEmpty || State is ConnectionState.Draining or ConnectionState.Drained)
             return;
         Touch();
+        var packet = new IncomingPacket(now, path, ecn, datagram, datagram.Length);
         if (_closeNotice is { } notice)
-        {
             OnDatagramWhileClosing(notice, path, datagram.Length);
-        }
-        else if (_paths.Accept(now, path, datagram.Length))
-        {
-            var packet = new IncomingPacket(now, path, ecn, datagram, datagram.Length);
+        else if (_paths.Accept(ref packet))
             HandlePackets(ref packet);
-        }
         else
-        {
             _trace?.PacketDropped(now, PacketDropReason.UnexpectedPath, datagram.Length);
-        }
         Check();
     }
 
@@ -143,13 +137,18 @@ internal sealed partial class QuicConnectionCore
     private void OnPacketOpened(ref IncomingPacket packet)
     {
         var space = _levels[packet.Level].Space;
+        var isNewest = space.Received.Largest is not { } largest || packet.Number > largest;
+        if (!_paths.Admit(packet, isNewest))
+        {
+            Drop(packet, PacketDropReason.UnexpectedPath);
+            return;
+        }
         if (space.Received.IsDuplicate(packet.Number))
         {
             Statistics.DuplicatePackets++;
             Drop(packet, PacketDropReason.Duplicate);
             return;
         }
-        var isNewest = space.Received.Largest is not { } largest || packet.Number > largest;
         space.Received.TryAdd(packet.Number);
         Statistics.PacketsReceived++;
         _trace?.PacketReceived(packet.Now, packet.Level, packet.Number, packet.Size, packet.Payload);

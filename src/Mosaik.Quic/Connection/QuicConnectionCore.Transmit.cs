@@ -1,5 +1,6 @@
 using Mosaik.Quic.Paths;
 using Mosaik.Quic.Recovery;
+using Mosaik.Quic.Streams;
 using Mosaik.Quic.Tls;
 using Mosaik.Quic.Wire;
 
@@ -77,7 +78,7 @@ internal sealed partial class QuicConnectionCore
         // Whoever hears nothing back may be sending more than the path carries.
         var segment = _loss.ProbeTimeoutCount == 0 ? path.MaxDatagramSize : PathState.MinDatagramSize;
         var limit = Math.Min(buffer.Length, Transmit.MaxBytes);
-        var pacing = path.Pacer.Budget(now, _loss.Rtt.Smoothed, _loss.Congestion.Window, segment);
+        var pacing = path.Pacer.Budget(now, _loss.Rtt.Smoothed, _loss.Congestion.Window, segment, _loss.Congestion.PacingRate);
         _blockedByPacer = false;
         _blockedByAmplification = false;
         _loss.IsMarking = pacing >= segment && IsMarkWanted(segment);
@@ -102,6 +103,8 @@ internal sealed partial class QuicConnectionCore
             if (written == 0)
             {
                 _blockedByPacer = paced && (HasApplicationFrames || _levels.HasHandshakeData);
+                if (mayFly)
+                    _loss.Congestion.Rate?.OnSenderLimited(_loss.Congestion.BytesInFlight);
                 break;
             }
             length += written;
@@ -126,7 +129,7 @@ internal sealed partial class QuicConnectionCore
     /// mere acknowledgements, and whoever hears nothing back may be on such a way.
     /// </summary>
     private bool IsMarkWanted(int segment) =>
-        IsHandshakeConfirmed && _loss is { ProbeTimeoutCount: 0, Congestion: { Ecn.IsWanted: true } congestion }
+        IsHandshakeConfirmed && _loss is { ProbeTimeoutCount: 0, Congestion: { Ecn.IsWanted: true, Rate: null } congestion }
         && congestion.Available >= segment && HasApplicationFrames;
 
     /// <summary>Builds one datagram and returns its length, 0 when there is nothing to send.</summary>
@@ -171,7 +174,7 @@ internal sealed partial class QuicConnectionCore
         if (wantsData)
         {
             if (isApplication)
-                WriteApplicationFrames(ref writer, ref frames, datagram.Length);
+                WriteApplicationFrames(now, ref writer, ref frames, datagram.Length);
             else
                 state.Crypto.WriteFrames(ref writer, ref frames);
             if (writer.Written == ackBytes && probe && writer.TryWritePing())
@@ -199,7 +202,7 @@ internal sealed partial class QuicConnectionCore
         _streams.HasPendingFrames || _idle.IsPingPending || _handshake.HasPendingFrames || _datagrams is { HasPendingFrames: true }
         || _ids.HasPendingFrames || _paths.HasPendingFrames || _levels.Application.Crypto.HasPendingFrames;
 
-    private void WriteApplicationFrames(ref FrameWriter writer, ref SentFrameList frames, int datagramRoom)
+    private void WriteApplicationFrames(TimeSpan now, ref FrameWriter writer, ref SentFrameList frames, int datagramRoom)
     {
         if (_handshake.HasPendingFrames)
             _handshake.WriteFrames(ref writer, ref frames);
@@ -211,7 +214,7 @@ internal sealed partial class QuicConnectionCore
         _datagrams?.WriteFrames(ref writer, ref frames);
         // Before the handshake is complete the peer is not authenticated: nothing of the application leaves.
         if (IsHandshakeComplete && _streams.HasPendingFrames)
-            _streams.WriteFrames(ref writer, ref frames);
+            _streams.WriteFrames(ref writer, ref frames, new PathClock(now, _loss.Rtt.Min));
         if (_idle.IsPingPending)
             _idle.WritePing(ref writer, ref frames);
     }

@@ -67,7 +67,8 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         _loss = new LossDetector(!IsClient, first.Rtt, first.Congestion, this, settings.SkipPacketNumbers ? settings.Random : null);
         _levels = new EncryptionLevels(settings, IsClient, _loss, _trace);
         _streams = new StreamSet(
-            !IsClient, LocalStreamLimits(), settings.Buffers, settings.StreamSendBuffer, (int)Math.Min(settings.SendWindow, int.MaxValue));
+            !IsClient, LocalStreamLimits(), settings.Buffers, settings.StreamSendBuffer, (int)Math.Min(settings.SendWindow, int.MaxValue),
+            settings.MaxStreamReceiveWindow, settings.MaxConnectionReceiveWindow);
         _events = new ConnectionEvents(_streams);
         _ids = new ConnectionIds(owner, this, IsClient ? handshake.OriginalDestination : ConnectionId.Empty);
         _paths = new PathSet(

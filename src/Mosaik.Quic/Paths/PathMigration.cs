@@ -35,6 +35,9 @@ internal sealed class PathMigration
     /// <summary>What is known of a path that was left says something for so long.</summary>
     public static readonly TimeSpan MemoryTime = TimeSpan.FromMinutes(1);
 
+    /// <summary>For so long after a client has moved, what comes on the path before is late. Then its server has returned there.</summary>
+    public static readonly TimeSpan LateTime = TimeSpan.FromSeconds(3);
+
     private readonly RandomSource _random;
     private readonly Func<int, CongestionController> _newController;
     private PathState? _fallback;
@@ -63,6 +66,9 @@ internal sealed class PathMigration
 
     /// <summary>Whether the address is that of a proved path that was left: what comes from there is late, no stranger's.</summary>
     public bool HasLeft(in PathAddress address) => address == _fallback?.Address || address == _left?.Address;
+
+    /// <summary>Whether a client has moved within <see cref="LateTime"/>.</summary>
+    public bool HasJustMoved(TimeSpan now) => now - _leftAt < LateTime;
 
     /// <summary>The way to this address has answered within that time, and we use it from now on.</summary>
     public void MoveTo(TimeSpan now, in PathAddress to, TimeSpan roundTrip)
@@ -109,13 +115,13 @@ internal sealed class PathMigration
     }
 
     /// <summary>
-    /// Takes a challenge for the old path. A peer that is still there answers with a packet that brings the connection back,
+    /// Takes a challenge for the old path, if that was proved. A peer that is still there answers with a packet that brings the connection back,
     /// whoever forwarded its packets from elsewhere (RFC 9000 §9.3.3).
     /// </summary>
     public bool TryTakeFallbackChallenge(out PathAddress to, out ulong data)
     {
         (to, data) = (default, 0);
-        if (!_mustChallengeFallback || _fallback is null)
+        if (!_mustChallengeFallback || _fallback is not { IsValidated: true })
             return false;
         _mustChallengeFallback = false;
         (to, data) = (_fallback.Address, _random.NextUInt64());

@@ -44,16 +44,27 @@ internal struct SendCredit
     }
 }
 
+/// <summary>The time, and the shortest round trip of the path: zero while it is not known.</summary>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct PathClock(TimeSpan Now, TimeSpan RoundTrip);
+
 /// <summary>
-/// Credit granted to the peer, of the connection or of one stream. The window slides with what the application has
-/// consumed; a new limit is announced when half the window has been consumed since the last one, so that the peer never
-/// waits for credit while the application keeps up, and small reads do not cause a frame each. A peer that does wait gets
-/// smaller portions, so that it goes on steadily behind a slow application.
+/// Credit granted to the peer, of the connection or of one stream. The window slides with what the application has consumed; a new
+/// limit is announced for each eighth of it, so that seven eighths can be under way, and small reads do not cause a frame each.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal struct ReceiveCredit
 {
-    private bool _isPeerBlocked;   // at Limit
+    private const ulong UpdateFraction = 8;
+
+    /// <summary>
+    /// A window is to last so many round trips: one for the way, one for its queue, and both again while a lost packet keeps what
+    /// came after it from being read.
+    /// </summary>
+    private const double RoundTripsPerWindow = 4;
+
+    private TimeSpan? _measuredSince;
+    private ulong _consumedBefore;
 
     /// <summary>Credit with a window of this size, announced as the first limit.</summary>
     public ReceiveCredit(ulong window)
@@ -63,7 +74,7 @@ internal struct ReceiveCredit
     }
 
     /// <summary>The size of the window.</summary>
-    public ulong Window { get; }
+    public ulong Window { get; set; }
 
     /// <summary>The limit last announced to the peer.</summary>
     public ulong Limit { get; private set; }
@@ -86,20 +97,23 @@ internal struct ReceiveCredit
     /// <summary>Notes consumed bytes.</summary>
     public void Consume(ulong count) => Consumed += count;
 
-    /// <summary>The peer says that it has to wait at a limit.</summary>
-    public void OnPeerBlocked(ulong limit) => _isPeerBlocked |= limit == Limit;
-
     /// <summary>True when a new limit is worth a frame.</summary>
-    public readonly bool IsUpdateDue => Limit < Wire.VarInt.MaxValue
-        && NextLimit - Limit >= Math.Max(1, Window / (_isPeerBlocked ? 8UL : 2));
+    public readonly bool IsUpdateDue => Limit < Wire.VarInt.MaxValue && NextLimit - Limit >= Math.Max(1, Window / UpdateFraction);
 
     /// <summary>The limit that an update announces.</summary>
     public readonly ulong NextLimit => Math.Max(Limit, Math.Min(Consumed + Window, Wire.VarInt.MaxValue));
 
     /// <summary>Notes that <see cref="NextLimit"/> is announced, and returns it.</summary>
-    public ulong Announce()
+    public ulong Announce() => Limit = NextLimit;
+
+    /// <summary>Asked before a limit is announced: whether the window was too small for the pace of the last round trip or more.</summary>
+    public bool IsOutgrown(in PathClock clock)
     {
-        _isPeerBlocked = false;
-        return Limit = NextLimit;
+        var elapsed = clock.Now - _measuredSince;
+        if (elapsed < clock.RoundTrip)
+            return false;
+        var consumed = Consumed - _consumedBefore;
+        (_measuredSince, _consumedBefore) = (clock.Now, Consumed);
+        return consumed * RoundTripsPerWindow * clock.RoundTrip.Ticks > (double)Window * elapsed?.Ticks;
     }
 }

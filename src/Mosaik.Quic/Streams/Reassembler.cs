@@ -14,20 +14,26 @@ namespace Mosaik.Quic.Streams;
 /// so that nothing changes under a reader.
 /// </para>
 /// <para>
-/// Limits: more than <see cref="MaxRanges"/> disjoint ranges, counted after joining neighbors, is an error.
+/// Limits: more than <see cref="MaxRanges"/> disjoint ranges (more in large windows), counted after joining neighbors, is an error.
 /// Neighboring pieces stay separate until there are <see cref="CopyTogetherAt"/> more of them than ranges, or until
 /// pieces hold more than twice their payload (plus a small constant), and are then copied together: contiguous data in
 /// tiny pieces is never an error, costs at most one copy per 512 pieces, and holds no more memory than it is worth.
 /// </para>
 /// <para>Method order: <see cref="TryInsert"/> per frame, <see cref="Read"/> whenever the application asks.</para>
 /// </remarks>
-internal sealed class Reassembler(BlockPool pool)
+internal sealed class Reassembler(BlockPool pool, ulong window = 0)
 {
-    /// <summary>The most disjoint ranges beyond the readable bytes.</summary>
+    /// <summary>The most disjoint ranges beyond the readable bytes, in a window of up to 1.25 MiB.</summary>
     public const int MaxRanges = 1024;
 
     /// <summary>Neighboring pieces are copied together at this number.</summary>
     public const int CopyTogetherAt = 512;
+
+    /// <summary>A larger window may have a range for so many bytes: an overflowing queue drops every other packet.</summary>
+    private const ulong WindowPerRange = 1280;
+
+    /// <summary>However large the window: each insertion moves the pieces behind it.</summary>
+    private const ulong MostRanges = 16 * 1024;
 
     private const int LargestPiece = ByteQueue.LargestBlock;
     private const int ToleratedSlack = 16 * 1024;   // memory beyond twice the payload that is not worth a copy
@@ -38,6 +44,7 @@ internal sealed class Reassembler(BlockPool pool)
     private int _count;
     private int _pieceMemory;
     private int _piecePayload;
+    private int _allowedRanges = RangesFor(window);
     private int _copyAt = CopyTogetherAt;
 
     /// <summary>The offset of the next byte to read.</summary>
@@ -80,6 +87,9 @@ internal sealed class Reassembler(BlockPool pool)
         return offset == ReadyEnd ? InsertInOrder(offset, data) : InsertBeyondGap(offset, data);
     }
 
+    /// <summary>The window has grown.</summary>
+    public void AllowFor(ulong largerWindow) => _allowedRanges = RangesFor(largerWindow);
+
     /// <summary>Copies readable bytes out and returns how many.</summary>
     public int Read(Span<byte> destination) => _ready.Read(destination);
 
@@ -99,6 +109,8 @@ internal sealed class Reassembler(BlockPool pool)
         _piecePayload = 0;
         Ranges = 0;
     }
+
+    private static int RangesFor(ulong window) => (int)Math.Clamp(window / WindowPerRange, MaxRanges, MostRanges);
 
     private bool InsertInOrder(ulong offset, ReadOnlySpan<byte> data)
     {
@@ -158,7 +170,7 @@ internal sealed class Reassembler(BlockPool pool)
         }
         if (_count - Ranges >= _copyAt || _pieceMemory > 2 * _piecePayload + ToleratedSlack)
             CopyTogether();
-        return Ranges <= MaxRanges;
+        return Ranges <= _allowedRanges;
     }
 
     /// <summary>

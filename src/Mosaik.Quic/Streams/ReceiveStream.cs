@@ -27,7 +27,7 @@ internal enum ReceiveState : byte
 /// </summary>
 internal sealed class ReceiveStream(ulong window, BlockPool pool)
 {
-    private readonly Reassembler _reassembler = new(pool);
+    private readonly Reassembler _reassembler = new(pool, Math.Min(window, StreamLimits.LargestWindow));
     private ReceiveCredit _credit = new(Math.Min(window, StreamLimits.LargestWindow));
     private ulong _finalSize;
     private ulong _resetCode;
@@ -46,6 +46,9 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
 
     /// <summary>A Readable event was raised and not everything readable was read since.</summary>
     public bool ReadableRaised { get; set; }
+
+    /// <summary>By how much the window has grown.</summary>
+    public ulong Growth { get; private set; }
 
     /// <summary>The limit last announced.</summary>
     public ulong Limit => _credit.Limit;
@@ -152,8 +155,17 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
         return State == ReceiveState.Receive;
     }
 
-    /// <summary>The peer has to wait at a limit.</summary>
-    public void OnPeerBlocked(ulong limit) => _credit.OnPeerBlocked(limit);
+    /// <summary>Doubles the window if it is too small for the path, as far as both bounds allow; returns by how much it has grown.</summary>
+    public ulong Grow(in PathClock clock, ulong largestWindow, ulong room)
+    {
+        if (_credit.Window >= largestWindow || !_credit.IsOutgrown(clock))
+            return 0;
+        var growth = Math.Min(Math.Min(_credit.Window, largestWindow - _credit.Window), room);
+        _credit.Window += growth;
+        Growth += growth;
+        _reassembler.AllowFor(_credit.Window);
+        return growth;
+    }
 
     /// <summary>Announces a new limit and returns it.</summary>
     public ulong AnnounceLimit() => _credit.Announce();

@@ -93,28 +93,16 @@ internal sealed partial class StreamSet
         return null;
     }
 
-    /// <summary>DATA_BLOCKED: counted; credit follows the application's reading in smaller portions.</summary>
+    /// <summary>DATA_BLOCKED: counted; credit follows the application's reading.</summary>
     public QuicError? OnDataBlocked(ulong limit)
     {
         if (limit == _receiveCredit.Limit)
             TimesPeerWasBlocked++;
-        _receiveCredit.OnPeerBlocked(limit);
-        _connectionFramesMayBeDue = true;
         return null;
     }
 
-    /// <summary>STREAM_DATA_BLOCKED: the same for the stream, which it may open.</summary>
-    public QuicError? OnStreamDataBlocked(ulong id, ulong limit)
-    {
-        if (FindForFrame(id, isForReceivingHalf: true, out var stream) is { } error)
-            return error;
-        if (stream?.Receive is not { } receive)
-            return null;
-        receive.OnPeerBlocked(limit);
-        if (receive.IsUpdateDue)
-            AddControl(stream, StreamControl.MaxStreamData);
-        return null;
-    }
+    /// <summary>STREAM_DATA_BLOCKED: it may open the stream.</summary>
+    public QuicError? OnStreamDataBlocked(ulong id) => FindForFrame(id, isForReceivingHalf: true, out _);
 
     /// <summary>STREAMS_BLOCKED: an update that is possible is sent at once.</summary>
     public QuicError? OnStreamsBlocked(bool bidirectional, ulong limit)

@@ -26,16 +26,19 @@ internal sealed partial class StreamSet
         || _remoteStreams[0].IsUpdateDue || _remoteStreams[1].IsUpdateDue
         || _localStreams[0].BlockedPending || _localStreams[1].BlockedPending;
 
+    private ulong RoomToGrow => WindowsFrozen ? 0 : _largestConnectionWindow - _receiveCredit.Window;
+
     private bool IsMaxDataDue => _maxDataLost || (!WindowsFrozen && _receiveCredit.IsUpdateDue);
 
     /// <summary>
-    /// Writes what fits: control frames, lost data, then new data of the streams in turn; records every frame.
+    /// Writes what fits: control frames, lost data, then new data of the streams in turn; records every frame. Without a
+    /// <paramref name="clock"/> no window grows.
     /// </summary>
-    public void WriteFrames(ref FrameWriter writer, ref SentFrameList sent)
+    public void WriteFrames(ref FrameWriter writer, ref SentFrameList sent, PathClock clock = default)
     {
         if (_connectionFramesMayBeDue && AreConnectionFramesDue())
-            WriteConnectionFrames(ref writer, ref sent);
-        while (_control.First is { } node && TryWriteControl(node.Value, ref writer, ref sent))
+            WriteConnectionFrames(ref writer, ref sent, clock);
+        while (_control.First is { } node && TryWriteControl(node.Value, ref writer, ref sent, clock))
             Leave(node);
         while (_urgent.First is { } node && TryWriteStream(node.Value, ref writer, ref sent))
         {
@@ -125,10 +128,12 @@ internal sealed partial class StreamSet
         }
     }
 
-    private void WriteConnectionFrames(ref FrameWriter writer, ref SentFrameList sent)
+    private void WriteConnectionFrames(ref FrameWriter writer, ref SentFrameList sent, PathClock clock)
     {
         if (IsMaxDataDue)
         {
+            if (RoomToGrow > 0 && _receiveCredit.IsOutgrown(clock))
+                _receiveCredit.Window += Math.Min(_receiveCredit.Window, RoomToGrow);
             var limit = WindowsFrozen ? _receiveCredit.Limit : _receiveCredit.NextLimit;
             if (writer.TryWriteMaxData(limit))
             {
@@ -162,7 +167,7 @@ internal sealed partial class StreamSet
     }
 
     /// <summary>Writes the control frames of a stream; true when all of them are written.</summary>
-    private static bool TryWriteControl(StreamState stream, ref FrameWriter writer, ref SentFrameList sent)
+    private bool TryWriteControl(StreamState stream, ref FrameWriter writer, ref SentFrameList sent, PathClock clock)
     {
         ulong id = stream.Id;
         if ((stream.Control & StreamControl.ResetStream) != StreamControl.None)
@@ -188,7 +193,10 @@ internal sealed partial class StreamSet
             if (writer.Remaining < 1 + 2 * 8)
                 return false;
             stream.Control &= ~StreamControl.MaxStreamData;
-            var limit = stream.Receive!.AnnounceLimit();   // only receiving halves have credit to give
+            var receive = stream.Receive!;   // only receiving halves have credit to give
+            _receiveCredit.Window += receive.Grow(clock, _largestStreamWindow, RoomToGrow);
+            _connectionFramesMayBeDue = true;
+            var limit = receive.AnnounceLimit();
             writer.TryWriteMaxStreamData(id, limit);
             sent.Add(new SentFrame(SentFrameKind.MaxStreamData, id, limit));
         }

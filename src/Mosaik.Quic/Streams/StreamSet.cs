@@ -32,6 +32,10 @@ namespace Mosaik.Quic.Streams;
 /// streams are ignored.
 /// </para>
 /// <para>
+/// Receive windows double while they are too small for the path. What a stream's window grows by, that of the connection grows by
+/// as well, until the stream is forgotten: a large stream that is not read any more takes no credit from the others.
+/// </para>
+/// <para>
 /// Not done here: packets, timers, priorities. Receive credit of the connection also stops rising while
 /// <see cref="WindowsFrozen"/> is set by the endpoint.
 /// </para>
@@ -44,6 +48,8 @@ internal sealed partial class StreamSet : IDisposable
     private readonly int _unsentLimit;
     private readonly int _unacknowledgedLimit;
     private readonly int _unacknowledgedResume;
+    private readonly ulong _largestStreamWindow;
+    private readonly ulong _largestConnectionWindow;
     private readonly Dictionary<ulong, StreamState> _streams = [];
     private readonly Queue<StreamEvent> _events = new();
     private readonly LocalStreams[] _localStreams = [new(), new()];   // by KindIndex
@@ -63,9 +69,12 @@ internal sealed partial class StreamSet : IDisposable
     /// <param name="pool">The pool of the endpoint; null for one of its own.</param>
     /// <param name="unsentPerStream">Bytes of one stream that may be written and not yet in packets.</param>
     /// <param name="unacknowledged">Bytes of all streams that may be written and not yet acknowledged.</param>
+    /// <param name="largestStreamWindow">What the receive window of a stream may grow to.</param>
+    /// <param name="largestConnectionWindow">What that of the connection may grow to, with all that its streams grow.</param>
     public StreamSet(
         bool isServer, TransportParameters local, BlockPool? pool = null,
-        int unsentPerStream = StreamLimits.UnsentPerStream, int unacknowledged = StreamLimits.UnacknowledgedPerConnection)
+        int unsentPerStream = StreamLimits.UnsentPerStream, int unacknowledged = StreamLimits.UnacknowledgedPerConnection,
+        ulong largestStreamWindow = 0, ulong largestConnectionWindow = 0)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(unsentPerStream);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(unacknowledged);
@@ -77,6 +86,8 @@ internal sealed partial class StreamSet : IDisposable
         _isServer = isServer;
         _local = local;
         _receiveCredit = new ReceiveCredit(Math.Min(local.InitialMaxData, StreamLimits.LargestWindow));
+        _largestStreamWindow = Math.Min(largestStreamWindow, StreamLimits.LargestWindow);
+        _largestConnectionWindow = Math.Clamp(largestConnectionWindow, _receiveCredit.Window, StreamLimits.LargestWindow);
         _remoteStreams = [new(local.InitialMaxStreamsBidi), new(local.InitialMaxStreamsUni)];
     }
 
@@ -187,6 +198,7 @@ internal sealed partial class StreamSet : IDisposable
         Invariant.Holds(
             _receiveCredit.Consumed <= _receiveCredit.Received && _receiveCredit.Received <= _receiveCredit.Limit,
             "what is read was received, and what is received had credit");
+        Invariant.Holds(_receiveCredit.Limit - _receiveCredit.Consumed <= _largestConnectionWindow, "credit stays within the largest window");
         Invariant.Holds(_sendCredit.Used <= _sendCredit.Limit, "nothing is sent without credit");
         Invariant.Holds(_unacknowledged >= 0 && _unacknowledged <= _unacknowledgedLimit, "what waits for acknowledgement is within its bound");
     }
@@ -263,6 +275,7 @@ internal sealed partial class StreamSet : IDisposable
         _connectionFramesMayBeDue = true;
         stream.Send?.Release();
         stream.Receive?.Drop(ref _receiveCredit);
+        _receiveCredit.Window -= stream.Receive?.Growth ?? 0;
         stream.Control = StreamControl.None;
         Leave(stream.ControlNode);
         Leave(stream.UrgentNode);

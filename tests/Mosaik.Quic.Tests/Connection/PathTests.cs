@@ -1,4 +1,5 @@
 using System.Net;
+using Mosaik.Quic.Congestion;
 using Mosaik.Quic.Crypto;
 using Mosaik.Quic.Paths;
 using Mosaik.Quic.Tls;
@@ -149,6 +150,16 @@ public sealed class PathTests
         world.RunFor(2);
         Assert.Equal(1UL, peer.Core.Statistics.Migrations);
         Assert.InRange(sent, 1, 300);
+    }
+
+    /// <summary>The packet that would have proved the first address of the client came from another one.</summary>
+    [Fact]
+    public void An_address_that_was_left_before_it_was_proved_is_not_challenged()
+    {
+        var first = new PathState(new PathAddress(IPEndPoint.Parse("10.0.0.1:1")), validated: false, RandomSource.Cryptographic, new(), new Cubic());
+        var migration = new PathMigration(first, RandomSource.Cryptographic, static size => new Cubic(size));
+        Assert.True(migration.TryMigrate(TimeSpan.Zero, new PathAddress(IPEndPoint.Parse("10.0.0.2:1")), TimeSpan.FromSeconds(1)));
+        Assert.False(migration.TryTakeFallbackChallenge(out _, out _));
     }
 
     [Fact]

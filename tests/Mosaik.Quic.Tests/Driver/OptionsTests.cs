@@ -17,6 +17,9 @@ public sealed class OptionsTests
         { nameof(QuicOptions.HandshakeTimeout), static o => o with { HandshakeTimeout = TimeSpan.Zero } },
         { nameof(QuicOptions.ConnectionReceiveWindow), static o => o with { ConnectionReceiveWindow = 0 } },
         { nameof(QuicOptions.StreamReceiveWindow), static o => o with { StreamReceiveWindow = 1L << 62 } },
+        { nameof(QuicOptions.MaxStreamReceiveWindow), static o => o with { MaxStreamReceiveWindow = 1000 } },
+        { nameof(QuicOptions.MaxConnectionReceiveWindow), static o => o with { MaxConnectionReceiveWindow = 1000 } },
+        { nameof(QuicOptions.CongestionControl), static o => o with { CongestionControl = (CongestionControl)2 } },
         { nameof(QuicOptions.SendWindow), static o => o with { SendWindow = 0 } },
         { nameof(QuicOptions.StreamSendBuffer), static o => o with { StreamSendBuffer = 0 } },
         { nameof(QuicOptions.MaxBidirectionalStreams), static o => o with { MaxBidirectionalStreams = -1 } },
@@ -42,6 +45,16 @@ public sealed class OptionsTests
         var e = Assert.Throws<ArgumentException>(() => mistake(Valid).Validate());
         Assert.StartsWith(property, e.Message, StringComparison.Ordinal);
         Assert.Throws<ArgumentException>(() => QuicEndpoint.Bind(mistake(Valid)));
+    }
+
+    [Fact]
+    public void A_window_that_was_set_grows_only_when_that_is_asked_for()
+    {
+        static (long, long) Largest(QuicOptions o) => (o.MaxStreamReceiveWindow, o.MaxConnectionReceiveWindow);
+        Assert.Equal((16_777_216, 47_831_648), Largest(Valid));
+        Assert.Equal((5000, 16_777_216), Largest(Valid with { StreamReceiveWindow = 5000 }));
+        Assert.Equal((1_250_000, 5000), Largest(Valid with { ConnectionReceiveWindow = 5000 }));
+        Assert.Equal((6000, 16_779_216), Largest(Valid with { StreamReceiveWindow = 5000, MaxStreamReceiveWindow = 6000 }));
     }
 
     [Fact]

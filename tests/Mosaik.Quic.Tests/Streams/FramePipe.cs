@@ -113,7 +113,7 @@ internal sealed class FramePipe : IDisposable
                 FrameType.MaxStreamsBidirectional => set.OnMaxStreams(true, frame.Limit),
                 FrameType.MaxStreamsUnidirectional => set.OnMaxStreams(false, frame.Limit),
                 FrameType.DataBlocked => set.OnDataBlocked(frame.Limit),
-                FrameType.StreamDataBlocked => set.OnStreamDataBlocked(frame.StreamId, frame.Limit),
+                FrameType.StreamDataBlocked => set.OnStreamDataBlocked(frame.StreamId),
                 FrameType.StreamsBlockedBidirectional => set.OnStreamsBlocked(true, frame.Limit),
                 FrameType.StreamsBlockedUnidirectional => set.OnStreamsBlocked(false, frame.Limit),
                 _ => QuicError.InternalError,

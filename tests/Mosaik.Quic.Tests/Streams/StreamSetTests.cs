@@ -17,7 +17,7 @@ public sealed class StreamSetTests
         Assert.Null(server.OnStream(2, 0, [], true));
         Assert.Equal(["Opened 0", "Opened 4", "Opened 8", "Readable 8", "Opened 2", "Readable 2"], Events(server));
         Assert.Equal(4, server.Count);
-        Assert.Null(server.OnStreamDataBlocked(12, 0));
+        Assert.Null(server.OnStreamDataBlocked(12));
         Assert.Null(server.OnStopSending(16, 1));
         Assert.Null(server.OnMaxStreamData(20, 5));
         Assert.Equal(["Opened 12", "Opened 16", "SendStopped 16", "Opened 20"], Events(server));
@@ -53,7 +53,7 @@ public sealed class StreamSetTests
             "reset" => server.OnResetStream(id, 0, 0),
             "stop" => server.OnStopSending(id, 0),
             "max" => server.OnMaxStreamData(id, 1),
-            _ => server.OnStreamDataBlocked(id, 1),
+            _ => server.OnStreamDataBlocked(id),
         });
     }
 
@@ -133,37 +133,19 @@ public sealed class StreamSetTests
     }
 
     [Fact]
-    public void Credit_returns_when_half_a_window_has_been_read()
+    public void Credit_returns_when_an_eighth_of_a_window_has_been_read()
     {
         using var server = Create(isServer: true);
         Assert.Null(server.OnStream(0, 0, new byte[Window], false));
         Assert.False(server.HasPendingFrames);
-        Assert.Equal(499, server.Read(0, new byte[499]).Count);
+        Assert.Equal(124, server.Read(0, new byte[124]).Count);
         Assert.False(server.HasPendingFrames);
         Assert.Equal(1, server.Read(0, new byte[1]).Count);
-        Assert.Equal(["MaxStreamData 0 1500"], Frames(server));
-        Assert.Equal(500, server.Read(0, new byte[999]).Count);
-        Assert.Equal(["MaxStreamData 0 2000"], Frames(server));
-        Assert.Null(server.OnStream(0, Window, new byte[250], false));
-        Assert.Equal(250, server.Read(0, new byte[999]).Count);
-        Assert.Equal(["MaxData 0 3750"], Frames(server));   // half of the connection's 2500
-    }
-
-    [Fact]
-    public void A_peer_that_waits_gets_credit_when_an_eighth_of_the_window_has_been_read()
-    {
-        using var server = Create(isServer: true);
-        Assert.Null(server.OnStream(0, 0, new byte[Window], false));
-        Assert.Equal(200, server.Read(0, new byte[200]).Count);
-        Assert.Null(server.OnStreamDataBlocked(0, Window - 1));   // late: it has had more since
-        Assert.False(server.HasPendingFrames);
-        Assert.Null(server.OnStreamDataBlocked(0, Window));
-        Assert.Equal(["MaxStreamData 0 1200"], Frames(server));
-        Assert.Equal(200, server.Read(0, new byte[200]).Count);
-        Assert.False(server.HasPendingFrames);   // it does not wait at the new limit
-        Assert.Null(server.OnStream(4, 0, new byte[Window], false));
-        Assert.Null(server.OnDataBlocked(5 * Window / 2));
-        Assert.Equal(["MaxData 0 2900"], Frames(server));
+        Assert.Equal(["MaxStreamData 0 1125"], Frames(server));
+        Assert.Equal(125, server.Read(0, new byte[125]).Count);
+        Assert.Equal(["MaxStreamData 0 1250"], Frames(server));
+        Assert.Equal(62, server.Read(0, new byte[62]).Count);
+        Assert.Equal(["MaxData 0 2812"], Frames(server));   // an eighth of the connection's 2500
     }
 
     [Fact]
@@ -186,10 +168,10 @@ public sealed class StreamSetTests
         using var server = Create(isServer: true);
         Assert.Null(server.OnStream(0, 0, new byte[500], false));
         server.Read(0, new byte[500]);
-        var first = Sent(server).Single();
+        var first = Sent(server).Single(static frame => frame.Kind == SentFrameKind.MaxStreamData);
         Assert.Null(server.OnStream(0, 500, new byte[500], false));
         server.Read(0, new byte[500]);
-        var second = Sent(server).Single();
+        var second = Sent(server).Single(static frame => frame.Kind == SentFrameKind.MaxStreamData);
         server.OnLost(first);
         Assert.False(server.HasPendingFrames);
         server.OnLost(second);

@@ -129,8 +129,8 @@ internal sealed partial class QuicEnd(QuicWorld world, Conversation conversation
     /// <summary>Buffered bytes stay within the windows.</summary>
     private void CheckBuffers()
     {
-        Require(core.BufferedReceiveBytes <= node.Plan.ConnectionWindow, "buffers are bounded",
-            $"{core.BufferedReceiveBytes} bytes buffered, window {node.Plan.ConnectionWindow}");
+        Require(core.BufferedReceiveBytes <= node.Plan.LargestConnectionWindow, "buffers are bounded",
+            $"{core.BufferedReceiveBytes} bytes buffered, window {node.Plan.LargestConnectionWindow}");
         Require(core.UnacknowledgedBytes <= StreamLimits.UnacknowledgedPerConnection, "buffers are bounded",
             $"{core.UnacknowledgedBytes} bytes unacknowledged");
     }

@@ -1,4 +1,5 @@
 using System.Net;
+using Mosaik.Quic.Congestion;
 using Mosaik.Quic.Connection;
 using Mosaik.Quic.Crypto;
 using Mosaik.Quic.Endpoint;
@@ -160,7 +161,9 @@ internal sealed class QuicNode
                 StreamSendBuffer = _plan.StreamSendBuffer,
                 MaxBidirectionalStreams = _plan.MaxStreams,
                 MaxUnidirectionalStreams = _plan.MaxStreams,
-                UseCubic = _plan.UseCubic,
+                MaxStreamReceiveWindow = _plan.StreamWindow * _plan.WindowGrowth,
+                MaxConnectionReceiveWindow = _plan.LargestConnectionWindow,
+                NewCongestionController = size => _plan.UseBbr ? new Bbr(size) : _plan.UseCubic ? new Cubic(size) : new NewReno(size),
                 SkipPacketNumbers = _plan.SkipPacketNumbers,
                 InitialVersion = _plan.SpeaksOtherVersion ? OtherVersion : PacketHeader.Version1,
                 Buffers = new BlockPool { Poison = true },

@@ -31,6 +31,14 @@ internal sealed record NodePlan
 
     public bool UseCubic { get; init; }
 
+    /// <summary>Instead of CUBIC or NewReno.</summary>
+    public bool UseBbr { get; init; }
+
+    /// <summary>By how much receive windows may grow.</summary>
+    public ulong WindowGrowth { get; init; } = 1;
+
+    public ulong LargestConnectionWindow => ConnectionWindow * WindowGrowth;
+
     public bool SkipPacketNumbers { get; init; }
 
     public ulong StreamWindow { get; init; } = 1_250_000;
@@ -133,12 +141,10 @@ internal sealed class QuicPlan
             });
         }
         Blockades = DrawBlockades(count);
-        // A client's address may change; a server that moves is lost to its clients (RFC 9000 §9).
-        var serves = new bool[count];
-        foreach (var dial in dials)
-            serves[dial.Server] = true;
+        // Clients follow a server as servers follow a client; two that move at the same time lose each other.
+        var serversMove = Chance(0.3);
         AddressChanges = [.. Times(0.5, 10).Select(at => new AddressChange(at, Below(count), Chance(0.3)))
-            .Where(change => !serves[change.Node])];
+            .Where(change => !dials.Exists(dial => change.Node == (serversMove ? dial.Client : dial.Server)))];
         Restarts = [.. Times(0.15, 2).Select(at => (at, Node: Below(count)))];
         FaultsEnd = Blockades.Select(static blockade => blockade.To)
             .Concat(AddressChanges.Select(static change => change.At))
@@ -194,6 +200,8 @@ internal sealed class QuicPlan
             OmitServerName = Chance(0.2),
             Suite = Below(4),
             UseCubic = Chance(0.5),
+            UseBbr = Chance(0.3),
+            WindowGrowth = Chance(0.5) ? (ulong)(2 + Below(15)) : 1,
             SkipPacketNumbers = Chance(0.7),
             StreamWindow = small ? (ulong)LogUniform(200, 5000) : 1_250_000,
             ConnectionWindow = small || Chance(0.1) ? (ulong)LogUniform(400, 20_000) : 16 * 1024 * 1024,

@@ -10,7 +10,7 @@ internal sealed class QuicWorldKind : IWorld
 {
     public string Name => "quic";
 
-    public int Plan => 3;
+    public int Plan => 4;
 
     public string Summary => "QUIC endpoints, 1-6 connections, streams of all kinds";
 
