@@ -19,7 +19,7 @@ internal sealed partial class GossipDriver
     private static readonly TimeSpan FullQueueLimit = TimeSpan.FromSeconds(5);
 
     private readonly Dictionary<PeerId, GossipPeer> _peers = [];
-    private int _connections;
+    private readonly Dictionary<long, GossipConnection> _connections = [];
 
     private void Send(PeerId id, TopicId topic, GossipMessage message)
     {
@@ -112,7 +112,7 @@ internal sealed partial class GossipDriver
     private void WatchQueue(GossipConnection connection)
     {
         var taken = connection.Queue.Taken;
-        _timers.Set(Now + FullQueueLimit, () =>
+        SetTimer(connection.Transport.Id, Now + FullQueueLimit, connection =>
         {
             if (!connection.Queue.IsFull)
             {
@@ -143,7 +143,8 @@ internal sealed partial class GossipDriver
         if (!_peers.TryGetValue(transport.RemoteId, out var peer))
             _peers[transport.RemoteId] = peer = new GossipPeer(transport.RemoteId);
         var connection = new GossipConnection(transport, _context, _inbox, _limiter);
-        _context.Metrics.SetConnections(++_connections);
+        _connections.Add(transport.Id, connection);
+        _context.Metrics.SetConnections(_connections.Count);
         _tasks.Start(connection.RunAsync);
         SendOver(peer, connection);
         while (peer.Waiting.TryDequeue(out var waiting))
@@ -158,7 +159,8 @@ internal sealed partial class GossipDriver
 
     private void OnEnded(GossipConnection connection)
     {
-        _context.Metrics.SetConnections(--_connections);
+        _connections.Remove(connection.Transport.Id);
+        _context.Metrics.SetConnections(_connections.Count);
         connection.WatchAt = null;
         if (!_peers.TryGetValue(connection.Peer, out var peer))
             return;
@@ -231,7 +233,7 @@ internal sealed partial class GossipDriver
         if (connection.WatchAt <= at || connection.Transport.CloseInfo is not null)
             return;
         connection.WatchAt = at;
-        _timers.Set(at, () =>
+        SetTimer(connection.Transport.Id, at, connection =>
         {
             if (connection.WatchAt != at)
                 return;
@@ -239,6 +241,13 @@ internal sealed partial class GossipDriver
             Check(connection);
         });
     }
+
+    /// <summary>Timers know a connection by its number: they are never taken back, and must not keep one in memory that has ended.</summary>
+    private void SetTimer(long id, TimeSpan at, Action<GossipConnection> action) => _timers.Set(at, () =>
+    {
+        if (_connections.TryGetValue(id, out var connection))
+            action(connection);
+    });
 
     private void Check(GossipConnection connection)
     {
