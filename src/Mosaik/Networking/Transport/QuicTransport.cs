@@ -114,8 +114,7 @@ public sealed partial class QuicTransport : ITransport
         try
         {
             var connection = await race.RunAsync(candidates, cancellationToken).ConfigureAwait(false);
-            if (relayed.Count > 0)
-                Keep(connection, peer, addresses);
+            Keep(connection, peer, addresses);
             return new QuicTransportConnection(connection);
         }
         catch (QuicException e)
@@ -210,6 +209,7 @@ public sealed partial class QuicTransport : ITransport
             AllowKeyLogFromEnvironment = options.AllowKeyLogFromEnvironment,
             BusyPolling = options.BusyPolling,
             MaxDatagramSize = options.MaxDatagramSize,
+            CongestionControl = options.CongestionControl,
         };
 
     private void OnNetworkChanged()

@@ -36,6 +36,9 @@ public sealed record TransportOptions
     /// <summary>Bytes of the largest datagram.</summary>
     public int MaxDatagramSize { get; init; } = 1452;
 
+    /// <summary>How fast the node sends.</summary>
+    public CongestionControl CongestionControl { get; init; }
+
     /// <summary>Relays for peers that cannot be reached directly.</summary>
     public RelayMode Relay { get; init; } = RelayMode.Disabled;
 

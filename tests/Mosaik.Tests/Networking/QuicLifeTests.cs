@@ -1,0 +1,146 @@
+using System.Net;
+using System.Reflection;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+using Mosaik.Streams;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Networking;
+
+/// <summary>What becomes of the connections of whole nodes: real QUIC on hosts in memory, under virtual time.</summary>
+public sealed class QuicLifeTests : IDisposable
+{
+    private static readonly NetworkId App = "my-app";
+
+    private readonly SimulationScheduler _scheduler = new();
+    private readonly SimulationRandom _seed = new(1);
+    private readonly InMemoryDatagramNetwork _net;
+    private readonly List<InMemoryHost> _hosts = [];
+
+    public QuicLifeTests() => _net = new InMemoryDatagramNetwork(_scheduler.TimeProvider, _seed.Stream("net"));
+
+    public void Dispose() => _net.Dispose();
+
+    [Theory]
+    [InlineData(0)]     // the publisher, which was dialled
+    [InlineData(1)]
+    public void A_stream_goes_on_when_one_end_gets_another_address(int moving) => Run(async () =>
+    {
+        await using var publisher = await StartAsync();
+        await using var subscriber = await StartAsync(publisher);
+        await using var producer = publisher.Streams.Produce<int>();
+        await using var consumer = subscriber.Streams.Consume<int>();
+        await producer.When.Subscribed();
+        await DelayAsync(1);
+        _hosts[moving].Rebind();
+        var start = _scheduler.Now;
+        await producer.WriteAsync(7);
+        Assert.Equal(7, await consumer.ReadAsync());
+        // Nobody tells a host that its router has chosen another port: the subscriber is found by its keep-alive.
+        Assert.InRange((_scheduler.Now - start).TotalSeconds, 0, moving == 0 ? 0.5 : 5);
+    });
+
+    /// <summary>Nothing comes from the publisher any more that could show the way, as behind a firewall; and there is no relay.</summary>
+    [Fact]
+    public void A_stream_goes_on_at_another_known_address_of_its_publisher() => Run(async () =>
+    {
+        InMemoryHost[] ways = [_net.AddHost(), _net.AddHost()];
+        await using var publisher = await StartAsync(adjust: options => options with
+        {
+            BindAddresses = [.. ways.Select(static way => new IPEndPoint(way.Address, 0))],
+            SocketFactory = at => ways.Single(way => way.Address.Equals(at.Address)).OpenSocket(at),
+        });
+        await using var subscriber = await StartAsync(publisher);
+        await using var producer = publisher.Streams.Produce<int>();
+        await using var consumer = subscriber.Streams.Consume<int>();
+        await producer.When.Subscribed();
+        await DelayAsync(1);
+        _net.Links.Partition([Assert.IsType<TransportAddress.Ip>(subscriber.Local.PathTo(publisher.Local.Id)).Address], [_hosts[1].Address]);
+        var start = _scheduler.Now;
+        await producer.WriteAsync(7);
+        Assert.Equal(7, await consumer.ReadAsync());
+        Assert.InRange((_scheduler.Now - start).TotalSeconds, 0, 5);
+    });
+
+    /// <summary>With a window that does not grow it takes 6 s, and with CUBIC at this loss minutes.</summary>
+    [Theory]
+    [InlineData(CongestionControl.Cubic, 0)]
+    //BBR
+    public void A_stream_fills_a_long_way(CongestionControl control, double loss) => Run(async () =>
+    {
+        var oneWay = TimeSpan.FromMilliseconds(150);
+        _net.Links.Default = new LinkConditions { MinLatency = oneWay, MaxLatency = oneWay };
+        await using var publisher = await StartAsync(/*ADJ*/);
+        await using var subscriber = await StartAsync(publisher);
+        await using var producer = publisher.Streams.Produce(new ProducerOptions<byte[]> { Lagging = LagPolicy.SlowProducer });
+        await using var consumer = subscriber.Streams.Consume<byte[]>();
+        await producer.When.Subscribed();
+        _net.Links.Default = _net.Links.Default with { Loss = loss };
+        await TransferAsync(megabytes: 20);
+        var start = _scheduler.Now;
+        await TransferAsync(megabytes: 24);
+        Assert.InRange((_scheduler.Now - start).TotalSeconds, 0, 3.5);
+
+        Task TransferAsync(int megabytes) => Task.WhenAll(
+            RepeatAsync(10 * megabytes, () => producer.WriteAsync(new byte[100_000])),
+            RepeatAsync(10 * megabytes, async () => await consumer.ReadAsync()));
+
+        static async Task RepeatAsync(int times, Func<ValueTask> action)
+        {
+            for (var i = 0; i < times; i++)
+                await action();
+        }
+    });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Nothing_holds_the_connections_of_visitors_that_have_left(bool withoutAWord) => Run(async () =>
+    {
+        await using var member = await StartAsync();
+        await using var map = member.Collections.Map<int, int>("visits");
+        await using var producer = member.Streams.Produce<int>();
+        await map.When.Online();
+        for (var i = 0; i < 6; i++)
+        {
+            await using var visitor = await StartAsync(member);
+            await using var theirs = visitor.Collections.Map<int, int>("visits");
+            await using var consumer = visitor.Streams.Consume<int>();
+            await theirs.When.Online();
+            await theirs.SetAsync(i, i);
+            await consumer.When.Subscribed();
+            if (!withoutAWord)
+                continue;
+            visitor.Abort();
+            await DelayAsync(40);
+        }
+
+        await DelayAsync(5);
+        var held = Reachable.From<QuicConnection>(member, LeadsToOthers)
+            .Where(static c => c.Found.CloseInfo is not null).Select(static c => c.Chain).ToList();
+        Assert.True(held.Count == 0, string.Join('\n', held.CountBy(static chain => chain).Select(static c => $"{c.Value} by {c.Key}")));
+    });
+
+    /// <summary>The network in memory does, and so do the timers of visitors, which the virtual clock keeps until their time.</summary>
+    private static bool LeadsToOthers(object part) => part is InMemoryDatagramNetwork or InMemoryHost
+        || (part is ITimer && part.GetType().GetField("_disposed", BindingFlags.Instance | BindingFlags.NonPublic)?.GetValue(part) is true);
+
+    private void Run(Func<Task> body) => _scheduler.Run(body, TimeSpan.FromMinutes(10), "the body");
+
+    private async Task DelayAsync(double seconds) => await Task.Delay(TimeSpan.FromSeconds(seconds), _scheduler.TimeProvider);
+
+    private ValueTask<Network> StartAsync(Network? known = null, Func<NetworkOptions, NetworkOptions>? adjust = null)
+    {
+        var host = _net.AddHost();
+        _hosts.Add(host);
+        var options = new NetworkOptions
+        {
+            TimeProvider = _scheduler.TimeProvider,
+            Scheduler = _scheduler,
+            Random = _seed.Stream($"node/{_hosts.Count}"),
+            SocketFactory = host.OpenSocket,
+            Discovery = new() { BootstrapPeers = known is null ? [] : [known.Local.Address] },
+        };
+        return Network.StartAsync(App, adjust?.Invoke(options) ?? options);
+    }
+}

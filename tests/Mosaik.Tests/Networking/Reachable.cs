@@ -1,0 +1,61 @@
+using System.Reflection;
+using System.Runtime.CompilerServices;
+
+namespace Mosaik.Tests.Networking;
+
+/// <summary>What an object keeps in memory, found by following its fields: no collector has to agree, and a leak names its holder.</summary>
+internal static class Reachable
+{
+    /// <summary>Each object of a type that the root leads to, with the shortest chain of fields.</summary>
+    /// <param name="root">Where to begin.</param>
+    /// <param name="isBorder">What is not looked into.</param>
+    public static List<(T Found, string Chain)> From<T>(object root, Func<object, bool> isBorder)
+    {
+        List<(T, string)> found = [];
+        HashSet<object> seen = new([root], ReferenceEqualityComparer.Instance);
+        Queue<Step> steps = new([new Step(root, "root", null)]);
+        while (steps.TryDequeue(out var step))
+        {
+            if (step.Value is T wanted)
+                found.Add((wanted, step.Chain));
+            foreach (var (name, value) in PartsOf(step.Value))
+            {
+                if (value is not (null or string or MemberInfo or Pointer) && !value.GetType().IsPrimitive && !isBorder(value) && seen.Add(value))
+                    steps.Enqueue(new Step(value, name, step));
+            }
+        }
+
+        return found;
+    }
+
+    private static IEnumerable<(string Name, object? Value)> PartsOf(object value)
+    {
+        if (value is Array array)
+        {
+            if (HasReferences(array.GetType().GetElementType()!))   // an array has one
+            {
+                foreach (var element in array)
+                    yield return ("[]", element);
+            }
+
+            yield break;
+        }
+
+        for (var type = value.GetType(); type is not null; type = type.BaseType)
+        {
+            foreach (var field in type.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly))
+            {
+                if (HasReferences(field.FieldType))
+                    yield return ($"{type.Name}.{field.Name}", field.GetValue(value));
+            }
+        }
+    }
+
+    private static bool HasReferences(Type type) => !type.IsPointer && !type.IsFunctionPointer && (!type.IsValueType
+        || typeof(RuntimeHelpers).GetMethod(nameof(RuntimeHelpers.IsReferenceOrContainsReferences))?.MakeGenericMethod(type).Invoke(null, null) is true);
+
+    private sealed record Step(object Value, string Name, Step? Before)
+    {
+        public string Chain => Before is null ? Name : $"{Before.Chain} > {Name}";
+    }
+}
