@@ -1,5 +1,6 @@
 using System.Globalization;
 using Mosaik.Bench.Contracts;
+using Mosaik.Bench.LongLines;
 using Mosaik.Bench.Peers;
 using Mosaik.Bench.Results;
 using Mosaik.Bench.Running;
@@ -14,6 +15,7 @@ return args switch
     ["compare", "--baseline", var baseline, .. var rest] => Comparison.Compare(
         baseline, [.. rest.TakeWhile(static a => !a.StartsWith('-'))], rest is [.., "--require", "must"], Console.Out),
     ["table", .. var paths] when paths.Length > 0 => Table(paths),
+    ["lines", .. var rest] when LongLineBench.Parse(rest) is { } lines => await lines.RunAsync(),
     ["node", var role] => await NodeAsync(role),
     _ => Usage(),
 };
@@ -26,6 +28,7 @@ static int Usage()
         mosaik-bench floors [--quick] [--out file]
         mosaik-bench run <ID…|all> [--quick|--full] [--rounds n] [--placement free|pinned|both] [--processes 1|2] [--variant v]… [--peer p]… [--out file]
         mosaik-bench micro [catalog|codec]… [--quick|--full] [--rounds n] [--out file]
+        unshare --net mosaik-bench lines [--megabits n] [--seconds n] [--round-trip ms] [--seed n]
         mosaik-bench compare --baseline file new1 [new2] [--require must]
         mosaik-bench table file…
 

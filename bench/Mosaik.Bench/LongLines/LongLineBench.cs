@@ -1,0 +1,104 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Net.NetworkInformation;
+using Mosaik.Quic;
+
+namespace Mosaik.Bench.LongLines;
+
+/// <summary>Transfers over long lines that lose packets, beside the kernel's TCP on lines of the same kind.</summary>
+internal sealed record LongLineBench(double Megabits = 20, double Seconds = 30, int Seed = 1)
+{
+    private const string Device = "line0";
+    private const int FirstPort = 2000;     // below those that the system chooses
+    private static readonly double[] Losses = [0, 0.001, 0.01];
+    private static readonly TimeSpan Start = TimeSpan.FromSeconds(5);
+
+    public IReadOnlyList<int> RoundTrips { get; init; } = [20, 100, 300];
+
+    /// <summary>Null if the arguments are wrong.</summary>
+    public static LongLineBench? Parse(ReadOnlySpan<string> arguments)
+    {
+        var bench = new LongLineBench();
+        for (; arguments is [var name, var text, ..]; arguments = arguments[2..])
+        {
+            if (!double.TryParse(text, CultureInfo.InvariantCulture, out var value) || !(value > 0))
+                return null;
+            bench = name switch
+            {
+                "--megabits" => bench with { Megabits = value },
+                "--seconds" => bench with { Seconds = value },
+                "--seed" => bench with { Seed = (int)value },
+                "--round-trip" => bench with { RoundTrips = [(int)value] },
+                _ => null,
+            };
+            if (bench is null)
+                return null;
+        }
+
+        return arguments.IsEmpty ? bench : null;
+    }
+
+    /// <summary>Prints a table; 0 if every target was met, 2 if one was missed, 3 if this is no place to run it.</summary>
+    public async Task<int> RunAsync()
+    {
+        // A fresh network namespace has no address at all. Anywhere else the device and its route would disturb others.
+        if (!OperatingSystem.IsLinux() || NetworkInterface.GetAllNetworkInterfaces().Any(static i => i.GetIPProperties().UnicastAddresses.Count > 0))
+        {
+            await Console.Error.WriteLineAsync("This needs Linux and a network namespace of its own: as root, put 'unshare --net' before the command.");
+            return 3;
+        }
+
+        using var tunnel = new Tunnel(Device);
+        await IpAsync($"address add {Forwarder.Here}/24 dev {Device}");
+        await IpAsync($"link set {Device} txqueuelen 20000 up");
+        Console.WriteLine("| Round trip | Loss | CUBIC | TCP CUBIC | Ratio | BBR | TCP BBR | Ratio | Late packets |");
+        Console.WriteLine("|---|---|---|---|---|---|---|---|---|");
+        var areMet = true;
+        foreach (var (index, roundTrip) in RoundTrips.Index())
+            areMet &= await MeasureAsync(tunnel, roundTrip, FirstPort + (100 * index));
+        return areMet ? 0 : 2;
+    }
+
+    /// <summary>All transfers of one round-trip time run side by side, each on a line of its own.</summary>
+    private async Task<bool> MeasureAsync(Tunnel tunnel, int roundTrip, int port)
+    {
+        (bool IsQuic, CongestionControl Control)[] sides =
+            [(true, CongestionControl.Cubic), (false, CongestionControl.Cubic), (true, CongestionControl.Bbr), (false, CongestionControl.Bbr)];
+        var all = Losses.SelectMany(loss => sides.Select(side => (Loss: loss, Transfer: new Transfer(side.IsQuic, side.Control, port++)))).ToList();
+        var forwarder = new Forwarder(
+            tunnel, all.ToDictionary(static t => t.Transfer.Port, t => new Line(Megabits, TimeSpan.FromMilliseconds(roundTrip), t.Loss, Seed)));
+        using var stop = new CancellationTokenSource();
+        Task[] running =
+        [
+            Task.Factory.StartNew(() => forwarder.Run(stop.Token), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default),
+            .. all.Select(t => t.Transfer.RunAsync(stop.Token)),
+        ];
+        await await Task.WhenAny([Task.Delay(Start), .. running]);
+        var before = all.ConvertAll(static t => t.Transfer.Received);
+        var clock = Stopwatch.StartNew();
+        await await Task.WhenAny([Task.Delay(TimeSpan.FromSeconds(Seconds)), .. running]);
+        var rates = all.Select((t, i) => (t.Transfer.Received - before[i]) * 8 / clock.Elapsed.TotalMicroseconds).ToList();
+        await stop.CancelAsync();
+        await Task.WhenAll(running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);     // they end by being cancelled
+
+        var areMet = true;
+        foreach (var (loss, row) in Losses.Zip(rates.Chunk(sides.Length)))
+        {
+            var (cubic, bbr) = (row[0] / row[1], row[2] / row[3]);
+            areMet &= loss == Losses[^1] ? bbr >= 0.7 : cubic >= 0.9;
+            Console.WriteLine(string.Create(
+                CultureInfo.InvariantCulture,
+                $"| {roundTrip} ms | {loss * 100} % | {row[0]:F2} | {row[1]:F2} | {cubic:F2} | {row[2]:F2} | {row[3]:F2} | {bbr:F2} | {forwarder.LateShare * 100:F1} % |"));
+        }
+
+        return areMet;
+    }
+
+    private static async Task IpAsync(string arguments)
+    {
+        using var process = Process.Start("ip", arguments);
+        await process.WaitForExitAsync();
+        if (process.ExitCode != 0)
+            throw new InvalidOperationException($"'ip {arguments}' has failed.");
+    }
+}
