@@ -112,6 +112,12 @@ internal abstract class NodeWorld : IDisposable
     public virtual void OnError(string node, string message, Exception? exception) =>
         Fail("EXCEPTION", $"{node} logs an error: {message} {exception}");
 
+    /// <summary>A node has logged a warning.</summary>
+    public virtual void OnWarning(int id)
+    {
+        // Faults cause many.
+    }
+
     /// <summary>Starts a loop of the world. What it does not catch is a violation.</summary>
     public Task Spawn(string what, Func<Task> body) => Scheduler.Start(async () =>
     {

@@ -100,6 +100,13 @@ public sealed record GroupOptions
     [AffectsGroupId]
     public bool RepeatableCalls { get; init; }
 
+    /// <summary>
+    /// <see cref="Safety.Available"/>: whether this node executes again the commands that a partition has taken back, behind those of the
+    /// part that goes on: in their order, and each once however many members had it. A machine that is <see cref="IReconsidering{TCommand}"/>
+    /// has a say in each. Needs <see cref="RepeatableCalls"/>. Default false, for a command may do something else the second time.
+    /// </summary>
+    public bool ReexecuteLostCommands { get; init; }
+
     /// <summary>Bytes of entries that are buffered while catching up; default 64 MiB.</summary>
     public long MaxBufferedBytes { get; init; } = 64L * 1024 * 1024;
 
@@ -140,6 +147,8 @@ public sealed record GroupOptions
         Consensus.Validate();
         Safety.Validate();
         ValidateRole();
+        OptionCheck.Require(
+            RepeatableCalls || !ReexecuteLostCommands, nameof(ReexecuteLostCommands), $"needs {nameof(RepeatableCalls)} = true, on all members");
         OptionCheck.Require(
             ReunionTimeout == Timeout.InfiniteTimeSpan || (ReunionTimeout >= TimeSpan.Zero && ReunionTimeout <= TimeSpan.FromDays(365)),
             nameof(ReunionTimeout),

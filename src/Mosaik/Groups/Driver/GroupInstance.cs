@@ -1,3 +1,4 @@
+using Mosaik.Groups.Driver.Calls;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
@@ -22,13 +23,19 @@ internal abstract class GroupInstance(GroupDriver driver, GroupOptions options)
 }
 
 /// <summary>The same with its types.</summary>
-internal sealed class GroupInstance<TCommand, TQuery, TResult>(
-    GroupDriver driver, GroupOptions options, GroupMachine<TCommand, TQuery, TResult> machine)
-    : GroupInstance(driver, options)
+internal sealed class GroupInstance<TCommand, TQuery, TResult> : GroupInstance
 {
-    public GroupMachine<TCommand, TQuery, TResult> Machine => machine;
+    public GroupInstance(GroupDriver driver, GroupOptions options, GroupMachine<TCommand, TQuery, TResult> machine)
+        : base(driver, options)
+    {
+        (Machine, MachineType, machine.NeedsAllLost) = (machine, machine.MachineType, options.ReexecuteLostCommands);
+        if (options.ReexecuteLostCommands)
+            new Reexecutor<TCommand, TQuery, TResult>(driver, machine).Start();
+    }
 
-    public override Type MachineType { get; } = machine.MachineType;
+    public GroupMachine<TCommand, TQuery, TResult> Machine { get; }
 
-    public override bool HasReplies => machine.HasReplies;
+    public override Type MachineType { get; }
+
+    public override bool HasReplies => Machine.HasReplies;
 }

@@ -78,6 +78,12 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <inheritdoc/>
     public LeadershipPreference Preference => Machine.Preference;
 
+    /// <inheritdoc/>
+    public bool NeedsAllLost { get; set; }
+
+    /// <summary>The machine, if it has a say in what is executed again.</summary>
+    public IReconsidering<TCommand>? Reconsidering => Machine as IReconsidering<TCommand>;
+
     /// <summary>Whether callers get what the machine replies.</summary>
     public virtual bool HasReplies => false;
 

@@ -29,13 +29,18 @@ internal sealed class SplitsLedger(NodeWorld world)
     /// <summary>Nobody knows whether a write was carried out, nor in which part: it contests all others.</summary>
     public void Unknown(ulong key, ulong? value) => AccountOf(key).Open.Add(value);
 
+    /// <summary>A write was under way when its node lost its leader. It is sent again, though the other part may have carried it out.</summary>
+    public void MayBeRepeated(ulong key) => AccountOf(key).MayBeRepeated = true;
+
     /// <summary>Whether the last state is what was written.</summary>
-    public void Judge(IEnumerable<Item> items)
+    /// <param name="items">The state.</param>
+    /// <param name="areRemovalsFinal">False: a member has merged without its base, so a later one may have brought removed entries back.</param>
+    public void Judge(IEnumerable<Item> items, bool areRemovalsFinal)
     {
         var found = new Dictionary<ulong, ulong?>();
         foreach (var item in items)
         {
-            if (!found.TryAdd(item.Key, item.Value))
+            if (!found.TryAdd(item.Key, item.Value) && !AccountOf(item.Key).MayBeRepeated)
                 world.Fail("merged-once", $"{item.Key} is there twice");
             if (!_accounts.ContainsKey(item.Key))
                 world.Fail("merged", $"nobody has written {item.Key}");
@@ -44,7 +49,7 @@ internal sealed class SplitsLedger(NodeWorld world)
         foreach (var (key, account) in _accounts)
         {
             var value = found.GetValueOrDefault(key);
-            if (!account.Last.Contains(value) && !account.Open.Contains(value))
+            if (!account.Last.Contains(value) && !account.Open.Contains(value) && (areRemovalsFinal || account.Last[^1] is not null))
                 world.Fail("merged", $"{key} has {Text(value)}; its only writer was told that it has {Text(account.Last[^1])}");
         }
 
@@ -58,5 +63,7 @@ internal sealed class SplitsLedger(NodeWorld world)
         public List<ulong?> Last { get; } = [null];
 
         public List<ulong?> Open { get; } = [];
+
+        public bool MayBeRepeated { get; set; }
     }
 }

@@ -23,9 +23,11 @@ internal sealed class SplitsPlan
             _ => Chance(0.5) ? new OnceSubject() : new SetSubject(0),
         };
         Reader = Chance(0.3) ? 1 : -1;
-        IsReaderPlain = Reader >= 0 && Chance(0.4);
         Newcomer = Chance(0.25) ? Nodes - 1 : -1;
         Splits = [.. Enumerable.Range(0, Chance(0.5) ? 1 : 2 + Below(2)).Select(DrawSplit)];
+
+        // Later it could lead a part of which no other member is left to say where the histories part.
+        IsReaderPlain = Reader >= 0 && Splits.Count == 1 && Chance(0.6);
         Victim = Newcomer < 0 && !IsReaderPlain && Chance(0.25) ? Below(Nodes) : -1;
         RetainedWrites = Splits.Count == 1 && Chance(0.4) ? 80 : 100_000;
         MaxLatency = Duration(1, 50);

@@ -17,6 +17,7 @@ internal sealed class SplitsWorld : NodeWorld
 {
     private const int KeysPerWriter = 6;
     private const ulong ContestedKey = ulong.MaxValue;
+    private const int MergedInPart = 5009;
     private const double ConvergenceSeconds = 90;
 
     private readonly SplitsPlan _plan;
@@ -26,6 +27,7 @@ internal sealed class SplitsWorld : NodeWorld
     private readonly SortedSet<int> _told = [];
     private ulong _values;
     private bool _isOver;
+    private bool _hasMergedInPart;
     private int _held = -1;
     private int _writing;
 
@@ -41,6 +43,8 @@ internal sealed class SplitsWorld : NodeWorld
     private int[] Running => [.. Enumerable.Range(0, _plan.Nodes).Where(i => _nodes[i] is not null)];
 
     private bool HasOneValue => _plan.Subject is ValueSubject or OnceSubject;
+
+    public override void OnWarning(int id) => _hasMergedInPart |= id == MergedInPart;
 
     protected override string Describe() => string.Join("; ", Running.Select(i =>
         $"n{i} {(_handles[i].When.Online().IsMet ? "online" : "offline")} revision {_handles[i].Revision}{(IsMerging(i) ? " merging" : "")}"));
@@ -195,6 +199,8 @@ internal sealed class SplitsWorld : NodeWorld
         try
         {
             await Submit(handle, key, value, random);
+            if (offline.IsCompleted)
+                _ledger.MayBeRepeated(key);
             isCrossing |= offline.IsCompleted || OthersMerge();
             Record(node, value is null ? "removed" : "wrote", (long)((key * 10_000) + (value ?? 0)));
             _ledger.Done(key, value, isCrossing && (isRemoval || handle is Set<ulong> or PriorityQueue<ulong, ulong, ulong>));
@@ -247,7 +253,9 @@ internal sealed class SplitsWorld : NodeWorld
         if (_told.Count > 0)
             Fail("told", $"n{_told.Min} had the other value of the contested key, and was not told");
         Record(0, "acknowledged", _ledger.Acknowledged);
-        _ledger.Judge(content.Items.Where(static i => i.Key != ContestedKey).Select(i => HasOneValue ? new Item(0, i.Key) : i));
+        _ledger.Judge(
+            content.Items.Where(static i => i.Key != ContestedKey).Select(i => HasOneValue ? new Item(0, i.Key) : i),
+            areRemovalsFinal: !_hasMergedInPart || _plan.Splits.Count == 1);
     }
 
     private async Task StopAsync(int node)

@@ -54,7 +54,7 @@ internal sealed class ElementMerge(CollectionCore rules, PeerId self, MergeScope
     /// <inheritdoc/>
     public override void OnCommand(byte[] command, Tree<StoredItem> items)
     {
-        if ((IsShared || IsOwnTurn) && command[0] == (byte)VecCore.Command.PushBackMany)
+        if ((IsShared || IsOwnTurn) && command[0] == (byte)VecCore.Command.PushBackMany && MayBeMerging(command))
         {
             foreach (var element in items.Range(_length, items.Count - _length))
                 Arrive(element);
@@ -78,9 +78,8 @@ internal sealed class ElementMerge(CollectionCore rules, PeerId self, MergeScope
             bytes += _elements[i].Bytes.Length;
         }
 
-        return portion.Count == 0
-            ? []
-            : [CommandWriter.EncodeMany((uint)VecCore.Command.PushBackMany, portion, static (ref w, element) => w.Part(element, 0))];
+        var command = CommandWriter.EncodeMany((uint)VecCore.Command.PushBackMany, portion, static (ref w, element) => w.Part(element, 0));
+        return portion.Count > 0 ? [MergeMarker.Sign(command)] : [];
     }
 
     private static int FirstDifference(Tree<StoredItem> old, Tree<StoredItem> now) =>

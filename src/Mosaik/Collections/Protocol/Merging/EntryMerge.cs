@@ -96,7 +96,7 @@ internal sealed class EntryMerge(CollectionCore rules, PeerId self, MergeScope s
                 if (wasOpen)
                     OnProgress();
             }
-            else if (IsShared && _superseded.Contains(Replay.HashOf(Rules, key, now)))
+            else if (IsShared && _superseded.Contains(Replay.HashOf(Rules, key, now)) && MayBeMerging(command))
             {
                 OnProgress();
                 _open.Enqueue(key);

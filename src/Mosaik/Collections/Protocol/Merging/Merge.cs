@@ -126,6 +126,9 @@ internal abstract class Merge(CollectionCore rules, PeerId self, MergeScope scop
     /// <summary>The next commands; none when all is written.</summary>
     protected abstract List<byte[]> NextPortion();
 
+    /// <summary>Whether a command is one of a merge, as far as that can be told: a Rust leader drops what says so.</summary>
+    protected bool MayBeMerging(byte[] command) => scope.Lost.IsEmpty || MergeMarker.IsSigned(rules, command);
+
     /// <summary>Somebody has written one of the changes.</summary>
     protected void OnProgress() => _hasProgress = true;
 

@@ -23,6 +23,13 @@ internal sealed class OnceCalls(int capacity, GroupLoop loop)
         return _applied.TryAdd(id);
     }
 
+    /// <summary>Whether a call is remembered as applied.</summary>
+    public bool Contains(UniqueId id)
+    {
+        Invariant.Holds(loop.IsCurrent);
+        return _applied.Contains(id);
+    }
+
     /// <summary>The call of this node with an id, if somebody waits for it.</summary>
     public OnceCall? Find(UniqueId id)
     {

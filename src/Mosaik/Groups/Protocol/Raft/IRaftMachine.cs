@@ -8,6 +8,9 @@ internal interface IRaftMachine
     /// <summary>How much this node wants to lead; read whenever a timer is armed or a vote is answered.</summary>
     LeadershipPreference Preference { get; }
 
+    /// <summary>Whether a divergence is to have all commands that were taken back, however many they are.</summary>
+    bool NeedsAllLost => false;
+
     /// <summary>
     /// Applies committed commands of one term, in order. The k-th, counted from 0, has the index
     /// <c>context.Committed.Index + 1 + k</c>. An exception ends the group.

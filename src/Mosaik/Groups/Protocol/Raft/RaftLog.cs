@@ -10,8 +10,6 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// </summary>
 internal sealed partial class RaftLog
 {
-    private const int MaxLostEntries = 10_000;
-
     private readonly RaftSettings _settings;
     private readonly ILogStore _store;
     private readonly IRaftMachine _machine;
@@ -58,6 +56,8 @@ internal sealed partial class RaftLog
 
     /// <summary>The lineage that goes with entries of this log. Said only while there is something it is true of.</summary>
     public UniqueId? LineageToSend => Last.Index.IsZero ? null : _founding.Lineage;
+
+    private int MaxLostEntries => _machine.NeedsAllLost ? int.MaxValue : 10_000;
 
     /// <summary>Empties the store: without term and vote old entries mean nothing.</summary>
     public void Start() => _store.ResetTo(LogCursor.Zero);
@@ -152,7 +152,7 @@ internal sealed partial class RaftLog
         {
             var from = Committed;
             var lost = _store.GetRange(new LogRange(kept.Index.Next, from.Index));
-            _turn.Effects.Divergences.Add(new RaftDivergence(from, kept, leader, [.. lost.TakeLast(MaxLostEntries)], IsRebuilt: true));
+            _turn.Effects.Divergences.Add(new RaftDivergence(from, kept, leader, [.. lost.TakeLast(MaxLostEntries)], IsRebuilt: true, _founding.Lineage));
         }
 
         _pending.Install(anchor.Index, _turn.Effects);
@@ -195,11 +195,11 @@ internal sealed partial class RaftLog
     {
         var from = Committed;
         var lost = from.Index.Value - index + 1;
-        var firstKept = from.Index.Value - Math.Min(lost, MaxLostEntries) + 1;
+        var firstKept = from.Index.Value - Math.Min(lost, (ulong)MaxLostEntries) + 1;
         var entries = _store.GetRange(new LogRange(new LogIndex(firstKept), from.Index));
         var to = new LogCursor(index == 1 ? Term.Zero : TermOf(index - 1), new LogIndex(index - 1));
         var isRebuilt = _machine.TryReset();
-        _turn.Effects.Divergences.Add(new RaftDivergence(from, to, leader, entries, isRebuilt));
+        _turn.Effects.Divergences.Add(new RaftDivergence(from, to, leader, entries, isRebuilt, _founding.Lineage));
         if (isRebuilt)
         {
             Committed = LogCursor.Zero;

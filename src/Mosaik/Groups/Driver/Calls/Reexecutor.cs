@@ -1,0 +1,182 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver.Calls;
+
+/// <summary>
+/// Executes again, in their order, the commands that were taken back on this node. All members that had them may do so: each command has
+/// the same id on all of them, so the group applies it once.
+/// </summary>
+internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, GroupMachine<TCommand, TQuery, TResult> machine)
+{
+    private const int PortionCommands = 1024;
+    private const int PortionBytes = 256 * 1024;
+
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
+
+    private readonly GroupContext _context = driver.Context;
+
+    /// <summary>Begins; ends with the group.</summary>
+    public void Start()
+    {
+        var divergences = driver.Divergences.Subscribe();
+        new TaskSet(_context.Scheduler).Start(() => RunAsync(divergences));
+    }
+
+    private async Task RunAsync(DivergenceHub<RaftDivergence>.Reader divergences)
+    {
+        while (await divergences.NextAsync(CancellationToken.None).ConfigureAwait(false) is var (divergence, missed))
+        {
+            if (!divergence.IsRebuilt)
+                continue; // this node stays offline
+            if (missed > 0 || divergence.From.Index.Value - divergence.To.Index.Value > (ulong)divergence.Lost.Count)
+                ReexecutionLog.NotKept(_context.Logger, driver.GroupId);
+            var work = new Work(divergence);
+            if (!await TryFinishAsync(work).ConfigureAwait(false))
+                return;
+            ReexecutionLog.Reexecuted(_context.Logger, driver.GroupId, divergence.Lost.Count - work.LeftOut, work.LeftOut);
+        }
+    }
+
+    /// <summary>False when the group has ended first.</summary>
+    private async Task<bool> TryFinishAsync(Work work)
+    {
+        var pause = new Signal(_context.Scheduler, _context.TimeProvider);
+        (CommandCall? Call, int End, int LeftOut)? portion = null;
+        while (work.Next < work.Divergence.Lost.Count)
+        {
+            if (!await driver.Loop.AskAsync(Step).ConfigureAwait(false))
+                return false;
+            if (portion is var (call, end, leftOut) && (call is null || await IsExecutedAsync(call).ConfigureAwait(false)))
+            {
+                (work.Next, work.LeftOut, work.MayBeBehind) = (end, work.LeftOut + leftOut, false);
+                continue;
+            }
+
+            work.MayBeBehind = true;
+            await pause.WaitAsync(Pause).ConfigureAwait(false);
+        }
+
+        return true;
+
+        bool Step()
+        {
+            portion = driver.IsOnline ? Submit(work) : null;
+            return true;
+        }
+    }
+
+    private static async Task<bool> IsExecutedAsync(CommandCall call)
+    {
+        try
+        {
+            return (await call.Result.WaitAsync().ConfigureAwait(false)).IsDone;
+        }
+        catch (MosaikException)
+        {
+            return false; // the group has ended, which the next step finds out
+        }
+    }
+
+    /// <summary>Submits the next commands: a single one where the machine wants to see the state before each.</summary>
+    private (CommandCall? Call, int End, int LeftOut) Submit(Work work)
+    {
+        var (lost, commands, bytes, leftOut) = (work.Divergence.Lost, new List<ReadOnlyMemory<byte>>(), 0L, 0);
+        var at = work.MayBeBehind ? FirstOpen(work) : work.Next;
+        var last = Math.Min(lost.Count, at + PortionCommands);
+        for (; at < last && bytes < PortionBytes && (commands.Count == 0 || machine.Reconsidering is null); at++)
+        {
+            if (!machine.TryDecode(lost[at].Bytes.Span, out var own, out var command))
+                throw new MosaikDecodeException($"A command that was applied is no {typeof(TCommand).Name}", 0);
+            var id = own ?? IdOf(work, at);
+            if (IsApplied(id))
+                continue;
+            if (Encode(command, id) is not { } encoded)
+            {
+                leftOut++;
+                continue;
+            }
+
+            commands.Add(encoded);
+            bytes += encoded.Length;
+        }
+
+        var call = commands.Count > 0 ? new CommandCall([.. commands], bytes, SubmitMode.Execute, _context.Scheduler) : null;
+        if (call is not null)
+            driver.Calls.Add(call);
+        return (call, at, leftOut);
+    }
+
+    /// <summary>Another member has dealt with all before the last one that is applied, though the group may have forgotten their ids.</summary>
+    private int FirstOpen(Work work)
+    {
+        var at = work.Divergence.Lost.Count;
+        while (at > work.Next && !machine.Once!.Contains(IdOf(work, at - 1))) // the option needs it
+            at--;
+        return at;
+    }
+
+    private bool IsApplied(UniqueId id) => machine.Once!.Contains(id) || driver.HasOriginalOf(id); // as above
+
+    private UniqueId IdOf(Work work, int at)
+    {
+        var (from, lost) = (work.Divergence.From.Index.Value, work.Divergence.Lost);
+        var entry = new LogCursor(lost[at].Term, new LogIndex(from - (ulong)(lost.Count - 1 - at)));
+        return LostCallId.Of(driver.GroupId, entry, work.Divergence.Lineage);
+    }
+
+    /// <summary>Null = it is left out.</summary>
+    private ReadOnlyMemory<byte>? Encode(TCommand command, UniqueId id)
+    {
+        try
+        {
+            if (machine.Reconsidering?.Reconsider(command) is { } verdict)
+            {
+                if (!verdict.HasValue)
+                    return null;
+                command = verdict.Value!; // there is one
+            }
+
+            return CommandEncoder.Encode(machine.Commands, [command], _context.Options, id).Commands[0];
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            ReexecutionLog.Failed(_context.Logger, error, driver.GroupId);
+            return null;
+        }
+    }
+
+    private sealed class Work(RaftDivergence divergence)
+    {
+        public RaftDivergence Divergence => divergence;
+
+        public int Next { get; set; }
+
+        public int LeftOut { get; set; }
+
+        /// <summary>Whether others may have got far ahead, because this node was offline.</summary>
+        public bool MayBeBehind { get; set; } = true;
+    }
+}
+
+/// <summary>What is logged about it.</summary>
+internal static partial class ReexecutionLog
+{
+    [LoggerMessage(4070, LogLevel.Warning,
+        "Group {Group:S}: {Executed} commands that were taken back are executed again; {LeftOut} were left out.")]
+    public static partial void Reexecuted(ILogger logger, GroupId group, int executed, int leftOut);
+
+    [LoggerMessage(4071, LogLevel.Warning,
+        "Group {Group:S}: more commands were taken back than this node keeps, so it cannot execute the earliest of them again. Raise "
+        + "SnapshotSync.RetainedCommands and RetainedBytes.")]
+    public static partial void NotKept(ILogger logger, GroupId group);
+
+    [LoggerMessage(4072, LogLevel.Error,
+        "Group {Group:S}: a command that was taken back is left out, because the machine failed to reconsider it, or it cannot be encoded.")]
+    public static partial void Failed(ILogger logger, Exception error, GroupId group);
+}
