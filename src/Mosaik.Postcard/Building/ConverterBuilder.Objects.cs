@@ -9,6 +9,7 @@ namespace Mosaik.Postcard.Building;
 internal sealed partial class ConverterBuilder
 {
     // A computed property is not on the wire; one that holds a value and cannot be set is refused, as it would arrive empty.
+    // One that may be either is tried when values are written.
     public override object? VisitObject<T>(IObjectTypeShape<T> objectShape, object? state = null)
     {
         if (typeof(T).IsGenericType && typeof(T).GetGenericTypeDefinition() == typeof(Optional<>))
@@ -42,7 +43,13 @@ internal sealed partial class ConverterBuilder
 
         if (members.Count == 0 && !ReferenceEquals(state, Variant) && HiddenState.IsIn(typeof(T)))
             throw Refuse<T>("nothing that it holds can be read and set from outside, so it would arrive empty");
-        return constructor.Accept(this, members);
+        var converter = (PostcardConverter<T>)constructor.Accept(this, members)!; // VisitConstructor returns one
+        GetterProbe<T>[] probes =
+        [
+            .. objectShape.Properties.Where(p => p.HasGetter && !members.Exists(m => m.Property == p) && HiddenState.MayBeShownBy(p))
+                .Select(p => (GetterProbe<T>)p.Accept(this, Probe)!), // VisitProperty returns one
+        ];
+        return probes.Length == 0 ? converter : new ProbingConverter<T>(converter, probes);
     }
 
     public override object? VisitConstructor<TDeclaringType, TArgumentState>(
@@ -74,6 +81,8 @@ internal sealed partial class ConverterBuilder
     public override object? VisitProperty<TDeclaringType, TPropertyType>(
         IPropertyShape<TDeclaringType, TPropertyType> propertyShape, object? state = null)
     {
+        if (ReferenceEquals(state, Probe))
+            return new GetterProbe<TDeclaringType, TPropertyType>(propertyShape.Name, propertyShape.GetGetter());
         var converter = ConverterOf(propertyShape.PropertyType);
         if (ReferenceEquals(state, OptionalValue))
             return new OptionalConverter<TPropertyType>(converter);
@@ -101,6 +110,7 @@ internal sealed partial class ConverterBuilder
             parameterShape.GetSetter(), ConverterOf(parameterShape.ParameterType), isOption: state is true);
 
     private static readonly object OptionalValue = new();
+    private static readonly object Probe = new();
 
     // A variant without members is told by its tag. What else it holds is the same tag, as in a union of F#.
     private static readonly object Variant = new();

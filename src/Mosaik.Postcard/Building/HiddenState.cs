@@ -1,3 +1,4 @@
+using System.Collections;
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
@@ -24,6 +25,30 @@ internal static class HiddenState
             || p.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) == true,
         _ => false,
     };
+
+    /// <summary>
+    /// Whether a member that counts as computed may show a private field instead: there is one of its name, or both are collections.
+    /// </summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification =
+        "Where fields may have been trimmed, which is where dynamic code is missing, every collection is suspected.")]
+    public static bool MayBeShownBy(IPropertyShape property)
+    {
+        var isCollection = IsCollection(property.PropertyType.Type);
+        if (isCollection && !RuntimeFeature.IsDynamicCodeSupported)
+            return true;
+        for (var part = property.DeclaringType.Type; part is not null; part = part.BaseType)
+        {
+            foreach (var field in part.GetFields(OwnFields).Where(static f => !f.IsPublic))
+            {
+                var isOfAnotherProperty = field.Name.EndsWith("k__BackingField", StringComparison.Ordinal);
+                if (string.Equals(PlainName(field.Name), property.Name, StringComparison.OrdinalIgnoreCase)
+                    || (isCollection && !isOfAnotherProperty && IsCollection(field.FieldType)))
+                    return true;
+            }
+        }
+
+        return false;
+    }
 
     /// <summary>Whether a type without any member on the wire holds something all the same.</summary>
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification =
@@ -60,6 +85,12 @@ internal static class HiddenState
             _ => null,
         };
     }
+
+    private static bool IsCollection(Type type) => type != typeof(string) && type.IsAssignableTo(typeof(IEnumerable));
+
+    /// <summary><c>lines</c> for <c>_lines</c>, <c>m_lines</c>, and the compiler's <c>&lt;lines&gt;P</c>.</summary>
+    private static string PlainName(string field) =>
+        field.StartsWith('<') ? field[1..].Split('>')[0] : field.StartsWith("m_", StringComparison.Ordinal) ? field[2..] : field.Trim('_');
 
     private static bool MayHaveElements(Type type) => type.IsArray || type.IsGenericType;
 

@@ -1,0 +1,122 @@
+using PolyType;
+
+namespace Mosaik.Postcard.Tests;
+
+/// <summary>What a getter shows of a private field arrives, or the value is refused by name; types that lose nothing keep their bytes.</summary>
+public sealed class PrivateFieldTests
+{
+    [Fact]
+    public void A_list_behind_a_getter_is_refused_by_name_as_soon_as_it_holds_something()
+    {
+        var order = new Order { Id = 7 };
+        Assert.Equal([7], Encode(order));
+        order.Add("tea");
+        for (var again = 0; again < 2; again++)
+            Assert.Contains("'Lines'", Refusal(order), StringComparison.Ordinal);
+        Assert.Contains("'Lines'", Refusal<List<Order>>([new Order(), order]), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void So_are_a_number_a_sequence_of_another_name_and_a_list_that_has_outgrown_its_beginning()
+    {
+        var (counter, bag, seeded) = (new Counter(), new Bag(), new Seeded());
+        Assert.Equal([0, 0, 0], [.. Encode(counter), .. Encode(bag), .. Encode(seeded)]);
+        counter.Up();
+        bag.Put(1);
+        seeded.Add(2);
+        Assert.Contains("'Count'", Refusal(counter), StringComparison.Ordinal);
+        Assert.Contains("'Content'", Refusal(bag), StringComparison.Ordinal);
+        Assert.Contains("'Items'", Refusal(seeded), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Caches_what_the_constructor_derives_and_what_is_left_out_on_purpose_are_sent_as_ever()
+    {
+        Assert.Equal([3, .. "a b"u8], Encode(new Sentence("a b")));
+        Assert.Equal([5, .. "a b c"u8], Encode(new Sentence("a b c")));
+    }
+
+    [Fact]
+    public void A_field_with_a_shape_is_sent()
+    {
+        var sent = new Shaped();
+        sent.Add(4);
+        Assert.Equal([4], PostcardSerializer.Default.GetConverter<Shaped>().Decode(Encode(sent)).Items);
+    }
+
+    private static byte[] Encode<T>(T value) => PostcardSerializer.Default.GetConverter<T>().Encode(value);
+
+    private static string Refusal<T>(T value) => Assert.Throws<PostcardEncodeException>(() => Encode(value)).Message;
+
+    public sealed class Order
+    {
+        private readonly List<string> _lines = [];
+
+        public byte Id { get; set; }
+
+        public IReadOnlyList<string> Lines => _lines.AsReadOnly();
+
+        public void Add(string line) => _lines.Add(line);
+    }
+
+    public sealed class Counter
+    {
+        private int _count;
+
+        public byte Id { get; set; }
+
+        public int Count => _count;
+
+        public void Up() => _count++;
+    }
+
+    public sealed class Bag
+    {
+        private readonly HashSet<int> _things = [];
+
+        public byte Id { get; set; }
+
+        public IEnumerable<int> Content => _things.Order();
+
+        public void Put(int thing) => _things.Add(thing);
+    }
+
+    public sealed class Seeded
+    {
+        private readonly List<int> _items = [1];
+
+        public byte Id { get; set; }
+
+        public IReadOnlyList<int> Items => _items;
+
+        public void Add(int item) => _items.Add(item);
+    }
+
+    public sealed class Sentence(string text)
+    {
+        private readonly string[] _words = text.Split(' ');
+        private readonly List<int> _notes = [1];
+        private int? _length;
+
+        public string Text { get; } = text;
+
+        public IReadOnlyList<string> Words => _words;
+
+        public int Length => _length ??= Text.Length;
+
+        public IEnumerable<int> Broken => throw new InvalidOperationException(Text);
+
+        [PropertyShape(Ignore = true)]
+        public IReadOnlyList<int> Notes => _notes;
+    }
+
+    public sealed class Shaped
+    {
+        [PropertyShape]
+        private List<int> _items = [];
+
+        public IReadOnlyList<int> Items => _items;
+
+        public void Add(int item) => _items = [.. _items, item];
+    }
+}
