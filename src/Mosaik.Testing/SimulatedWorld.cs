@@ -21,6 +21,7 @@ public sealed class SimulatedWorld : IDisposable
     private readonly SimulationScheduler _scheduler = new();
     private readonly InMemoryTransportNetwork _transports;
     private readonly List<Network> _nodes = [];
+    private readonly HashSet<Network> _crashed = []; // a node takes a moment to notice
     private Task _lastStart = Task.CompletedTask;
 
     /// <summary>Creates a world without nodes.</summary>
@@ -63,7 +64,7 @@ public sealed class SimulatedWorld : IDisposable
     {
         await predecessor.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         var random = _random.Stream($"node/{_nodes.Count}");
-        var known = _nodes.Where(node => node.NetworkId == network && !node.Local.Termination.IsCancellationRequested)
+        var known = _nodes.Where(node => node.NetworkId == network && !_crashed.Contains(node) && !node.Local.Termination.IsCancellationRequested)
             .OrderBy(node => Links.IsIsolated(HostOf(node))).FirstOrDefault();
         var node = await Network.StartAsync(
             network,
@@ -113,6 +114,7 @@ public sealed class SimulatedWorld : IDisposable
     {
         ArgumentNullException.ThrowIfNull(node);
         _transports.Crash(HostOf(node));
+        _crashed.Add(node);
         node.Abort();
     }
 

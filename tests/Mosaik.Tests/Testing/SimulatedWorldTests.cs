@@ -16,6 +16,21 @@ public sealed class SimulatedWorldTests
     }
 
     [Fact]
+    public void A_node_that_starts_right_after_a_crash_knows_one_that_lives()
+    {
+        using var world = new SimulatedWorld();
+        world.Run(async () =>
+        {
+            var (first, second) = (await world.StartAsync("bank"), await world.StartAsync("bank"));
+            await world.DelayAsync(TimeSpan.FromSeconds(1));
+            world.Crash(first);
+            var third = await world.StartAsync("bank");
+            await world.DelayAsync(TimeSpan.FromSeconds(1));
+            Assert.NotNull(third.Discovery.Catalog.Get(second.Local.Id));
+        });
+    }
+
+    [Fact]
     public void A_test_that_waits_for_what_cannot_happen_fails()
     {
         using var world = new SimulatedWorld();
