@@ -24,6 +24,26 @@ internal readonly struct GuardedCounter
     /// <param name="counter">The counter.</param>
     public static implicit operator GuardedCounter(UpDownCounter<long> counter) => new(counter);
 
+    /// <summary>
+    /// Makes series known as 0. One that is born by its first event begins at 1, and collectors see no increase: an alert would miss it.
+    /// </summary>
+    public static void Begin(in TagList tags, params ReadOnlySpan<GuardedCounter> counters)
+    {
+        foreach (var counter in counters)
+            counter.Add(0, tags);
+    }
+
+    /// <summary>The same for each value that a further label can have.</summary>
+    public void Begin(in TagList tags, string label, params ReadOnlySpan<string> values)
+    {
+        foreach (var value in values)
+        {
+            TagList labelled = [.. tags];
+            labelled.Add(label, value);
+            Add(0, labelled);
+        }
+    }
+
     /// <summary>Counts. A measurement that a listener cannot take is lost to those behind it.</summary>
     public void Add(long delta, in TagList tags)
     {

@@ -7,7 +7,8 @@ namespace Mosaik.Diagnostics;
 public sealed class MetricsEndpointException : MosaikException
 {
     internal MetricsEndpointException(IPEndPoint endPoint, Exception cause)
-        : base($"Cannot offer metrics at {endPoint}: {cause.Message}", cause) => EndPoint = endPoint;
+        : base($"Cannot offer metrics at {endPoint}: {cause.Message}. Choose another port, or 0; or set WaitForPrometheusEndpoint.", cause) =>
+        EndPoint = endPoint;
 
     /// <summary>The address.</summary>
     public IPEndPoint EndPoint { get; }

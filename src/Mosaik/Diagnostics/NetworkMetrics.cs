@@ -27,6 +27,10 @@ internal sealed class NetworkMetrics
             "mosaik.network.ingress.bytes", "By", "Payload bytes received, without frame headers.");
         _refused = meter.CreateCounter<long>(
             "mosaik.network.connections.refused", null, "Connections refused or ended because of a limit or a violation.");
+        GuardedCounter.Begin(_tags, _opened, _egress, _ingress);
+        _refused.Begin(
+            _tags, "reason", "too many connections", "no place in time", "unexpected protocol", "unexpected stream", "oversized frame",
+            "undecodable message");
     }
 
     /// <summary>A link was opened or accepted.</summary>

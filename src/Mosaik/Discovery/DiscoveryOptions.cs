@@ -48,6 +48,18 @@ public sealed record DiscoveryOptions
     /// </summary>
     public TimeSpan? MaxRtt { get; init; }
 
+    /// <summary>
+    /// With <see cref="NetworkOptions.DhtNodes"/>: how often a node without a neighbor looks for others in the DHT; up to a third is added by
+    /// chance. With neighbors, and when that has been in vain for long, it is twelve times as long. From 1 s.
+    /// </summary>
+    public TimeSpan DhtPollInterval { get; init; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// How often a node writes itself into the shared record of the DHT, besides when its address changes or it finds itself missing there;
+    /// 10 s … 10 min, for others take it out after 15. With <see cref="DhtScheme.SlotChain"/> it writes only when it is missing.
+    /// </summary>
+    public TimeSpan DhtPublishInterval { get; init; } = TimeSpan.FromMinutes(5);
+
     /// <summary>How announcements spread. The limit of its frames must be equal on all nodes of a network.</summary>
     public GossipOptions Gossip { get; init; } = new();
 
@@ -87,6 +99,14 @@ public sealed record DiscoveryOptions
             PurgeAfter > AnnounceInterval * (1 + AnnounceJitter),
             Record + nameof(PurgeAfter),
             "must be longer than AnnounceInterval × (1 + AnnounceJitter), or live peers go stale");
+        OptionCheck.Require(
+            DhtPollInterval >= TimeSpan.FromSeconds(1) && DhtPollInterval <= TimeSpan.FromHours(1),
+            Record + nameof(DhtPollInterval),
+            "must be between 1 s and 1 h");
+        OptionCheck.Require(
+            DhtPublishInterval >= TimeSpan.FromSeconds(10) && DhtPublishInterval <= TimeSpan.FromMinutes(10),
+            Record + nameof(DhtPublishInterval),
+            "must be between 10 s and 10 min");
         OptionCheck.Require(Gossip is not null, Record + nameof(Gossip), "must not be null");
         Gossip!.Validate(); // checked by the line before
     }

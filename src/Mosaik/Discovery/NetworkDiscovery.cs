@@ -33,8 +33,10 @@ public sealed class NetworkDiscovery
     /// <summary>Adds roles to this node; nothing happens if it has them all.</summary>
     /// <param name="tags">The roles.</param>
     /// <returns>Whether anything changed. The change is visible at once and published within milliseconds.</returns>
+    /// <exception cref="EntryLimitException">This node has as many tags, streams and groups as it can tell others of.</exception>
     public bool AddTags(params ReadOnlySpan<Tag> tags)
     {
+        _driver.WarnOfEmpty(tags);
         var copy = tags.ToArray();
         return Change((entry, now) => entry.AddTags(now, copy));
     }
@@ -52,6 +54,7 @@ public sealed class NetworkDiscovery
     /// <param name="ticket">The ticket, which every node of the network can read.</param>
     /// <returns>Whether anything changed.</returns>
     /// <exception cref="TicketLimitException">It would be the 17th, or more than 64 KiB of data in all.</exception>
+    /// <exception cref="EntryLimitException">This node has as many tags, streams and groups as it can tell others of.</exception>
     public bool AddTicket(Ticket ticket) => Change((entry, now) => entry.AddTicket(now, ticket));
 
     /// <summary>Removes a ticket from this node's entry.</summary>
@@ -69,6 +72,7 @@ public sealed class NetworkDiscovery
     /// <returns>Whether anything changed.</returns>
     /// <exception cref="TicketLimitException">There would be more than 16, or more than 64 KiB of data in
     /// all.</exception>
+    /// <exception cref="EntryLimitException">This node has as many tags, streams and groups as it can tell others of.</exception>
     public bool ReplaceTicket(Ticket ticket) => Change((entry, now) => entry.ReplaceTicket(now, ticket));
 
     /// <summary>Offers a signed entry that came by some other way.</summary>
@@ -254,6 +258,8 @@ public sealed class NetworkDiscovery
     /// </summary>
     internal TimeSpan? RttWith(PeerId peer, TimeSpan? sample)
     {
+        if (peer == _driver.Node.Id)
+            return TimeSpan.Zero;
         if (sample is not { } rtt || rtt <= TimeSpan.Zero)
             return _driver.State.RttOf(peer);
         var ns = rtt.Ticks * TimeSpan.NanosecondsPerTick;

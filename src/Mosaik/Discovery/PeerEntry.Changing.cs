@@ -1,4 +1,6 @@
 using System.Collections.Immutable;
+using Mosaik.Discovery.Protocol.Entries;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
@@ -25,42 +27,42 @@ public sealed partial class PeerEntry
     /// <param name="tags">The roles.</param>
     /// <returns>The changed entry, or this one if it has them all.</returns>
     public PeerEntry AddTags(DateTimeOffset now, params ReadOnlySpan<Tag> tags) =>
-        Change(Tags, Union(Tags, tags), now, static (f, set) => f with { Tags = set });
+        Change(_layout.Tags, tags, static id => id, isAdded: true, now);
 
     /// <summary>Removes roles.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="tags">The roles.</param>
     /// <returns>The changed entry, or this one if it has none of them.</returns>
     public PeerEntry RemoveTags(DateTimeOffset now, params ReadOnlySpan<Tag> tags) =>
-        Change(Tags, Except(Tags, tags), now, static (f, set) => f with { Tags = set });
+        Change(_layout.Tags, tags, static id => id, isAdded: false, now);
 
     /// <summary>Adds produced streams.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="streams">The streams.</param>
     /// <returns>The changed entry, or this one if it has them all.</returns>
     public PeerEntry AddStreams(DateTimeOffset now, params ReadOnlySpan<StreamId> streams) =>
-        Change(Streams, Union(Streams, streams), now, static (f, set) => f with { Streams = set });
+        Change(_layout.Streams, streams, static id => id, isAdded: true, now);
 
     /// <summary>Removes produced streams.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="streams">The streams.</param>
     /// <returns>The changed entry, or this one if it has none of them.</returns>
     public PeerEntry RemoveStreams(DateTimeOffset now, params ReadOnlySpan<StreamId> streams) =>
-        Change(Streams, Except(Streams, streams), now, static (f, set) => f with { Streams = set });
+        Change(_layout.Streams, streams, static id => id, isAdded: false, now);
 
     /// <summary>Adds groups.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="groups">The groups.</param>
     /// <returns>The changed entry, or this one if it has them all.</returns>
     public PeerEntry AddGroups(DateTimeOffset now, params ReadOnlySpan<GroupId> groups) =>
-        Change(Groups, Union(Groups, groups), now, static (f, set) => f with { Groups = set });
+        Change(_layout.Groups, groups, static id => id, isAdded: true, now);
 
     /// <summary>Removes groups.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="groups">The groups.</param>
     /// <returns>The changed entry, or this one if it has none of them.</returns>
     public PeerEntry RemoveGroups(DateTimeOffset now, params ReadOnlySpan<GroupId> groups) =>
-        Change(Groups, Except(Groups, groups), now, static (f, set) => f with { Groups = set });
+        Change(_layout.Groups, groups, static id => id, isAdded: false, now);
 
     /// <summary>Adds a ticket.</summary>
     /// <param name="now">The current time.</param>
@@ -103,24 +105,47 @@ public sealed partial class PeerEntry
         return WithTickets(Tickets.RemoveRange(old.Select(static t => t.Id)).SetItem(ticket.Id, ticket), now);
     }
 
-    private static ImmutableSortedSet<T> Union<T>(ImmutableSortedSet<T> set, ReadOnlySpan<T> items)
+    /// <summary>
+    /// Puts ids into a list, or takes them out, by copying the bytes around them: a node with thousands of streams adds one without making
+    /// objects of the others.
+    /// </summary>
+    private PeerEntry Change<T>(PeerEntryLayout.IdSpan list, ReadOnlySpan<T> items, Func<T, UniqueId> idOf, bool isAdded, DateTimeOffset now)
     {
+        var bytes = _bytes.Span;
+        SortedSet<UniqueId>? changes = null;
         foreach (var item in items)
-            set = set.Add(item);
-        return set;
+        {
+            var id = idOf(item);
+            if (list.Find(bytes, id.AsSpan()) < 0 == isAdded)
+                (changes ??= []).Add(id);
+        }
+        if (changes is null)
+            return this;
+        var writer = new PostcardWriter(stackalloc byte[1024]);
+        try
+        {
+            writer.WriteRaw(bytes[.._layout.VersionStart]);
+            Advanced(now).Write(ref writer);
+            writer.WriteRaw(bytes[_layout.AddressStart..list.CountStart]);
+            writer.WriteCount(list.Count + (isAdded ? changes.Count : -changes.Count));
+            var copied = list.Start;
+            foreach (var id in changes)
+            {
+                var place = list.Find(bytes, id.AsSpan());
+                var at = list.Start + ((isAdded ? ~place : place) * UniqueId.Length);
+                writer.WriteRaw(bytes[copied..at]);
+                if (isAdded)
+                    writer.WriteRaw(id.AsSpan());
+                copied = isAdded ? at : at + UniqueId.Length;
+            }
+            writer.WriteRaw(bytes[copied..]);
+            return OfCanonical(writer.Written.ToArray());
+        }
+        finally
+        {
+            writer.Dispose();
+        }
     }
-
-    private static ImmutableSortedSet<T> Except<T>(ImmutableSortedSet<T> set, ReadOnlySpan<T> items)
-    {
-        foreach (var item in items)
-            set = set.Remove(item);
-        return set;
-    }
-
-    // Immutable sets return themselves when nothing changed.
-    private PeerEntry Change<T>(
-        ImmutableSortedSet<T> old, ImmutableSortedSet<T> changed, DateTimeOffset now, Func<Fields, ImmutableSortedSet<T>, Fields> put) =>
-        ReferenceEquals(old, changed) ? this : Encode(put(Decode(), changed) with { Version = Advanced(now) });
 
     private PeerEntry WithTickets(ImmutableSortedDictionary<UniqueId, Ticket> tickets, DateTimeOffset now) =>
         Encode(Decode() with { Tickets = tickets, Version = Advanced(now) });

@@ -111,6 +111,9 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     private static PeerEntry Create(string protocol, NetworkId networkId, EndpointAddress address, PeerVersion version) =>
         Encode(new Fields(protocol, networkId, version, address, [], [], [], ImmutableSortedDictionary<UniqueId, Ticket>.Empty));
 
+    /// <summary>Whether it has a stream, without decoding them all.</summary>
+    internal bool Lists(StreamId stream) => _layout.Streams.Find(_bytes.Span, stream.AsSpan()) >= 0;
+
     /// <summary>Time since the start of the node's process, not below zero.</summary>
     /// <param name="now">The current time.</param>
     /// <returns>The uptime.</returns>

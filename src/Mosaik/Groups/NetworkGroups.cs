@@ -220,11 +220,10 @@ public sealed class NetworkGroups
                 throw new NetworkClosedException();
             if (_groups.TryGetValue(id, out var existing))
                 return Again(existing, adapter, options);
-            var instance = Create(key, id, machine, adapter, options, sync);
+            var instance = Listed(id, () => Create(key, id, machine, adapter, options, sync));
             _groups[id] = instance;
             instance.Handles = 1;
             instance.Driver.Start();
-            Context.Discovery.AddGroups(id);
             FirstJoined.TrySetResult();
             return instance;
         }
@@ -241,6 +240,21 @@ public sealed class NetworkGroups
             return options with { Role = GroupRole.Learner };
         return Context.Data is not null && options.IsStored != false ? options : throw new MosaikConfigurationException(
             nameof(options.Safety), "is Strict and names this node as a voter, which has to be stored: set NetworkOptions.DataDirectory");
+    }
+
+    /// <summary>Makes a group once it has a place in the node's entry: one that does not fit there is refused before it exists.</summary>
+    private T Listed<T>(GroupId id, Func<T> create)
+    {
+        var isNew = Context.Discovery.AddGroups(id);
+        try
+        {
+            return create();
+        }
+        catch when (isNew)
+        {
+            Context.Discovery.RemoveGroups(id);
+            throw;
+        }
     }
 
     private GroupInstance<TCommand, TQuery, TResult> Again<TCommand, TQuery, TResult>(

@@ -39,11 +39,7 @@ public abstract record RelayMode
     internal abstract IReadOnlyList<string> Urls { get; }
 
     /// <summary>The form in which nodes tell each other; a text that has none stays as it is, and is refused by the options.</summary>
-    private static string ToCanonical(string url) =>
-        url is not null && !RelayUrl.IsCanonical(url)
-        && Uri.TryCreate(url, UriKind.Absolute, out var parsed) && RelayUrl.IsCanonical(parsed.AbsoluteUri)
-            ? parsed.AbsoluteUri
-            : url!; // null is refused by the options, too
+    private static string ToCanonical(string url) => url is null ? url! : RelayUrl.Canonical(url) ?? url; // null is refused by the options, too
 
     internal sealed record PublicRelays : RelayMode
     {

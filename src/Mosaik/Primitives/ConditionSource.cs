@@ -28,6 +28,12 @@ internal sealed class ConditionSource
         _scheduler = scheduler;
     }
 
+    /// <summary>The clock of waits with a time limit.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    /// <summary>What it is about, for the message of such a wait.</summary>
+    public string Subject { get; init; } = "the node";
+
     /// <summary>The current value.</summary>
     public bool IsMet => Volatile.Read(ref _met);
 

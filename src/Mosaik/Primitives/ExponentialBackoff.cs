@@ -59,7 +59,10 @@ public sealed class ExponentialBackoff : IBackoff
         }
     } = TimeSpan.FromSeconds(60);
 
-    /// <summary>When to give up; <see cref="Timeout.InfiniteTimeSpan"/> for never.</summary>
+    /// <summary>
+    /// After how long it has no further delay; <see cref="Timeout.InfiniteTimeSpan"/> for never. A consumer does not give up then: it
+    /// goes on asking, after 5 s, growing to 60 s.
+    /// </summary>
     public TimeSpan MaxElapsed { get; init; } = TimeSpan.FromSeconds(300);
 
     /// <inheritdoc/>

@@ -63,7 +63,7 @@ public sealed class ChannelCondition
         return new ChannelCondition(_set, count, _inverted, _predicates);
     }
 
-    /// <summary>Counts only channels whose peer has all these tags, besides what was asked before.</summary>
+    /// <summary>Counts only channels whose peer has all these tags now, besides what was asked before.</summary>
     /// <param name="tags">The tags.</param>
     public ChannelCondition WithTags(params Tag[] tags)
     {
@@ -73,7 +73,7 @@ public sealed class ChannelCondition
     }
 
     /// <summary>Counts only channels whose peer passes the predicate, besides what was asked before.</summary>
-    /// <param name="predicate">A fast function of the peer's entry as it was at subscription time; it must not
+    /// <param name="predicate">A fast function of the peer's entry, asked again when that changes; it must not
     /// block.</param>
     public ChannelCondition WithPredicate(Func<PeerEntry, bool> predicate)
     {
@@ -104,6 +104,15 @@ public sealed class ChannelCondition
             _set.Locked(EndWait);
         }
     }
+
+    /// <summary>The same for a limited time, by the clock of the node.</summary>
+    /// <param name="timeout">How long; <see cref="Timeout.InfiniteTimeSpan"/> for ever.</param>
+    /// <param name="cancellationToken">Ends this wait only.</param>
+    /// <returns>A task for that.</returns>
+    /// <exception cref="TimeoutException">It was not met in time.</exception>
+    [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
+    public ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default) =>
+        TimeLimit.WaitAsync(WaitAsync, timeout, _set.Time, _set.Subject, cancellationToken);
 
     /// <summary>Makes the condition awaitable: <c>await producer.When.Subscribed().AtLeast(2)</c>.</summary>
     public ValueTaskAwaiter GetAwaiter() => WaitAsync().GetAwaiter();

@@ -34,7 +34,7 @@ public sealed class ChannelInfo
         StreamId = streamId;
         ProducerId = producer;
         ConsumerId = consumer;
-        Peer = peer;
+        Peer = CurrentPeer = peer;
         _time = time;
         _terminated = new Completion(scheduler);
     }
@@ -72,7 +72,8 @@ public sealed class ChannelInfo
     public long Bytes => Volatile.Read(ref _bytes);
 
     /// <summary>
-    /// Datums this consumer missed because it lagged, or because the connection was closed for that (producer side).
+    /// Datums this consumer missed because it lagged, or because the connection was closed for that (producer side). With
+    /// <see cref="Datums"/> it makes up all that were meant for it; the last of those may have been on their way at the end.
     /// </summary>
     public long Dropped => Volatile.Read(ref _dropped);
 
@@ -85,6 +86,9 @@ public sealed class ChannelInfo
 
     /// <summary>Completes when the channel has ended. It never fails.</summary>
     public Task Disconnected => _terminated.WaitAsync().AsTask();
+
+    /// <summary>The remote node's entry as conditions see it: the newest that was told. Guarded by the set of channels.</summary>
+    internal PeerEntry CurrentPeer { get; set; }
 
     /// <summary>Tells apart two subscriptions of the same pair.</summary>
     internal long Generation { get; }

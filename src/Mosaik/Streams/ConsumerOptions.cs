@@ -18,6 +18,12 @@ public sealed record ConsumerOptions<T>
     /// <summary>What happens while so many wait; by default the producers are slowed down.</summary>
     public QueueFullMode QueueFullMode { get; init; }
 
+    /// <summary>
+    /// Whether the producer of this very node counts, too; default no: a node that produces and consumes one stream hears the others
+    /// only. Its datums do not touch the network; they are encoded, judged and paced like all others.
+    /// </summary>
+    public bool IncludeOwnNode { get; init; }
+
     /// <summary>Which datums are wanted; by default all. Evaluated by the producers.</summary>
     public Criteria Criteria { get; init; } = Criteria.Default;
 

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
+using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Streams.Driver;
@@ -9,12 +10,14 @@ namespace Mosaik.Streams;
 
 /// <summary>The streams of a network: produce and consume typed data.</summary>
 /// <remarks>
-/// <para>Thread-safe. A node never consumes from itself.</para>
+/// <para>Thread-safe. A node consumes from itself only with <see cref="ConsumerOptions{T}.IncludeOwnNode"/>.</para>
 /// <para>What the node's entry lists follows the table of producers: both change under one lock, so that a stream that is
 /// closed and made again at the same moment stays listed. Lock order: this lock, then a producer's.</para>
 /// </remarks>
 public sealed class NetworkStreams
 {
+    private static readonly StreamId Unnamed = "";
+
     private readonly Lock _lock = new();
     private readonly StreamContext _context;
     private readonly Dictionary<StreamId, ProducerDriver> _producers = [];
@@ -33,9 +36,18 @@ public sealed class NetworkStreams
     /// <exception cref="StreamTypeMismatchException">The stream exists with another type of datum.</exception>
     /// <exception cref="NotSupportedException">The type has no shape and no codec.</exception>
     /// <exception cref="NetworkClosedException">The network is stopping.</exception>
+    /// <exception cref="EntryLimitException">This node has as many tags, streams and groups as it can tell others of.</exception>
+    /// <example>
+    /// Writes wait until a consumer on another node has subscribed:
+    /// <code>
+    /// await using var prices = network.Streams.Produce&lt;decimal&gt;("prices");
+    /// await prices.WriteAsync(21.5m);
+    /// </code>
+    /// </example>
     public Producer<T> Produce<T>(ProducerOptions<T>? options = null)
     {
-        TryProduceNew(options, out var producer);
+        if (!TryProduceNew(options, out var producer) && options?.IgnoredBeside(producer.Options).ToArray() is [_, ..] ignored)
+            StreamsLog.ProducedAgain(_context.Logger, producer.StreamId.Describe(), string.Join(", ", ignored));
         return producer;
     }
 
@@ -85,7 +97,7 @@ public sealed class NetworkStreams
     {
         options ??= new ProducerOptions<T>();
         options.Validate();
-        var id = options.StreamId ?? DefaultIdOf<T>();
+        var id = IdOf<T>(options.StreamId);
         lock (_lock)
         {
             if (_context.IsStopping)
@@ -103,11 +115,11 @@ public sealed class NetworkStreams
 
             // The new one takes the place of one whose last handle is being closed, which goes on draining by itself.
             var driver = new ProducerDriver<T>(_context, id, AliasOf<T>(id), options);
+            List(driver);
             if (_producers.TryGetValue(id, out var leaving))
                 CloseUnderLock(leaving);
             _producers[id] = driver;
             _context.Metrics.ProducerOpened();
-            _context.Discovery.AddStreams(driver.Ids);
             producer = new Producer<T>(this, driver);
             return true;
         }
@@ -120,6 +132,13 @@ public sealed class NetworkStreams
     /// <exception cref="MosaikConfigurationException">A setting makes no sense; the message names it.</exception>
     /// <exception cref="NotSupportedException">The type has no shape and no codec.</exception>
     /// <exception cref="NetworkClosedException">The network is stopping.</exception>
+    /// <example>
+    /// <code>
+    /// await using var prices = network.Streams.Consume&lt;decimal&gt;("prices");
+    /// await foreach (var price in prices)
+    ///     Console.WriteLine(price);
+    /// </code>
+    /// </example>
     public Consumer<T> Consume<T>(ConsumerOptions<T>? options = null)
     {
         options ??= new ConsumerOptions<T>();
@@ -128,7 +147,7 @@ public sealed class NetworkStreams
         {
             if (_context.IsStopping)
                 throw new NetworkClosedException();
-            var id = options.StreamId ?? DefaultIdOf<T>();
+            var id = IdOf<T>(options.StreamId);
             var driver = new ConsumerDriver<T>(_context, id, AliasOf<T>(id), options, Forget);
             _consumers.Add(driver);
             return new Consumer<T>(driver);
@@ -251,15 +270,41 @@ public sealed class NetworkStreams
         }
     }
 
+    private StreamId IdOf<T>(StreamId? given)
+    {
+        if (given == Unnamed)
+            StreamsLog.EmptyName(_context.Logger);
+        return given ?? DefaultIdOf<T>();
+    }
+
+    /// <summary>Puts a new stream into the node's entry; one that does not fit there ends before anybody has seen it.</summary>
+    private void List(ProducerDriver driver)
+    {
+        try
+        {
+            _context.Discovery.AddStreams(driver.Ids);
+        }
+        catch (EntryLimitException)
+        {
+            BeginClosing(driver);
+            throw;
+        }
+    }
+
+    private void BeginClosing(ProducerDriver driver)
+    {
+        driver.MarkClosed();
+        _closing.RemoveAll(static task => task.IsCompletedSuccessfully);
+        _closing.Add(_context.Scheduler.Start(() => driver.CloseAsync(() => Unlist(driver))));
+    }
+
     /// <summary>Takes a driver out of the table and lets it drain; nothing if that was done before.</summary>
     private void CloseUnderLock(ProducerDriver driver)
     {
         if (!_producers.TryGetValue(driver.StreamId, out var current) || current != driver)
             return;
         _producers.Remove(driver.StreamId);
-        driver.MarkClosed();
-        _closing.RemoveAll(static task => task.IsCompletedSuccessfully);
-        _closing.Add(_context.Scheduler.Start(() => driver.CloseAsync(() => Unlist(driver))));
+        BeginClosing(driver);
         _context.Metrics.ProducerClosed();
     }
 

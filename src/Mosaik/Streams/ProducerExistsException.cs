@@ -8,7 +8,7 @@ public sealed class ProducerExistsException : MosaikException
     private readonly NetworkStreams _streams;
 
     internal ProducerExistsException(NetworkStreams streams, StreamId streamId)
-        : base($"This node produces stream {streamId:S} already. Use Produce to share it, or another StreamId.")
+        : base($"This node produces stream {streamId.Describe()} already. Use Produce to share it, or another StreamId.")
     {
         _streams = streams;
         StreamId = streamId;

@@ -8,7 +8,7 @@ namespace Mosaik.Streams;
 
 /// <summary>
 /// Settings of a producer. The first producer of a stream on a node decides; later handles share
-/// its settings.
+/// its settings, and a warning names those of theirs that differ.
 /// </summary>
 /// <typeparam name="T">The datum.</typeparam>
 public sealed record ProducerOptions<T>
@@ -110,5 +110,23 @@ public sealed record ProducerOptions<T>
             StallTimeout > TimeSpan.Zero || StallTimeout == Timeout.InfiniteTimeSpan,
             nameof(StallTimeout),
             "must be longer than zero, or infinite");
+    }
+
+    /// <summary>The settings that were given here and are not those of a stream that exists.</summary>
+    internal IEnumerable<string> IgnoredBeside(ProducerOptions<T> existing)
+    {
+        // Rules and codecs are often made anew for each call: their code counts, not their identity.
+        (string Name, Func<ProducerOptions<T>, object?> Of)[] settings =
+        [
+            (nameof(BufferSize), static o => o.BufferSize), (nameof(MaxBufferedBytes), static o => o.MaxBufferedBytes),
+            (nameof(Lagging), static o => o.Lagging), (nameof(StallTimeout), static o => o.StallTimeout),
+            (nameof(DrainTimeout), static o => o.DrainTimeout), (nameof(MaxConsumers), static o => o.MaxConsumers),
+            (nameof(MaxDatumBytes), static o => o.MaxDatumBytes), (nameof(UndeliveredSink), static o => o.UndeliveredSink),
+            (nameof(AcceptIf), static o => o.AcceptIf?.Method), (nameof(OnlineWhen), static o => o.OnlineWhen?.Method),
+            (nameof(Tickets), static o => string.Join(',', o.Tickets.Select(static t => t.Class))),
+            (nameof(Codec), static o => o.Codec?.GetType()),
+        ];
+        var defaults = new ProducerOptions<T>();
+        return settings.Where(s => !Equals(s.Of(this), s.Of(defaults)) && !Equals(s.Of(this), s.Of(existing))).Select(static s => s.Name);
     }
 }

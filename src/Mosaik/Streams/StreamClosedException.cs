@@ -8,11 +8,11 @@ namespace Mosaik.Streams;
 /// </summary>
 public sealed class StreamClosedException : MosaikException
 {
-    private StreamClosedException(StreamId streamId, bool isNetworkStopped, Exception? failure)
+    private StreamClosedException(StreamId streamId, string name, bool isNetworkStopped, Exception? failure)
         : base(
-            failure is not null ? $"Stream {streamId:S} is closed: the node has failed. {failure.Message}"
-            : isNetworkStopped ? $"Stream {streamId:S} is closed: the network has stopped."
-            : $"Stream {streamId:S} is closed: its producer or consumer was disposed.",
+            failure is not null ? $"Stream {name} is closed: the node has failed. {failure.Message}"
+            : isNetworkStopped ? $"Stream {name} is closed: the network has stopped."
+            : $"Stream {name} is closed: its producer or consumer was disposed.",
             failure)
     {
         StreamId = streamId;
@@ -26,8 +26,9 @@ public sealed class StreamClosedException : MosaikException
     public bool IsNetworkStopped { get; }
 
     /// <param name="streamId">The stream.</param>
+    /// <param name="name">What people call it.</param>
     /// <param name="isNetworkStopped">Whether the network has stopped.</param>
     /// <param name="failure">Why the node has failed, if it has.</param>
-    internal static ChannelClosedException Of(StreamId streamId, bool isNetworkStopped, Exception? failure = null) =>
-        new(new StreamClosedException(streamId, isNetworkStopped || failure is not null, failure));
+    internal static ChannelClosedException Of(StreamId streamId, string name, bool isNetworkStopped, Exception? failure = null) =>
+        new(new StreamClosedException(streamId, name, isNetworkStopped || failure is not null, failure));
 }

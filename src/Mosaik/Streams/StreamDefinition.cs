@@ -52,6 +52,9 @@ public sealed record StreamDefinition<T>
     /// <inheritdoc cref="ConsumerOptions{T}.Criteria"/>
     public Criteria Criteria { get; init; } = Criteria.Default;
 
+    /// <inheritdoc cref="ConsumerOptions{T}.IncludeOwnNode"/>
+    public bool IncludeOwnNode { get; init; }
+
     /// <inheritdoc cref="ConsumerOptions{T}.Backoff"/>
     public Func<IBackoff>? Backoff { get; init; }
 
@@ -132,6 +135,7 @@ public sealed record StreamDefinition<T>
         Tickets = ProducerTickets,
         OnlineWhen = ConsumerOnlineWhen,
         Criteria = Criteria,
+        IncludeOwnNode = IncludeOwnNode,
         Backoff = Backoff,
         Codec = Codec,
     };

@@ -1,7 +1,9 @@
+using System.Diagnostics.Metrics;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.RegularExpressions;
 using Mosaik.Diagnostics;
+using Mosaik.Diagnostics.Http;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 
@@ -35,6 +37,73 @@ public sealed partial class PrometheusTests
         Assert.Contains($"mosaik_groups_raft_committee_voters{{network=\"{node.NetworkId:S}\",group=\"{group.Id:S}\"}} 1", samples);
         Assert.Contains("# TYPE mosaik_groups_active gauge", lines);
         Assert.Contains("# TYPE mosaik_groups_raft_elections counter", lines);
+    }
+
+    [Fact]
+    public async Task Every_counter_is_there_before_its_first_event()
+    {
+        await using var node = await StartAsync("prometheus-9", AnyPort);
+        await using var producer = node.Streams.Produce<int>("out");
+        await using var consumer = node.Streams.Consume<int>("in");
+        await using var map = node.Collections.Map<int, int>("map");
+        var text = await ReadAsync(node.PrometheusEndpoint!);
+        var counters = new List<string>();
+        using var listener = new MeterListener
+        {
+            InstrumentPublished = (instrument, _) =>
+            {
+                if (instrument is Counter<long> && instrument.Meter == MosaikDiagnostics.MeterOf(null))
+                    counters.Add(instrument.Name.Replace('.', '_'));
+            },
+        };
+        listener.Start();
+        Assert.Contains("mosaik_groups_raft_reverts", counters);
+        Assert.All(counters, name => Assert.Contains($"\n{name}{{", text, StringComparison.Ordinal));
+        Assert.Contains($"mosaik_discovery_catalog_size{{network=\"{node.NetworkId:S}\"}} 0", text, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("localhost:9464", 200), InlineData("[::1]:9464", 200), InlineData("host.docker.internal:9464", 200), InlineData("shop-1", 200)]
+    [InlineData("rebound.example:9464", 421), InlineData("127.0.0.1.example", 421)]
+    public async Task On_loopback_names_that_strangers_control_get_nothing(string host, int status)
+    {
+        await using var node = await StartAsync("prometheus-10", AnyPort);
+        using var client = new HttpClient();
+        client.DefaultRequestHeaders.Host = host;
+        using var answer = await client.GetAsync($"http://{node.PrometheusEndpoint}/metrics", Cancel);
+        Assert.Equal(status, (int)answer.StatusCode);
+    }
+
+    [Fact]
+    public async Task Callers_that_stay_make_room_for_a_short_request()
+    {
+        var arrived = new CountdownEvent(HttpResponder.MaxConnections);
+        using var counting = arrived;
+        await using var responder = new HttpResponder(AnyPort, async (exchange, end) =>
+        {
+            if (exchange.Path == "/stay")
+            {
+                arrived.Signal();
+                await Task.Delay(Timeout.Infinite, end);
+            }
+
+            await exchange.AnswerAsync("200 OK", "text/plain", "here"u8.ToArray(), "", end);
+        });
+        using var client = new HttpClient();
+        var staying = Enumerable.Range(0, HttpResponder.MaxConnections).Select(_ => new TcpClient()).ToArray();
+        foreach (var caller in staying)
+        {
+            await caller.ConnectAsync(responder.LocalEndPoint, Cancel);
+            await caller.GetStream().WriteAsync("GET /stay HTTP/1.1\r\n\r\n"u8.ToArray(), Cancel);
+        }
+
+        await Task.Run(() => arrived.Wait(Cancel), Cancel);
+        using var silent = new TcpClient();
+        await silent.ConnectAsync(responder.LocalEndPoint, Cancel);
+        Assert.Equal("here", await client.GetStringAsync($"http://{responder.LocalEndPoint}/", Cancel));
+        Assert.Equal(0, await silent.GetStream().ReadAsync(new byte[1], Cancel));
+        Assert.Single(staying, static caller => caller.Client.Poll(0, SelectMode.SelectRead)); // it went for the silent one, and that for the request
+        Array.ForEach(staying, static caller => caller.Dispose());
     }
 
     [Fact]

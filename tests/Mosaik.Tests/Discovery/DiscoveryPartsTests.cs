@@ -1,6 +1,7 @@
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
 using Mosaik.Discovery.Protocol;
+using Mosaik.Discovery.Protocol.Bootstrap;
 using Mosaik.Discovery.Protocol.Entries;
 using Mosaik.Discovery.Signatures;
 using Mosaik.Networking;
@@ -12,6 +13,15 @@ namespace Mosaik.Tests.Discovery;
 public sealed class DiscoveryPartsTests
 {
     private const long Now = 1_760_000_000_000;
+
+    [Fact]
+    public void The_DHT_is_asked_as_often_as_the_option_says_and_twelve_times_less_with_neighbors_or_in_vain()
+    {
+        var pace = new PollPace(TimeSpan.FromSeconds(2), static () => 0);
+        Assert.Equal(TimeSpan.FromSeconds(24), pace.Next(isAlone: false, hasFound: false));
+        var pauses = Enumerable.Range(0, 30).Select(_ => pace.Next(isAlone: true, hasFound: false).TotalSeconds).ToArray();
+        Assert.Equal([2, 4, 8, 16, 24], pauses.Distinct());
+    }
 
     [Fact]
     public void An_earlier_run_is_overtaken_three_times_and_then_somebody_must_be_there()

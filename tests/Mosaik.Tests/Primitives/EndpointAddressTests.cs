@@ -141,4 +141,27 @@ public sealed class EndpointAddressTests
         }
         Assert.InRange(accepted, 1000, 119_999);
     }
+
+    [Theory]
+    [InlineData(" ID @ 10.0.0.1:7001, 10.0.0.2:7001,\r\n", "ID@10.0.0.1:7001,10.0.0.2:7001")]
+    [InlineData("ID@http://10.0.0.1:3340", "ID@http://10.0.0.1:3340/")]
+    [InlineData("ID@0.0.0.0:1,10.0.0.1:1", "ID@0.0.0.0:1,10.0.0.1:1")]
+    public async Task Text_is_read_as_it_is_meant(string text, string meant)
+    {
+        var id = SecretKey.FromSecret("meant").PeerId.ToString();
+        (text, meant) = (text.Replace("ID", id.ToUpperInvariant(), StringComparison.Ordinal), meant.Replace("ID", id, StringComparison.Ordinal));
+        Assert.Equal(meant, EndpointAddress.Parse(text).ToString());
+        Assert.Equal(meant, (await EndpointAddress.ResolveAsync(text)).ToString());
+    }
+
+    [Theory]
+    [InlineData("@0.0.0.0:7001", "every address of a machine"), InlineData("@[::]:7001", "every address of a machine")]
+    [InlineData("@10.0.0.1\r:7001", "10.0.0.1\\u000D:7001"), InlineData("@", "'' is not")]
+    public void What_is_wrong_with_a_text_can_be_seen_in_the_message(string addresses, string told)
+    {
+        var text = SecretKey.FromText("meant").PeerId + addresses;
+        Assert.Contains(told, Assert.Throws<FormatException>(() => EndpointAddress.Parse(text)).Message, StringComparison.Ordinal);
+        Assert.False(EndpointAddress.IsResolvable(text, out var problem));
+        Assert.Contains(told, problem, StringComparison.Ordinal);
+    }
 }

@@ -34,7 +34,7 @@ public sealed class WireNameTests
         Assert.Equal(StreamId.From("alloc::vec::Vec<u8>"), StreamId.Of<byte[]>());
 
     [Fact]
-    public void A_clr_name_is_warned_about_once_per_type()
+    public void A_clr_name_is_told_of_once_per_type()
     {
         var logger = new RecordingLogger();
         var resolver = new WireNameResolver(logger);
@@ -59,7 +59,7 @@ public sealed class WireNameTests
         public void Log<TState>(
             LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
-            Assert.Equal(LogLevel.Warning, logLevel);
+            Assert.Equal(LogLevel.Information, logLevel);
             Warnings.Add(formatter(state, exception));
         }
     }

@@ -120,7 +120,7 @@ public sealed class StreamStatisticsTests : IDisposable
             await producer.WriteAsync("abc");
             await producer.WriteAsync("de");
             await _world.UntilAsync(() => consumer.Count == 2, 1, "they have arrived");
-            Assert.False(sums.ContainsKey("consumer.items.received"));
+            Assert.Equal(0, sums["consumer.items.received"]);
             await _world.TakeAsync(consumer, 1);
             Assert.Equal((1, 3), (sums["consumer.items.received"], sums["consumer.bytes.received"]));
             Assert.Equal((2, 5), (sums["producer.items.sent"], sums["producer.bytes.sent"]));

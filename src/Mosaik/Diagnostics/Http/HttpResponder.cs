@@ -12,29 +12,42 @@ namespace Mosaik.Diagnostics.Http;
 /// <remarks>It owns its tasks. Bounded: connections, the size of a request and the time it may take.</remarks>
 internal sealed class HttpResponder : IAsyncDisposable
 {
-    /// <summary>Connections at a time; further ones wait in the system's queue.</summary>
+    /// <summary>Connections at a time. A further one takes the place of one that has had its time, a silent one first.</summary>
     public const int MaxConnections = 64;
 
     private const int MaxHead = 16 * 1024;
 
     private static readonly TimeSpan HeadLimit = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan Turn = TimeSpan.FromSeconds(1); // a place is safe for so long; a taken port is tried so often
 
     private readonly TcpListener _listener;
     private readonly Func<HttpExchange, CancellationToken, Task> _answer;
     private readonly CancellationTokenSource _stop = new();
-    private readonly List<Task> _serving = [];
+    private readonly List<Caller> _serving = [];
     private readonly Task _loop;
+    private readonly Lock _lock = new();
+    private bool _isStopped;
 
     /// <summary>Listens from now on.</summary>
     /// <param name="endPoint">Where; port 0 = any.</param>
     /// <param name="answer">Answers a <c>GET</c> or <c>HEAD</c>. The connection ends with it.</param>
+    /// <param name="waitsForPort">Whether a port that somebody else has is taken as soon as it is free, rather than an error.</param>
     /// <exception cref="SocketException">The address cannot be bound.</exception>
-    public HttpResponder(IPEndPoint endPoint, Func<HttpExchange, CancellationToken, Task> answer)
+    public HttpResponder(IPEndPoint endPoint, Func<HttpExchange, CancellationToken, Task> answer, bool waitsForPort = false)
     {
         _answer = answer;
         _listener = new TcpListener(endPoint);
-        _listener.Start();
+        try
+        {
+            _listener.Start();
+            IsListening = true;
+        }
+        catch (SocketException error) when (waitsForPort && error.SocketErrorCode == SocketError.AddressAlreadyInUse)
+        {
+            // The loop tries again; the owner sees that it does not listen.
+        }
+
         LocalEndPoint = (IPEndPoint)_listener.LocalEndpoint; // it listens on an IP address
         _loop = TaskScheduler.Default.Start(AcceptAsync);
     }
@@ -42,15 +55,25 @@ internal sealed class HttpResponder : IAsyncDisposable
     /// <summary>The address with the port that was chosen.</summary>
     public IPEndPoint LocalEndPoint { get; }
 
+    /// <summary>False while it waits for its port.</summary>
+    public bool IsListening { get; private set; }
+
     /// <summary>Gives the address back at once. Disposal does the rest.</summary>
-    public void StopListening() => _listener.Dispose();
+    public void StopListening()
+    {
+        lock (_lock)
+        {
+            _isStopped = true;
+            _listener.Dispose();
+        }
+    }
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         _stop.Cancel();
         await _loop.ConfigureAwait(false);
-        await Task.WhenAll(_serving).ConfigureAwait(false);
+        await Task.WhenAll(_serving.Select(static caller => caller.Served)).ConfigureAwait(false);
         _stop.Dispose();
     }
 
@@ -58,14 +81,16 @@ internal sealed class HttpResponder : IAsyncDisposable
     {
         try
         {
+            while (!IsListening && !TryListen())
+                await new Signal().WaitAsync(Turn, _stop.Token).ConfigureAwait(false);
             while (true)
             {
-                if (_serving.Count >= MaxConnections)
-                    await Task.WhenAny(_serving).ConfigureAwait(false);
-                _serving.RemoveAll(static task => task.IsCompleted);
-                var client = await AcceptOneAsync().ConfigureAwait(false);
-                if (client is not null)
-                    _serving.Add(TaskScheduler.Default.Start(() => ServeAsync(client)));
+                if (await AcceptOneAsync().ConfigureAwait(false) is not { } client)
+                    continue;
+                await MakeRoomAsync().ConfigureAwait(false);
+                var caller = new Caller(client, CancellationTokenSource.CreateLinkedTokenSource(_stop.Token));
+                caller.Served = TaskScheduler.Default.Start(() => ServeAsync(caller));
+                _serving.Add(caller);
             }
         }
         catch (Exception error) when (error is OperationCanceledException or InvalidOperationException)
@@ -75,6 +100,39 @@ internal sealed class HttpResponder : IAsyncDisposable
         finally
         {
             _listener.Dispose();
+        }
+    }
+
+    private bool TryListen()
+    {
+        lock (_lock)
+        {
+            ObjectDisposedException.ThrowIf(_isStopped, this);
+            try
+            {
+                _listener.Start();
+                return IsListening = true;
+            }
+            catch (SocketException)
+            {
+                return false; // still taken
+            }
+        }
+    }
+
+    /// <summary>Those who say nothing, or stay for long, do not keep short requests waiting for more than a turn.</summary>
+    private async Task MakeRoomAsync()
+    {
+        while (true)
+        {
+            _serving.RemoveAll(static caller => caller.Served.IsCompleted);
+            if (_serving.Count < MaxConnections)
+                return;
+            var first = _serving.Find(static caller => !caller.HasAsked) ?? _serving[0];
+            if (TimeProvider.System.GetElapsedTime(first.CameAt) >= Turn)
+                first.SendAway();
+            var ended = Task.WhenAny(_serving.Select(static caller => caller.Served));
+            await ((Task)ended).WaitAsync(Pause, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // look again
         }
     }
 
@@ -93,30 +151,32 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
     }
 
-    private async Task ServeAsync(TcpClient client)
+    private async Task ServeAsync(Caller caller)
     {
-        using var closing = client;
+        using var closing = caller;
+        var (client, end) = (caller.Client, caller.End);
         try
         {
             client.NoDelay = true;
             var stream = client.GetStream();
-            if (await ReadAsync(stream).ConfigureAwait(false) is not { } exchange)
+            if (await ReadAsync(stream, end).ConfigureAwait(false) is not { } exchange)
                 return;
+            caller.HasAsked = true;
             if (exchange.Method is "GET" or "HEAD")
-                await _answer(exchange, _stop.Token).ConfigureAwait(false);
+                await _answer(exchange, end).ConfigureAwait(false);
             else
-                await exchange.AnswerAsync("405 Method Not Allowed", "text/plain", "GET only\n"u8.ToArray(), "Allow: GET, HEAD\r\n", _stop.Token).ConfigureAwait(false);
+                await exchange.AnswerAsync("405 Method Not Allowed", "text/plain", "GET only\n"u8.ToArray(), "Allow: GET, HEAD\r\n", end).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or SocketException or OperationCanceledException)
         {
-            // The reader has gone, or the responder stops.
+            // The reader has gone or was sent away, or the responder stops.
         }
     }
 
-    private async ValueTask<HttpExchange?> ReadAsync(NetworkStream stream)
+    private static async ValueTask<HttpExchange?> ReadAsync(NetworkStream stream, CancellationToken cancellationToken)
     {
         using var limit = new CancellationTokenSource(HeadLimit, TimeProvider.System);
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _stop.Token);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellationToken);
         var head = new byte[MaxHead];
         var length = 0;
         while (length < head.Length)
@@ -135,5 +195,43 @@ internal sealed class HttpResponder : IAsyncDisposable
         await new HttpExchange("GET", "", "", stream)
             .AnswerAsync("400 Bad Request", "text/plain", Encoding.ASCII.GetBytes("not a request\n"), "", end.Token).ConfigureAwait(false);
         return null;
+    }
+
+    /// <summary>A connection that has a place.</summary>
+    private sealed class Caller(TcpClient client, CancellationTokenSource end) : IDisposable
+    {
+        private volatile bool _hasAsked;
+
+        public TcpClient Client => client;
+
+        public CancellationToken End { get; } = end.Token;
+
+        public long CameAt { get; } = TimeProvider.System.GetTimestamp();
+
+        public Task Served { get; set; } = Task.CompletedTask;
+
+        public bool HasAsked
+        {
+            get => _hasAsked;
+            set => _hasAsked = value;
+        }
+
+        public void SendAway()
+        {
+            try
+            {
+                end.Cancel();
+            }
+            catch (ObjectDisposedException)
+            {
+                // It has left in the same moment.
+            }
+        }
+
+        public void Dispose()
+        {
+            client.Dispose();
+            end.Dispose();
+        }
     }
 }

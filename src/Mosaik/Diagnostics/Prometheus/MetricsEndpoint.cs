@@ -26,8 +26,9 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     private readonly Dictionary<(string Network, string Group), int> _groups = []; // how many members of each; under the lock
     private readonly MeterListener _listener;
     private readonly HttpResponder _responder;
+    private readonly bool _isOnLoopback;
 
-    private MetricsEndpoint(IPEndPoint endPoint)
+    private MetricsEndpoint(IPEndPoint endPoint, bool waitsForPort)
     {
         _listener = new MeterListener
         {
@@ -40,14 +41,15 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
         };
         _listener.SetMeasurementEventCallback<long>(static (_, value, labels, family) => ((Family)family!).Record(value, labels)); // given above
         _listener.SetMeasurementEventCallback<double>(static (_, value, labels, family) => ((Family)family!).Record(value, labels)); // as well
-        _responder = new HttpResponder(endPoint, AnswerAsync);
+        _isOnLoopback = IPAddress.IsLoopback(endPoint.Address);
+        _responder = new HttpResponder(endPoint, AnswerAsync, waitsForPort);
         _listener.Start();
     }
 
     /// <summary>Begins to offer the metrics of a network.</summary>
     /// <returns>What ends it.</returns>
     /// <exception cref="MetricsEndpointException">The address cannot be opened.</exception>
-    public static Share Open(IPEndPoint endPoint, NetworkId network)
+    public static Share Open(IPEndPoint endPoint, NetworkId network, bool waitsForPort = false)
     {
         var label = network.ToString("S", null);
         lock (Sharing)
@@ -56,7 +58,7 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
             {
                 try
                 {
-                    endpoint = new MetricsEndpoint(endPoint);
+                    endpoint = new MetricsEndpoint(endPoint, waitsForPort);
                 }
                 catch (SocketException error)
                 {
@@ -117,8 +119,26 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
         await DisposeAsync().ConfigureAwait(false);
     }
 
-    private async Task AnswerAsync(HttpExchange exchange, CancellationToken cancellationToken) =>
-        await exchange.AnswerAsync("200 OK", "text/plain; version=0.0.4; charset=utf-8", Encoding.UTF8.GetBytes(Text()), "", cancellationToken).ConfigureAwait(false);
+    /// <summary>
+    /// Whether a name is one that no stranger controls. A web page could have its own name lead to loopback, and so read what was
+    /// offered to this machine alone; collectors in containers use names such as <c>host.docker.internal</c>.
+    /// </summary>
+    private static bool IsOwnName(string host)
+    {
+        if (IPEndPoint.TryParse(host, out _))
+            return true;
+        var name = host.Split(':')[0];
+        return !name.Contains('.', StringComparison.Ordinal)
+            || name.EndsWith(".localhost", StringComparison.OrdinalIgnoreCase) || name.EndsWith(".internal", StringComparison.OrdinalIgnoreCase);
+    }
+
+    private async Task AnswerAsync(HttpExchange exchange, CancellationToken cancellationToken)
+    {
+        var (status, type, text) = _isOnLoopback && !IsOwnName(exchange.Host)
+            ? ("421 Misdirected Request", "text/plain", "These metrics are for this machine: ask for localhost or its IP address.\n")
+            : ("200 OK", "text/plain; version=0.0.4; charset=utf-8", Text());
+        await exchange.AnswerAsync(status, type, Encoding.UTF8.GetBytes(text), "", cancellationToken).ConfigureAwait(false);
+    }
 
     private string Text()
     {
@@ -136,6 +156,9 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     {
         /// <summary>The address with its port.</summary>
         public IPEndPoint At => endpoint._responder.LocalEndPoint;
+
+        /// <summary>False while another program has the port.</summary>
+        public bool IsListening => endpoint._responder.IsListening;
 
         /// <summary>The network is not shown any more. Once.</summary>
         public ValueTask DisposeAsync() => endpoint.ReleaseAsync(network);

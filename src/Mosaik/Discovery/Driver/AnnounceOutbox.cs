@@ -106,12 +106,17 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
             while (await _work.WaitAsync(_stop.Token).ConfigureAwait(false))
             {
                 var work = Take();
-                if (Topic is { } topic)
-                    await SendAsync(topic, work).ConfigureAwait(false);
-                if (work.Farewell is null)
-                    continue;
-                work.Farewell.Said.TrySetResult();
-                return;
+                try
+                {
+                    if (Topic is { } topic)
+                        await SendAsync(topic, work).ConfigureAwait(false);
+                }
+                finally
+                {
+                    work.Farewell?.Said.TrySetResult();
+                }
+                if (work.Farewell is not null)
+                    return;
             }
         }
         catch (OperationCanceledException)

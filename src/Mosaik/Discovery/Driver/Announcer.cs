@@ -227,13 +227,18 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
             await driver.Verification.VerifyEachAsync(_batch.Entries, _stop.Token).ConfigureAwait(false);
         for (var i = 0; i < results.Length; i++)
         {
-            if (results[i] is not null)
+            if (results[i].Entry is not null)
                 continue;
             _refused.Add((_batch.Entries[i].Id, UpsertResult.Invalid));
-            OnInvalid(_batch.HopOf(i), "the signature or the form of an entry is wrong");
+            OnInvalid(_batch.HopOf(i), results[i].Fault switch
+            {
+                EntryFault.Signature => "the signature of an entry is wrong",
+                EntryFault.TooLarge => "an entry is too large",
+                _ => "the form of an entry is wrong",
+            });
         }
         _batch.Clear();
-        SignedPeerEntry[] verified = [.. results.OfType<SignedPeerEntry>()];
+        SignedPeerEntry[] verified = [.. results.Select(static r => r.Entry).OfType<SignedPeerEntry>()];
         if (verified.Length > 0)
             await driver.OfferAsync(verified, EntrySource.Gossip, _stop.Token).ConfigureAwait(false);
     }

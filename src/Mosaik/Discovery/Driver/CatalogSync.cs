@@ -155,7 +155,7 @@ internal static class CatalogSync
         try
         {
             (var verified, var invalid) =
-                await driver.Verification.VerifyAsync(scan.Candidates, deadline.Token).ConfigureAwait(false);
+                await driver.Verification.SortOutAsync(scan.Candidates, deadline.Token).ConfigureAwait(false);
             driver.CountRefused(sender, scan.Refused, invalid);
             var results = verified.Count == 0
                 ? []

@@ -9,6 +9,7 @@ namespace Mosaik.Discovery.Driver;
 internal sealed partial class DiscoveryDriver
 {
     private bool _oversized;
+    private int _toldLength; // of which a person was warned last; 0 while there is no reason
 
     /// <summary>The direct neighbors in gossip now.</summary>
     public IReadOnlyCollection<PeerId> Neighbors => _announcer?.Neighbors ?? [];
@@ -62,13 +63,22 @@ internal sealed partial class DiscoveryDriver
             return;
         int length = Announcement.LengthOf(_published), limit = _announcer.MaxContentLength;
         var oversized = length > limit;
-        if (contentChanged && oversized)
-            DiscoveryLog.Oversized(Logger, length, limit);
-        else if (contentChanged && length >= limit - Announcement.WarnMargin)
-            DiscoveryLog.NearlyOversized(Logger, length, limit);
+        if (length < limit - Announcement.WarnMargin)
+            _toldLength = 0;
+        else if (contentChanged && (length >= 2 * _toldLength || (oversized && _toldLength <= limit)))
+            Warn(length, limit); // near the limit, beyond it, and once per doubling
         if (oversized != _oversized)
             _metrics.SetOversized(oversized);
         _oversized = oversized;
         _core.OnOwnPublished(_published.Version, oversized, now);
+    }
+
+    private void Warn(int length, int limit)
+    {
+        _toldLength = length;
+        if (length > limit)
+            DiscoveryLog.Oversized(Logger, length, limit, LocalEntry.MaxBytes);
+        else
+            DiscoveryLog.NearlyOversized(Logger, length, limit);
     }
 }

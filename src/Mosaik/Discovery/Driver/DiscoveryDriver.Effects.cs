@@ -133,7 +133,7 @@ internal sealed partial class DiscoveryDriver
             return; // two of them crossed, and the later one has been published
         var contentChanged = !signed.Entry.ContentEquals(_published.Entry);
         Volatile.Write(ref _published, signed);
-        Hub.PostLocal(contentChanged);
+        Hub.PostLocal(signed.Entry, contentChanged);
         TellLength(contentChanged, now);
     }
 }

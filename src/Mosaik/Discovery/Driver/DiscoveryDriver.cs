@@ -31,6 +31,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     private const int InputsPerTurn = 64;
 
     private static readonly TimeSpan ChangeWindow = TimeSpan.FromMilliseconds(5);
+    private static readonly Tag EmptyTag = "";
 
     private readonly DiscoveryOptions _options;
     private readonly DiscoveryCore _core;
@@ -71,6 +72,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         _announcer = gossip is null ? null : new Announcer(this, gossip);
         _untried.UnionWith(options.BootstrapPeers.Select(static p => p.Id));
         _state = _core.State;
+        _metrics.SetCatalogSize(_state.PeersCountAt(WallMs));
         Random = random;
         _core.WatchClock(Now);
         Local = new LocalEntry(node.SecretKey, node.NetworkId, node.Address, options.Tags, WallMs, options.Gossip.IsPlain);
@@ -90,6 +92,8 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     public ILogger Logger { get; }
 
     public RandomSource Random { get; }
+
+    public DiscoveryOptions Options => _options;
 
     /// <summary>How far away peers may be; null = they may be anywhere.</summary>
     public TimeSpan? MaxRtt => _options.MaxRtt;
@@ -127,6 +131,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {
+        WarnOfEmpty(_options.Tags.AsSpan());
         Local.Changed = OnLocalChanged;
         Node.AddressChanged = OnAddressChanged;
         Node.ConnectionLost = peer => Post(new DiscoveryInput.Act(now => _core.OnConnectionLost(peer, now)));
@@ -222,12 +227,16 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>
     /// Counts entries that were refused before they got as far as the core, and says what a person should know.
     /// </summary>
-    public void CountRefused(PeerId sender, IReadOnlyList<(PeerId Id, UpsertResult Result)> refused, int unverified)
+    public void CountRefused(PeerId sender, IReadOnlyList<(PeerId Id, UpsertResult Result)> refused, IReadOnlyList<EntryFault> unverified)
     {
-        var invalid = unverified + refused.Count(static r => r.Result == UpsertResult.Invalid);
-        if (invalid > 0 && _limiter.TryPass("invalid entries", out var suppressed))
-            DiscoveryLog.InvalidEntries(Logger, invalid, sender, suppressed);
-        for (var i = 0; i < unverified; i++)
+        // What is invalid before its signature was looked at is so by its length.
+        var faults = unverified.Concat(refused.Where(static r => r.Result == UpsertResult.Invalid).Select(static _ => EntryFault.TooLarge));
+        foreach (var (fault, count) in faults.CountBy(static f => f).OrderBy(static f => f.Key))
+        {
+            if (_limiter.TryPass($"invalid entries: {fault}", out var suppressed))
+                DiscoveryLog.InvalidEntries(Logger, count, sender, WordsFor(fault), suppressed);
+        }
+        for (var i = 0; i < unverified.Count; i++)
             _metrics.OnEntry(UpsertResult.Invalid);
         CountRefused(refused);
     }
@@ -239,8 +248,22 @@ internal sealed partial class DiscoveryDriver : ISubsystem
             _metrics.OnEntry(result);
     }
 
+    /// <summary>Says so if a tag was made from nothing, as from a setting that was forgotten.</summary>
+    public void WarnOfEmpty(ReadOnlySpan<Tag> tags)
+    {
+        if (tags.Contains(EmptyTag))
+            DiscoveryLog.EmptyTag(Logger);
+    }
+
     /// <summary>Starts work beside the loop, which the driver waits for at its end.</summary>
     public void Start(Func<Task> work) => _tasks.Start(work);
+
+    private static string WordsFor(EntryFault fault) => fault switch
+    {
+        EntryFault.TooLarge => $"are larger than {ParsedPeerEntry.MaxLength} bytes: their nodes have too many tags, streams and groups",
+        EntryFault.Signature => "are not validly signed",
+        _ => "are not in the one form that can be signed",
+    };
 
     /// <summary>Posts an input that must not be lost, from code that cannot wait.</summary>
     private void Post(DiscoveryInput input)

@@ -57,7 +57,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
     }
 
     /// <summary>The own entry was published in a new version.</summary>
-    public void PostLocal(bool contentChanged)
+    public void PostLocal(PeerEntry entry, bool contentChanged)
     {
         lock (_lock)
         {
@@ -65,6 +65,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
                 watch.PostLocal();
             if (!contentChanged)
                 return;
+            PostToFollowers(new PeerNews(entry.Id, entry, RttChanged: false));
             foreach (var peers in _streams.Values.SelectMany(static p => p).Distinct())
                 peers.PostOwnEntryChanged();
         }

@@ -22,8 +22,8 @@ internal static partial class DiscoveryLog
     public static partial void ClocksDiffer(ILogger logger, PeerId peer, string difference, string limit);
 
     [LoggerMessage(2005, LogLevel.Warning,
-        "Ignored {Count} entries sent by {Peer:S} that are not validly signed ({Suppressed} more since the last line)")]
-    public static partial void InvalidEntries(ILogger logger, int count, PeerId peer, int suppressed);
+        "Ignored {Count} entries sent by {Peer:S} that {Problem} ({Suppressed} more since the last line)")]
+    public static partial void InvalidEntries(ILogger logger, int count, PeerId peer, string problem, int suppressed);
 
     [LoggerMessage(2006, LogLevel.Debug, "Synced catalogs with {Peer:S}: {Changed} new or updated, {Known} known")]
     public static partial void Synced(ILogger logger, PeerId peer, int changed, int known);
@@ -70,8 +70,8 @@ internal static partial class DiscoveryLog
 
     [LoggerMessage(2019, LogLevel.Warning,
         "What this node tells of itself (tags, streams, groups, tickets) takes {Length} bytes, and {Limit} can be announced: "
-        + "it spreads more slowly")]
-    public static partial void Oversized(ILogger logger, int length, int limit);
+        + "it spreads more slowly. Beyond {Most} bytes nothing can be added")]
+    public static partial void Oversized(ILogger logger, int length, int limit, int most);
 
     [LoggerMessage(2020, LogLevel.Debug, "Leaving: the departure is announced to {Neighbors} neighbors")]
     public static partial void Leaving(ILogger logger, int neighbors);
@@ -113,4 +113,7 @@ internal static partial class DiscoveryLog
     [LoggerMessage(2032, LogLevel.Warning,
         "Cannot search on the local network: {Problem}. Does another program keep UDP port 5353 to itself? Trying again every minute")]
     public static partial void NotSearchingNearby(ILogger logger, string problem);
+
+    [LoggerMessage(2050, LogLevel.Warning, "A tag of this node is an empty text, which makes it a tag of its own. Is a setting missing?")]
+    public static partial void EmptyTag(ILogger logger);
 }

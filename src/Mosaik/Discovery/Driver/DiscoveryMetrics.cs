@@ -35,6 +35,9 @@ internal sealed class DiscoveryMetrics
         _oversized = meter.CreateGauge<long>(
             "mosaik.discovery.announce.oversized", null, "1 while the own entry is too large to be announced, else 0.");
         _rejected = meter.CreateCounter<long>("mosaik.discovery.entries.rejected", null, "Received entries that were refused.");
+        GuardedCounter.Begin(_network, _discovered, _updated, _departed, _syncs, _syncsFailed);
+        _rejected.Begin(_network, "reason", [.. Reasons.Select(static r => r.Reason)]);
+        SetOversized(false);
     }
 
     private static (UpsertResult Result, string Reason)[] Reasons =>

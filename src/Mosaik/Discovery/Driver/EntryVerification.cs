@@ -20,28 +20,37 @@ internal sealed class EntryVerification(
     public bool TryTake(PeerId neighbor) => budget.TryTake(neighbor, timeProvider.GetElapsedTime(_epoch));
 
     /// <summary>
-    /// The verified ones, in the given order, and how many were not. Waits while verifications are scarce.
+    /// The verified ones, in the given order, and what is wrong with each of the others. Waits while verifications are scarce.
     /// </summary>
-    public async ValueTask<(List<SignedPeerEntry> Verified, int Failed)> VerifyAsync(
+    public async ValueTask<(List<SignedPeerEntry> Verified, List<EntryFault> Faults)> SortOutAsync(
         IReadOnlyList<ParsedPeerEntry> candidates, CancellationToken cancellationToken)
     {
         if (candidates.Count == 0)
-            return ([], 0);
+            return ([], []);
         var wait = budget.Reserve(candidates.Count, timeProvider.GetElapsedTime(_epoch));
         if (wait > TimeSpan.Zero)
             await new Signal(scheduler, timeProvider).WaitAsync(wait, cancellationToken).ConfigureAwait(false);
         var results = await VerifyEachAsync(candidates, cancellationToken).ConfigureAwait(false);
-        List<SignedPeerEntry> verified = [.. results.OfType<SignedPeerEntry>()];
-        return (verified, candidates.Count - verified.Count);
+        return (
+            [.. results.Select(static r => r.Entry).OfType<SignedPeerEntry>()],
+            [.. results.Where(static r => r.Entry is null).Select(static r => r.Fault)]);
+    }
+
+    /// <summary>The same for who only counts the others.</summary>
+    public async ValueTask<(List<SignedPeerEntry> Verified, int Failed)> VerifyAsync(
+        IReadOnlyList<ParsedPeerEntry> candidates, CancellationToken cancellationToken)
+    {
+        var (verified, faults) = await SortOutAsync(candidates, cancellationToken).ConfigureAwait(false);
+        return (verified, faults.Count);
     }
 
     /// <summary>
-    /// One result for each candidate, null for those that are not valid. The budget was asked before.
+    /// One result for each candidate, without an entry for those that are not valid. The budget was asked before.
     /// </summary>
-    public async ValueTask<SignedPeerEntry?[]> VerifyEachAsync(
+    public async ValueTask<(SignedPeerEntry? Entry, EntryFault Fault)[]> VerifyEachAsync(
         IReadOnlyList<ParsedPeerEntry> candidates, CancellationToken cancellationToken)
     {
-        var results = new SignedPeerEntry?[candidates.Count];
+        var results = new (SignedPeerEntry? Entry, EntryFault Fault)[candidates.Count];
         var workers = Math.Min(Environment.ProcessorCount, scheduler.MaximumConcurrencyLevel);
         var batch = Math.Max(SmallestBatch, (candidates.Count + workers - 1) / workers);
         var others = new List<Task>();
@@ -69,7 +78,7 @@ internal sealed class EntryVerification(
 
     private void Verify(
         IReadOnlyList<ParsedPeerEntry> candidates,
-        SignedPeerEntry?[] results,
+        (SignedPeerEntry? Entry, EntryFault Fault)[] results,
         int from,
         int to,
         CancellationToken cancellationToken)
@@ -77,7 +86,7 @@ internal sealed class EntryVerification(
         for (var i = from; i < to; i++)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            candidates[i].TryVerify(verifier, out results[i]);
+            results[i].Fault = candidates[i].TryVerify(verifier, out results[i].Entry);
         }
     }
 }

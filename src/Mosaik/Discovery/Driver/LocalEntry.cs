@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Mosaik.Discovery.Protocol.Announcing;
+using Mosaik.Discovery.Protocol.Entries;
 using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
@@ -23,6 +24,12 @@ internal sealed class LocalEntry
     /// <summary>Most bytes of ticket data in the own entry.</summary>
     public const int MaxTicketBytes = 64 * 1024;
 
+    /// <summary>
+    /// Most bytes of the own entry that a program can cause: what others accept, less the signature and room for addresses, which come
+    /// unasked.
+    /// </summary>
+    public const int MaxBytes = ParsedPeerEntry.MaxLength - 1024;
+
     private const int MaxStarts = 64;
 
     private readonly SecretKey _secretKey;
@@ -37,6 +44,8 @@ internal sealed class LocalEntry
         var entry = (isPlain ? PeerEntry.Create(networkId, address, first) : PeerEntry.CreateOwn(networkId, address, first))
             .AddTags(DateTimeOffset.UnixEpoch, tags.AsSpan())
             .WithVersion(first);
+        if (entry.Bytes.Length > MaxBytes)
+            throw new EntryLimitException(entry);
         FirstStart = first.Start;
         _state = new Snapshot(entry, entry.Sign(secretKey), first, [first.Start], Pending: false, Forced: false, Assigned: false);
     }
@@ -70,6 +79,8 @@ internal sealed class LocalEntry
             if (ReferenceEquals(changed, state.Entry) || changed.ContentEquals(state.Entry))
                 return false;
             CheckTickets(changed);
+            if (changed.Bytes.Length > MaxBytes && ListedBytes(changed) > ListedBytes(state.Entry))
+                throw new EntryLimitException(changed);
             // Undone before anybody saw it signed: there is nothing to publish.
             var undone = !state.Forced && changed.ContentEquals(state.LastSigned.Entry);
             var next = undone
@@ -192,6 +203,9 @@ internal sealed class LocalEntry
         Forced = true,
         Assigned = true,
     });
+
+    /// <summary>Tags, streams, groups and tickets: a new address and a removal are never refused.</summary>
+    private static int ListedBytes(PeerEntry entry) => entry.Layout.Length - entry.Layout.Tags.CountStart;
 
     private static void CheckTickets(PeerEntry entry)
     {

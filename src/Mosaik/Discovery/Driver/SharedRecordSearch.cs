@@ -17,7 +17,6 @@ internal sealed class SharedRecordSearch : DhtSearch
     private const uint TimeToLive = 900;
 
     private static readonly TimeSpan FirstPublication = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan PublicationInterval = TimeSpan.FromSeconds(300);
     private static readonly TimeSpan ShortestInterval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan AfterFailure = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan AfterConflict = TimeSpan.FromSeconds(5);
@@ -30,7 +29,7 @@ internal sealed class SharedRecordSearch : DhtSearch
         : base(node, discovery, options, logger)
     {
         _record = new SharedRecord(node.NetworkId);
-        _pace = new PollPace(options.Random.NextDouble);
+        _pace = new PollPace(discovery.Options.DhtPollInterval, options.Random.NextDouble);
     }
 
     /// <inheritdoc/>
@@ -60,7 +59,8 @@ internal sealed class SharedRecordSearch : DhtSearch
             {
                 (publishedAt, published) = (Node.Now, addresses);
                 var isDone = await PublishAsync(dht, addresses).ConfigureAwait(false);
-                publishAt = Node.Now + PollPace.Jittered(isDone ? PublicationInterval : AfterFailure, Options.Random.NextDouble);
+                var interval = Discovery.Options.DhtPublishInterval;
+                publishAt = Node.Now + PollPace.Jittered(isDone ? interval : Min(interval, AfterFailure), Options.Random.NextDouble);
             }
 
             var next = Min(pollAt, addresses.Length > 0 ? publishAt : pollAt) - Node.Now;

@@ -30,7 +30,7 @@ internal sealed class SlotSearch : DhtSearch
         : base(node, discovery, options, logger)
     {
         _slots = SlotRecord.Of(node.NetworkId);
-        _pace = new PollPace(options.Random.NextDouble);
+        _pace = new PollPace(discovery.Options.DhtPollInterval, options.Random.NextDouble);
     }
 
     /// <inheritdoc/>

@@ -37,13 +37,13 @@ public sealed record GossipOptions
     /// <summary>Time between two shuffles.</summary>
     public TimeSpan ShuffleInterval { get; init; } = TimeSpan.FromSeconds(60);
 
-    /// <summary>How long a peer in reserve may take to become a neighbor, dialling included.</summary>
+    /// <summary>How long a peer in reserve may take to become a neighbor, dialling included; three round trips are added.</summary>
     public TimeSpan NeighborRequestTimeout { get; init; } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>How long to wait for a payload after its first announcement.</summary>
+    /// <summary>How long to wait for a payload after its first announcement; four times the longest round trip to a neighbor is added.</summary>
     public TimeSpan GraftTimeout1 { get; init; } = TimeSpan.FromMilliseconds(80);
 
-    /// <summary>How long to wait for a payload after asking for it.</summary>
+    /// <summary>How long to wait for a payload after asking for it; a good round trip to who was asked is added.</summary>
     public TimeSpan GraftTimeout2 { get; init; } = TimeSpan.FromMilliseconds(40);
 
     /// <summary>How long announcements of payloads are gathered, if none left for <see cref="DispatchInterval"/>.</summary>

@@ -58,7 +58,6 @@ public sealed partial class EndpointAddress
             ? (new EndpointAddress(id, addresses), hosts)
             : throw new FormatException(problem);
 
-    /// <summary>People write this form: white space around its parts means nothing, and neither do capitals in the id.</summary>
     private static bool TrySplit(
         string text,
         out PeerId id,
@@ -67,19 +66,12 @@ public sealed partial class EndpointAddress
         [NotNullWhen(false)] out string? problem)
     {
         (addresses, hosts, problem) = ([], [], null);
-        var at = text.IndexOf('@', StringComparison.Ordinal);
-        if (!TryParseId(SettingText.Trim(at < 0 ? text : text[..at]).ToLowerInvariant(), out id, out problem))
+        if (!TryCut(text, out id, out var parts, out problem))
             return false;
-        foreach (var part in at < 0 ? [] : text[(at + 1)..].Split(',').Select(SettingText.Trim))
+        foreach (var part in parts)
         {
-            if (TransportAddress.TryParse(part, out var address))
+            if (ParsePart(part) is { } address)
             {
-                if (address is TransportAddress.Ip { Address: var ip } && (ip.Equals(IPAddress.Any) || ip.Equals(IPAddress.IPv6Any)))
-                {
-                    problem = $"'{part}' is every address of a machine, not one to contact: give the address or the name of that machine";
-                    return false;
-                }
-
                 addresses.Add(address);
             }
             else if (TryParseHost(part) is { } host)
@@ -88,7 +80,7 @@ public sealed partial class EndpointAddress
             }
             else
             {
-                problem = $"'{part}' is not HOST:PORT";
+                problem = $"'{SettingText.Visible(part)}' is not HOST:PORT";
                 return false;
             }
         }

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Net;
 
 namespace Mosaik.Primitives;
 
@@ -11,7 +12,10 @@ public sealed partial class EndpointAddress
     /// </summary>
     public override string ToString() => Addresses.IsEmpty ? Id.ToString() : $"{Id}@{string.Join(',', Addresses)}";
 
-    /// <summary>Reads the text form.</summary>
+    /// <summary>
+    /// Reads the text form. White space around its parts, a comma at the end and capitals in the id do not matter; a relay may be written
+    /// without its last slash.
+    /// </summary>
     /// <param name="text">For example <c>3b6a…da29@192.168.1.10:4433</c>.</param>
     /// <returns>The address.</returns>
     /// <exception cref="FormatException">The message names the part that is wrong and what is expected
@@ -32,16 +36,15 @@ public sealed partial class EndpointAddress
     {
         ArgumentNullException.ThrowIfNull(text);
         (address, problem) = (null, null);
-        var at = text.IndexOf('@', StringComparison.Ordinal);
-        if (!TryParseId(at < 0 ? text : text[..at], out var id, out problem))
+        if (!TryCut(text, out var id, out var parts, out problem))
             return false;
 
         var addresses = new List<TransportAddress>();
-        foreach (var part in at < 0 ? [] : text[(at + 1)..].Split(','))
+        foreach (var part in parts)
         {
-            if (!TransportAddress.TryParse(part, out var transport))
+            if (ParsePart(part) is not { } transport)
             {
-                problem = $"'{part}' is not IP:PORT";
+                problem = $"'{SettingText.Visible(part)}' is not IP:PORT";
                 return false;
             }
 
@@ -52,11 +55,26 @@ public sealed partial class EndpointAddress
         return true;
     }
 
-    private static bool TryParseId(string text, out PeerId id, [NotNullWhen(false)] out string? problem)
+    /// <summary>The id, and the texts of the addresses as they are meant.</summary>
+    private static bool TryCut(string text, out PeerId id, out string[] parts, [NotNullWhen(false)] out string? problem)
     {
-        problem = PeerId.TryParse(text, null, out id)
-            ? null
-            : $"'{text}' is not a peer id: 64 lower-case hexadecimal digits of an Ed25519 public key";
+        var at = text.IndexOf('@', StringComparison.Ordinal);
+        var name = SettingText.Trim(at < 0 ? text : text[..at]);
+        parts = at < 0 ? [] : [.. text[(at + 1)..].Split(',').Select(SettingText.Trim)];
+        if (parts is [_, .., ""])
+            parts = parts[..^1];
+        if (!PeerId.TryParse(name.ToLowerInvariant(), null, out id))
+            problem = $"'{SettingText.Visible(name)}' is not a peer id: 64 hexadecimal digits of an Ed25519 public key";
+        else if (parts.Length > 0 && Array.TrueForAll(parts, IsEveryAddress))
+            problem = $"'{parts[0]}' is every address of a machine, not one to contact: give the address or the name of that machine";
+        else
+            problem = null;
         return problem is null;
     }
+
+    private static TransportAddress? ParsePart(string part) =>
+        TransportAddress.TryParse(RelayUrl.Canonical(part) ?? part, out var address) ? address : null;
+
+    private static bool IsEveryAddress(string part) =>
+        ParsePart(part) is TransportAddress.Ip { Address: var ip } && (ip.Equals(IPAddress.Any) || ip.Equals(IPAddress.IPv6Any));
 }

@@ -35,6 +35,12 @@ internal static class RelayUrl
         return slash > 0 && IsAuthority(url[..slash], secure ? 443 : 80) && IsPath(url[slash..]);
     }
 
+    /// <summary>The canonical form of a URL as people write it, such as without its last slash; null if it has none.</summary>
+    public static string? Canonical(string url) =>
+        IsCanonical(url) ? url
+        : Uri.TryCreate(url, UriKind.Absolute, out var parsed) && IsCanonical(parsed.AbsoluteUri) ? parsed.AbsoluteUri
+        : null;
+
     private static bool IsAuthority(ReadOnlySpan<char> authority, int defaultPort)
     {
         var hostEnd = authority[0] == '[' ? authority.IndexOf(']') + 1 : authority.IndexOf(':');

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Wire names for one node, with a warning: once per type whose name is its CLR name,
+/// Wire names for one node, with a line in the log: once per type whose name is its CLR name,
 /// because renaming or moving such a type changes the ids derived from it.
 /// </summary>
 internal sealed partial class WireNameResolver(ILogger logger)
@@ -27,7 +27,7 @@ internal sealed partial class WireNameResolver(ILogger logger)
         return name;
     }
 
-    [LoggerMessage(1100, LogLevel.Warning,
+    [LoggerMessage(1100, LogLevel.Information,
         "{Type} is known on the wire by its CLR name {WireName}. Renaming or moving it changes the ids derived from it; " +
         "give it a [WireName] or use explicit ids.")]
     private partial void LogDerivedName(Type type, string wireName);

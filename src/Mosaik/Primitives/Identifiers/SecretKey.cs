@@ -61,6 +61,12 @@ public sealed class SecretKey : IEquatable<SecretKey>
         return FromId(UniqueId.From(SettingText.Read(text)));
     }
 
+    /// <summary>The same as <see cref="FromText"/>, under the name that keys of groups have for it.</summary>
+    /// <inheritdoc cref="FromText" path="/exception"/>
+    /// <param name="secret">The text; what others can guess gives them this identity.</param>
+    /// <returns>The key.</returns>
+    public static SecretKey FromSecret(string secret) => FromText(secret);
+
     /// <summary>A fresh key from the operating system's randomness.</summary>
     /// <returns>The key.</returns>
     public static SecretKey Generate() => Random(RandomSource.Cryptographic);

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Globalization;
+using System.Text;
 
 namespace Mosaik.Primitives;
 
@@ -15,6 +16,9 @@ public static class SettingText
 {
     /// <summary>How many digits are taken for a key of which some were lost or added.</summary>
     private const int FewestDigits = 60, MostDigits = 68;
+
+    /// <summary>Characters that a message shows of a text.</summary>
+    private const int MostShown = 120;
 
     private const string Quotes = "\"'`“”„‟‘’‚‛«»‹›";
 
@@ -71,6 +75,23 @@ public static class SettingText
         while (!text.IsEmpty && IsInvisible(text[^1]))
             text = text[..^1];
         return text;
+    }
+
+    /// <summary>A text for a message: what cannot be seen, or would steer a terminal, is written as an escape; a long one is cut.</summary>
+    internal static string Visible(string text)
+    {
+        var shown = new StringBuilder();
+        foreach (var rune in text.EnumerateRunes())
+        {
+            if (shown.Length >= MostShown)
+                return shown.Append('…').ToString();
+            if (rune.IsBmp && rune.Value != ' ' && IsInvisible((char)rune.Value))
+                shown.Append(CultureInfo.InvariantCulture, $"\\u{rune.Value:X4}");
+            else
+                shown.Append(rune.ToString());
+        }
+
+        return shown.ToString();
     }
 
     private static bool IsInvisible(char c) =>

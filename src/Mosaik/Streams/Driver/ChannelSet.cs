@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
+using Mosaik.Discovery;
 using Mosaik.Networking;
+using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
@@ -8,7 +10,7 @@ namespace Mosaik.Streams.Driver;
 /// The channels of one producer or consumer, and everybody who waits for something about them.
 /// </summary>
 /// <remarks>
-/// Every addition, removal and state change is told to the registered conditions in the order in which it happened, at
+/// Every addition, removal, change of state and new entry of a peer is told to the registered conditions in the order in which it happened, at
 /// a cost that does not depend on the number of channels. Conditions are held weakly while nobody waits on them: one
 /// that nobody refers to any more is forgotten. No user code other than a condition's own predicates runs under the
 /// lock; waits are completed on the network's scheduler.
@@ -29,6 +31,12 @@ internal sealed class ChannelSet
 
     /// <summary>Where waits continue.</summary>
     public TaskScheduler Scheduler { get; }
+
+    /// <inheritdoc cref="ConditionSource.Time"/>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    /// <inheritdoc cref="ConditionSource.Subject"/>
+    public string Subject { get; init; } = "a stream";
 
     /// <summary>
     /// Makes what a wait fails with once nothing will change any more; null while the stream is open.
@@ -93,6 +101,20 @@ internal sealed class ChannelSet
             }
 
             return before;
+        }
+    }
+
+    /// <summary>An entry of a channel's peer has come; conditions go by it unless they know a newer one.</summary>
+    public void Renew(ChannelInfo channel, PeerEntry peer)
+    {
+        lock (_lock)
+        {
+            var known = channel.CurrentPeer;
+            if (known.IsNewerThan(peer))
+                return;
+            channel.CurrentPeer = peer;
+            if (!known.ContentEquals(peer) && _channels.ContainsKey(channel.Generation))
+                Notify(tally => tally.OnRenewed(channel));
         }
     }
 
@@ -170,21 +192,26 @@ internal sealed class ChannelSet
 
     private void Notify(ChannelInfo channel, ChannelState before)
     {
+        var wasConnected = before == ChannelState.Connected;
+        if (channel.IsConnected != wasConnected)
+            ConnectedCount += wasConnected ? -1 : 1;
+        Notify(tally => Apply(tally, channel, wasConnected));
+    }
+
+    private void Notify(Action<ChannelTally> count)
+    {
         // Predicates are user code and may begin a wait of their own, which registers a condition that has counted this
         // change already: only those of now are told of it.
         var known = _conditions.Count;
         _notifying = true;
-        var wasConnected = before == ChannelState.Connected;
-        if (channel.IsConnected != wasConnected)
-            ConnectedCount += wasConnected ? -1 : 1;
         if (_ownTally is { } own)
-            Apply(own, channel, wasConnected);
+            count(own);
         _observer?.Invoke();
 
         // A condition may complete waits here: their continuations are posted, so none of them runs under the lock.
         foreach (var condition in Living(known))
         {
-            Apply(condition.Tally!, channel, wasConnected); // registered conditions have one
+            count(condition.Tally!); // registered conditions have one
             condition.OnChanged();
         }
 

@@ -24,6 +24,7 @@ internal sealed partial class ConsumerDriver<T>
     private int _reevaluateAll;
     private TimeSpan _tellAt;
     private volatile bool _wasTaken;
+    private bool _hasToldOfOwnNode;
 
     /// <summary>Judges all candidates again.</summary>
     public void Reevaluate()
@@ -56,6 +57,21 @@ internal sealed partial class ConsumerDriver<T>
 
     private async Task RunAsync()
     {
+        try
+        {
+            await FollowAsync().ConfigureAwait(false);
+            foreach (var subscription in _candidates.Values)
+                Leave(subscription);
+            await Task.WhenAll(_leaving.Values).ConfigureAwait(false);
+        }
+        finally
+        {
+            Close(); // readers wait for it, whatever has failed
+        }
+    }
+
+    private async Task FollowAsync()
+    {
         using var stopping = Context.Stopping.UnsafeRegister(
             static self => ((ConsumerDriver<T>)self!).BeginStop(), this);
         using (var producers = Context.Discovery.FollowStream(StreamId, _signal, _alias))
@@ -63,6 +79,7 @@ internal sealed partial class ConsumerDriver<T>
         {
             try
             {
+                LookAtOwnNode(rtts);
                 while (!_stop.IsCancellationRequested)
                 {
                     while (producers.TryTake(out var delta))
@@ -79,11 +96,6 @@ internal sealed partial class ConsumerDriver<T>
                 // Disposed, or the network stops.
             }
         }
-
-        foreach (var subscription in _candidates.Values)
-            Leave(subscription);
-        await Task.WhenAll(_leaving.Values).ConfigureAwait(false);
-        Close();
     }
 
     /// <summary>Tells producers what <see cref="OnRoomMade"/> noted, or when that is due.</summary>
@@ -129,6 +141,7 @@ internal sealed partial class ConsumerDriver<T>
                 // What producers answer may depend on our tags and tickets: those that refused are asked again.
                 foreach (var waiting in _candidates.Values)
                     waiting?.Trigger();
+                LookAtOwnNode(rtts);
                 break;
             case StreamPeerDeltaKind.Removed:
                 if (_candidates.Remove(delta.PeerId, out var gone))
@@ -143,12 +156,31 @@ internal sealed partial class ConsumerDriver<T>
         }
     }
 
+    /// <summary>The catalog has the others only: this node is a candidate while it lists the stream, if that is wanted.</summary>
+    private void LookAtOwnNode(PeerFollower rtts)
+    {
+        if (_hasToldOfOwnNode)
+            return;
+        var own = Context.Discovery.Driver.Local.Entry;
+        var isProduced = own.Lists(StreamId) || (_alias is { } alias && own.Lists(alias));
+        if (Options.IncludeOwnNode)
+        {
+            var kind = isProduced ? StreamPeerDeltaKind.Current : StreamPeerDeltaKind.Removed;
+            Apply(new StreamPeerDelta(kind, own.Id, own, ContentChanged: true, Restarted: false), rtts);
+        }
+        else if (isProduced)
+        {
+            _hasToldOfOwnNode = true;
+            StreamsLog.NotFromOwnNode(Context.Logger, Name);
+        }
+    }
+
     /// <summary>Judges a candidate by its current entry and round-trip time, and acts on the outcome.</summary>
     private void Judge(PeerId id, bool contentChanged, bool restarted, PeerFollower rtts)
     {
         // Known, but hidden: farther away than this node allows. Not known: stale, its removal will be told.
-        var peer = Context.Discovery.Catalog.GetKnown(id);
-        var isNear = Context.Discovery.Catalog.Get(id) is not null;
+        var peer = Context.Find(id);
+        var isNear = id == Context.LocalId || Context.Discovery.Catalog.Get(id) is not null;
         var verdict = peer is null ? default : Rules.Judge(peer.Entry, peer.Rtt);
         var watchesRtt = verdict.AskedForRtt || Context.MaxRtt is not null;
         if (watchesRtt)

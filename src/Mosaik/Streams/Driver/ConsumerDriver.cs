@@ -41,23 +41,23 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         _forget = forget;
         Context = context;
         StreamId = streamId;
+        Name = streamId.Describe();
         _alias = alias;
         Options = options;
-        Codec = options.Codec ?? DatumCodec.Default<T>();
+        Codec = StreamContext.CodecOf(options.Codec);
         Matcher = Prepare(options.Criteria);
         MaxDatumBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
         Queue = new Mailbox<Delivery<T>>(options.QueueSize, context.Scheduler);
-        Channels = new ChannelSet(context.Scheduler);
+        (Channels, _onlineSource) = context.NewConditions(Name);
         Labels = context.Metrics.LabelsOf(streamId);
-        Rules = new PeerRules(context, streamId, options.SubscribeIf, options.Tickets);
+        Rules = new PeerRules(context, Name, options.SubscribeIf, options.Tickets);
         _signal = new Signal(context.Scheduler, context.TimeProvider);
         _drained = new Completion(context.Scheduler);
         var fresh = new ChannelCondition(Channels);
         _onlineWhen = (options.OnlineWhen?.Invoke(fresh) ?? fresh).NewTally();
-        _onlineSource = new ConditionSource(met: false, context.Scheduler);
         When = new StreamWhen(Channels, _onlineSource);
         Channels.Observe(_onlineWhen, OnChannelsChanged);
-        context.Metrics.ConsumerOpened(Labels); // after the last that may fail
+        context.Metrics.ConsumerOpened(streamId, Labels); // after the last that may fail
         _loop = context.Scheduler.Start(RunAsync);
     }
 
@@ -66,6 +66,9 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
 
     /// <summary>The stream.</summary>
     public StreamId StreamId { get; }
+
+    /// <summary>What logs and errors call it.</summary>
+    public string Name { get; }
 
     /// <summary>The id by which a producer knows the stream: the second one if it lists only that.</summary>
     public StreamId IdAt(PeerEntry producer) =>
@@ -130,7 +133,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             // User code: its failure must not leave the producer without a subscription.
-            StreamsLog.BackoffFailed(Context.Logger, StreamId, error);
+            StreamsLog.BackoffFailed(Context.Logger, Name, error);
             return new ExponentialBackoff();
         }
     }
@@ -206,7 +209,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         {
             // User code: its failure must not end the subscription.
             if (Context.LogLimiter.TryPass(nameof(TellLoss), out _))
-                StreamsLog.LossCallbackFailed(Context.Logger, StreamId, error);
+                StreamsLog.LossCallbackFailed(Context.Logger, Name, error);
         }
     }
 
@@ -222,7 +225,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     }
 
     /// <summary>What reads at the end fail with.</summary>
-    public ChannelClosedException ClosedException() => StreamClosedException.Of(StreamId, Context.IsStopping, Context.Failure());
+    public ChannelClosedException ClosedException() => StreamClosedException.Of(StreamId, Name, Context.IsStopping, Context.Failure());
 
     /// <summary>Completes when the consumer has ended and its queue is empty.</summary>
     public ValueTask WhenDrainedAsync() => _drained.WaitAsync();
@@ -279,7 +282,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
 
     private void OnChannelsChanged()
     {
-        _online = !_closed && Context.IsMet(_onlineWhen, StreamId);
+        _online = !_closed && Context.IsMet(_onlineWhen, Name);
         _onlineSource.Set(_online);
         var connected = Channels.ConnectedCount > 0;
         if (connected != (_connectedSince != NotConnected))

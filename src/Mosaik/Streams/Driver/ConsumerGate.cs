@@ -53,7 +53,7 @@ internal sealed class ConsumerGate
         }
 
         _follower.Follow(peer.Id); // before looking at the entry, so that no newer one slips through between
-        if (Judge(peer.Id, _context.Discovery.Catalog.GetKnown(peer.Id)?.Entry ?? peer.Entry, peer.Rtt))
+        if (Judge(peer.Id, _context.Find(peer.Id)?.Entry ?? peer.Entry, peer.Rtt))
             return true;
         lock (_lock)
             _due.Mark(peer.Id); // what keeps this one out concerns those that are inside

@@ -55,6 +55,7 @@ internal sealed partial class IncomingSubscription<T>
     {
         using var ended = new CancellationTokenSource();
         var speaking = _context.Scheduler.Start(() => SpeakAsync(link, ended.Token));
+        var watching = WatchAsync(link, channel, ended.Token);
         try
         {
             await ReceiveAsync(link.Receiver, channel).ConfigureAwait(false);
@@ -63,6 +64,24 @@ internal sealed partial class IncomingSubscription<T>
         {
             ended.Cancel();
             await speaking.ConfigureAwait(false);
+            await watching.ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Who is dropped for not reading would find that out only by reading on: it is told at once.</summary>
+    private async Task WatchAsync(Link link, ChannelInfo channel, CancellationToken ended)
+    {
+        try
+        {
+            if ((await link.Connection.WaitClosedAsync(ended).ConfigureAwait(false)).RemoteCode != CloseCode.TooSlow)
+                return;
+            _hasToldTooSlow = true;
+            _consumer.SetState(channel, ChannelState.Connecting);
+            TellTooSlow();
+        }
+        catch (OperationCanceledException)
+        {
+            // The reading has ended first, and tells how.
         }
     }
 
@@ -152,7 +171,7 @@ internal sealed partial class IncomingSubscription<T>
             return false;
         var problem = ReasonOf(failure, payload);
         if (isLogged)
-            StreamsLog.UndecodableSkipped(_context.Logger, _consumer.StreamId, ProducerId, problem, _refused, _received, suppressed);
+            StreamsLog.UndecodableSkipped(_context.Logger, _consumer.Name, ProducerId, problem, _refused, _received, suppressed);
         _consumer.TellLoss(ProducerId, DatumLossCause.Undecodable, problem);
         return false;
     }
@@ -160,7 +179,8 @@ internal sealed partial class IncomingSubscription<T>
     /// <summary>Why the type does not accept a datum, in its own words where it has some.</summary>
     private string ReasonOf(Exception? failure, ReadOnlySpan<byte> payload) =>
         failure is not null ? $"the codec failed with {failure.GetType().Name}: {failure.Message}"
-        : _consumer.Codec is PostcardDatumCodec<T> postcard ? postcard.Explain(payload)
+        : _consumer.Codec is PostcardDatumCodec<T> postcard
+            ? $"{postcard.Explain(payload)} Producer and consumer probably have different versions of the type: give them the same."
         : $"{_consumer.Codec.GetType().Name} did not accept it.";
 
     private void OnTooLarge(uint size)
@@ -168,7 +188,7 @@ internal sealed partial class IncomingSubscription<T>
         var problem = $"it has {size} bytes, and this consumer takes {_consumer.MaxDatumBytes}: raise MaxDatumBytes.";
         _context.Metrics.Undecodable(_consumer.Labels);
         if (_undecodableLog.TryPass(nameof(OnTooLarge), out var suppressed))
-            StreamsLog.TooLargeSkipped(_context.Logger, _consumer.StreamId, ProducerId, problem, suppressed);
+            StreamsLog.TooLargeSkipped(_context.Logger, _consumer.Name, ProducerId, problem, suppressed);
         _consumer.TellLoss(ProducerId, DatumLossCause.TooLarge, problem);
     }
 
@@ -178,7 +198,7 @@ internal sealed partial class IncomingSubscription<T>
             + "subscription is lost. Read faster, raise QueueSize or MaxReadAheadBytes, or let the producer wait "
             + "(LagPolicy.SlowProducer).";
         if (_undecodableLog.TryPass(nameof(TellTooSlow), out _))
-            StreamsLog.DroppedAsTooSlow(_context.Logger, _consumer.StreamId, ProducerId);
+            StreamsLog.DroppedAsTooSlow(_context.Logger, _consumer.Name, ProducerId);
         _consumer.TellLoss(ProducerId, DatumLossCause.TooSlow, problem);
     }
 }

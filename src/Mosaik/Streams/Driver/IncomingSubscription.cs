@@ -30,7 +30,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private readonly Task _loop;
 
     private PeerEntry _entry;
-    private ChannelInfo? _channel;
+    private volatile ChannelInfo? _channel;
     private CriteriaMatcher<T>? _filter;
     private long _received;
     private bool _isRepeatedFailure;
@@ -38,6 +38,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private bool _readsAhead;
     private bool _isHeard;
     private bool _endedInDoubt;
+    private bool _hasToldTooSlow; // of this attempt
     private StreamId _asked;
     private volatile Signal? _connected; // while connected; set at the end
     private volatile bool _isLeaving;
@@ -65,7 +66,9 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     /// <summary>The producer's entry has changed; a waiting attempt may be worth making now.</summary>
     public void Update(PeerEntry entry, bool contentChanged)
     {
-        Volatile.Write(ref _entry, entry);
+        Interlocked.Exchange(ref _entry, entry); // a channel that is not seen here is shown later, and finds it
+        if (_channel is { } channel)
+            _consumer.Channels.Renew(channel, entry);
         if (contentChanged)
             Trigger();
     }
@@ -134,11 +137,12 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
                 next = next with { Delay = TimeSpan.Zero }; // the producer has restarted
             _endedInDoubt = false;
             StreamsLog.ProducerLost(
-                _context.Logger, _isRepeatedFailure ? LogLevel.Debug : LogLevel.Information, _consumer.StreamId, ProducerId,
+                _context.Logger, _isRepeatedFailure ? LogLevel.Debug : LogLevel.Information, _consumer.Name, ProducerId,
                 end, code, next.Delay);
             _isRepeatedFailure = true;
-            if (code == CloseCode.TooSlow)
+            if (code == CloseCode.TooSlow && !_hasToldTooSlow)
                 TellTooSlow();
+            _hasToldTooSlow = false;
             EndConnection(next.Terminated, code);
             if (next.SyncFirst && !await SyncAsync().ConfigureAwait(false))
             {
@@ -163,7 +167,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            StreamsLog.BackoffFailed(_context.Logger, _consumer.StreamId, error);
+            StreamsLog.BackoffFailed(_context.Logger, _consumer.Name, error);
             return _schedule.OnBackoffFailed();
         }
     }
@@ -177,7 +181,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         {
             link = await Deadline.RunAsync(
                 _context.TimeProvider, _context.Options.ConnectTimeout, "Connecting", ProducerId,
-                token => _context.OpenLinkAsync(_entry.Address, token), _stop.Token).ConfigureAwait(false);
+                OpenLinkAsync, _stop.Token).ConfigureAwait(false);
             if (_checksRtt && !IsSuitable(link.Rtt))
             {
                 await link.CloseAsync(CloseCode.Cancelled).ConfigureAwait(false);
@@ -200,7 +204,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             _isRepeatedFailure = false;
             _connected = new Signal(_context.Scheduler, _context.TimeProvider);
             _consumer.SetState(channel, ChannelState.Connected);
-            StreamsLog.ProducerConnected(_context.Logger, _consumer.StreamId, ProducerId);
+            StreamsLog.ProducerConnected(_context.Logger, _consumer.Name, ProducerId);
             await ReceiveAsync(link, channel).ConfigureAwait(false);
             return (AttemptEnd.Lost, CloseCode.Cancelled, IsHealthy());
         }
@@ -212,7 +216,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         {
             // An undecodable datum: the link has closed with 400.
             _context.Metrics.Undecodable(_consumer.Labels);
-            StreamsLog.Undecodable(_context.Logger, _consumer.StreamId, ProducerId, error.Message);
+            StreamsLog.Undecodable(_context.Logger, _consumer.Name, ProducerId, error.Message);
             return (AttemptEnd.Refused, CloseCode.ProtocolViolation, IsHealthy());
         }
         catch (MosaikException error)
@@ -231,6 +235,10 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             || (connectedAt is { } at && _context.TimeProvider.GetElapsedTime(at) >= HealthyAfter);
     }
 
+    private ValueTask<Link> OpenLinkAsync(CancellationToken cancellationToken) => ProducerId == _context.LocalId
+        ? _context.OwnLinks.OpenAsync(cancellationToken)
+        : _context.OpenLinkAsync(_entry.Address, cancellationToken);
+
     /// <summary>
     /// Judges the producer by the round-trip time of its own connection, before it hears what is wanted of it.
     /// </summary>
@@ -242,7 +250,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         if ((_context.MaxRtt is { } limit && smoothed > limit)
             || !_consumer.Rules.Judge(Volatile.Read(ref _entry), smoothed).IsAllowed)
         {
-            StreamsLog.ProducerUnsuitable(_context.Logger, _consumer.StreamId, ProducerId);
+            StreamsLog.ProducerUnsuitable(_context.Logger, _consumer.Name, ProducerId);
             return false;
         }
 
@@ -313,6 +321,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         var channel = _context.NewChannel(_consumer.StreamId, ProducerId, _context.LocalId, _entry, _consumer.Options.Criteria);
         _channel = channel;
         _consumer.Channels.Add(channel);
+        _consumer.Channels.Renew(channel, Volatile.Read(ref _entry));
         return channel;
     }
 

@@ -73,9 +73,11 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     public FlushLine Flushes { get; }
 
     /// <summary>
-    /// Whether the stream was closed before this consumer had acknowledged everything that was accepted for it.
+    /// Whether the stream was closed before this consumer had acknowledged everything that was accepted for it. One that leaves by
+    /// itself, or is sent away by the rules, does not want the rest or may not have it.
     /// </summary>
-    public bool IsCutShort => _draining && !_isDrained;
+    public bool IsCutShort(CloseCode reason) =>
+        _draining && !_isDrained && reason == CloseCode.GracefulShutdown && _link.Connection.CloseInfo?.RemoteCode is null;
 
     private bool IsEnding => Volatile.Read(ref _ending) != 0;
 
@@ -142,10 +144,23 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// <summary>Serves the consumer until one side ends.</summary>
     public async Task RunAsync()
     {
-        var context = _producer.Context;
-        var watch = context.Scheduler.Start(WatchConnectionAsync);
         try
         {
+            await ServeAsync().ConfigureAwait(false);
+        }
+        finally
+        {
+            _producer.Entries.Remove(_channel);
+            _ended.TrySetResult();
+        }
+    }
+
+    private async Task ServeAsync()
+    {
+        var watch = _producer.Context.Scheduler.Start(WatchConnectionAsync);
+        try
+        {
+            _producer.Entries.Add(_channel);
             _producer.Channels.Add(_channel);
             await WriteAsync().ConfigureAwait(false);
             if (!IsEnding)
@@ -165,9 +180,8 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         finally
         {
             End(CloseCode.UnexpectedClose); // nothing, unless something unforeseen is on its way to the caller
+            await watch.ConfigureAwait(false); // first: between two messages it would find the link disposed
             await _link.DisposeAsync().ConfigureAwait(false);
-            await watch.ConfigureAwait(false);
-            _ended.TrySetResult();
         }
     }
 
@@ -181,7 +195,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
                     .. StreamHandshake.HearsMark]);
         await _link.SendRawAsync(start, CancellationToken.None).ConfigureAwait(false);
         _producer.Connected(_channel);
-        StreamsLog.ConsumerConnected(context.Logger, _producer.StreamId, _link.RemoteId);
+        StreamsLog.ConsumerConnected(context.Logger, _producer.Name, _link.RemoteId);
         while (true)
         {
             int count;
@@ -266,9 +280,12 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
             // The connection has ended, and its end says why.
+            End(ReasonOf(await _link.Connection.WaitClosedAsync().ConfigureAwait(false)));
         }
-
-        End(ReasonOf(await _link.Connection.WaitClosedAsync().ConfigureAwait(false)));
+        finally
+        {
+            End(CloseCode.UnexpectedClose); // as in the loop: nobody would notice the end of the connection any more
+        }
     }
 
     /// <summary>The consumer's code; without one 204 if the stream was being closed anyway, else 103.</summary>
@@ -283,8 +300,14 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     {
         if (Interlocked.Exchange(ref _ending, 1) != 0)
             return;
-        _link.Abort(reason);
-        _producer.Ended(this, _channel, reason);
-        _wake.Set();
+        try
+        {
+            _link.Abort(reason);
+            _producer.Ended(this, _channel, reason);
+        }
+        finally
+        {
+            _wake.Set();
+        }
     }
 }

@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using Mosaik.Discovery;
-using Mosaik.Primitives;
 
 namespace Mosaik.Streams.Driver;
 
@@ -19,12 +18,12 @@ internal readonly record struct PeerVerdict(bool IsAllowed, bool AskedForRtt, Ex
 internal sealed class PeerRules
 {
     private readonly StreamContext _context;
-    private readonly StreamId _stream;
+    private readonly string _stream;
     private readonly Func<PeerInfo, bool>? _predicate;
     private readonly ITicketValidator[] _tickets;
 
     public PeerRules(
-        StreamContext context, StreamId stream, Func<PeerInfo, bool>? predicate, IReadOnlyList<ITicketValidator> tickets)
+        StreamContext context, string stream, Func<PeerInfo, bool>? predicate, IReadOnlyList<ITicketValidator> tickets)
     {
         _context = context;
         _stream = stream;

@@ -203,13 +203,13 @@ internal sealed partial class ProducerDriver<T>
         try
         {
             if (!sink.TryWrite(datum) && _undeliveredLog.TryPass("full", out var suppressed))
-                StreamsLog.UndeliveredDiscarded(_context.Logger, StreamId, suppressed);
+                StreamsLog.UndeliveredDiscarded(_context.Logger, Name, suppressed);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             // User code: the datum was accepted, so the sender has nothing to do with it.
             if (_undeliveredLog.TryPass("failed", out _))
-                StreamsLog.UndeliveredFailed(_context.Logger, StreamId, error);
+                StreamsLog.UndeliveredFailed(_context.Logger, Name, error);
         }
     }
 

@@ -52,29 +52,34 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     {
         _context = context;
         _options = options;
-        _codec = options.Codec ?? DatumCodec.Default<T>();
+        _codec = StreamContext.CodecOf(options.Codec);
         _maxDatumBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
         StreamId = streamId;
+        Name = streamId.Describe();
         Alias = alias;
         _core = new FanOutCore(
             options.BufferSize, options.MaxBufferedBytes, options.Lagging, options.StallTimeout);
         _attention = new Signal(context.Scheduler, context.TimeProvider);
         _whenClosed = new Completion(context.Scheduler);
         Labels = context.Metrics.LabelsOf(streamId);
-        Channels = new ChannelSet(context.Scheduler);
+        (Channels, _onlineSource) = context.NewConditions(Name);
+        Entries = new ConsumerEntries(context, Channels, _attention);
         _undeliveredLog = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
         var fresh = new ChannelCondition(Channels);
         _onlineWhen = (options.OnlineWhen?.Invoke(fresh) ?? fresh).NewTally();
-        _onlineSource = new ConditionSource(met: false, context.Scheduler);
         When = new StreamWhen(Channels, _onlineSource);
         Channels.Observe(_onlineWhen, OnChannelsChanged);
-        var rules = new PeerRules(context, streamId, options.AcceptIf, options.Tickets);
+        var rules = new PeerRules(context, Name, options.AcceptIf, options.Tickets);
         _gate = rules.AreEmpty ? null : new ConsumerGate(context, rules, Revoke);
+        context.Metrics.BeginProducing(streamId, Labels); // after the last that may fail
         _watch = context.Scheduler.Start(WatchAsync);
     }
 
     /// <inheritdoc/>
     public override StreamId StreamId { get; }
+
+    /// <inheritdoc/>
+    public override string Name { get; }
 
     /// <inheritdoc/>
     public override StreamId? Alias { get; }
@@ -102,6 +107,9 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
     /// <summary>Whether the online condition holds.</summary>
     public bool IsOnline => _online;
+
+    /// <summary>What conditions know of the consumers.</summary>
+    internal ConsumerEntries Entries { get; }
 
     /// <summary>Metric labels, built once.</summary>
     internal TagList Labels { get; }
@@ -147,7 +155,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             return;
         _context.Metrics.SubscriptionRejected(Labels);
         if (_context.LogLimiter.TryPass(code.Name, out var suppressed))
-            StreamsLog.ConsumerRefused(_context.Logger, StreamId, link.RemoteId, code, suppressed);
+            StreamsLog.ConsumerRefused(_context.Logger, Name, link.RemoteId, code, suppressed);
         await link.CloseAsync(code).ConfigureAwait(false);
     }
 
@@ -164,7 +172,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     public ValueTask WhenClosedAsync() => _whenClosed.WaitAsync();
 
     /// <summary>What calls on a closed stream fail with.</summary>
-    public ChannelClosedException ClosedException() => StreamClosedException.Of(StreamId, _context.IsStopping, _context.Failure());
+    public ChannelClosedException ClosedException() => StreamClosedException.Of(StreamId, Name, _context.IsStopping, _context.Failure());
 
     /// <summary>Waits until the consumers subscribed now have acknowledged what was accepted before the call.</summary>
     public async ValueTask FlushAsync(CancellationToken cancellationToken)
@@ -207,35 +215,15 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <inheritdoc/>
     public override async Task CloseAsync(Action unlist)
     {
-        OutgoingSubscription<T>[] subscriptions;
-        lock (_lock)
-            subscriptions = [.. _subscriptions];
-        using (var deadline = new Deadline(_context.TimeProvider, DrainTimeout, "Draining"))
+        try
         {
-            foreach (var subscription in subscriptions)
-                subscription.BeginDrain();
-            try
-            {
-                foreach (var subscription in subscriptions)
-                    await subscription.EndedAsync(deadline.Token).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException)
-            {
-                // A consumer that does not take its data in time does not hold up the others' 204.
-                foreach (var subscription in subscriptions)
-                    subscription.EndDrain();
-            }
+            await DrainAsync().ConfigureAwait(false);
+            unlist();
         }
-
-        foreach (var subscription in subscriptions)
-            await subscription.EndedAsync().ConfigureAwait(false);
-        unlist();
-        Channels.Close(CloseCode.GracefulShutdown, ClosedException);
-        if (_gate is not null)
-            await _gate.StopAsync().ConfigureAwait(false);
-        _attention.Set();
-        await _watch.ConfigureAwait(false);
-        _whenClosed.TrySetResult();
+        finally
+        {
+            await StopAsync().ConfigureAwait(false);
+        }
     }
 
     /// <summary>The writer of a subscription asks for its next batch.</summary>
@@ -305,19 +293,64 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         _gate?.Leave(channel.ConsumerId);
         if (before == ChannelState.Connected)
             _context.Metrics.ConsumersConnected(StreamId, Labels, -1);
-        StreamsLog.ConsumerLeft(_context.Logger, StreamId, channel.ConsumerId, reason);
+        StreamsLog.ConsumerLeft(_context.Logger, Name, channel.ConsumerId, reason);
         if (reason == CloseCode.TooSlow)
         {
             _context.Metrics.Dropped(Labels, missed);
-            StreamsLog.ConsumerLagging(_context.Logger, StreamId, channel.ConsumerId, missed);
+            StreamsLog.ConsumerLagging(_context.Logger, Name, channel.ConsumerId, missed);
         }
-        else if (subscription.IsCutShort)
+        else if (subscription.IsCutShort(reason))
         {
             _context.Metrics.CutShort(Labels, missed);
-            StreamsLog.DrainCutShort(_context.Logger, StreamId, channel.ConsumerId, missed, DrainTimeout);
+            StreamsLog.DrainCutShort(_context.Logger, Name, channel.ConsumerId, missed, DrainTimeout);
         }
 
         ServeLine();
+    }
+
+    /// <summary>Gives consumers the drain time to take what was accepted; all have ended afterwards.</summary>
+    private async Task DrainAsync()
+    {
+        OutgoingSubscription<T>[] subscriptions;
+        lock (_lock)
+            subscriptions = [.. _subscriptions];
+        using (var deadline = new Deadline(_context.TimeProvider, DrainTimeout, "Draining"))
+        {
+            foreach (var subscription in subscriptions)
+                subscription.BeginDrain();
+            try
+            {
+                foreach (var subscription in subscriptions)
+                    await subscription.EndedAsync(deadline.Token).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException)
+            {
+                // A consumer that does not take its data in time does not hold up the others' 204.
+                foreach (var subscription in subscriptions)
+                    subscription.EndDrain();
+            }
+        }
+
+        foreach (var subscription in subscriptions)
+            await subscription.EndedAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>Ends the loops, and every wait, whatever has failed before.</summary>
+    private async Task StopAsync()
+    {
+        try
+        {
+            _attention.Set();
+            Channels.Close(CloseCode.GracefulShutdown, ClosedException);
+            if (_gate is not null)
+                await _gate.StopAsync().ConfigureAwait(false);
+            await _watch.ConfigureAwait(false);
+        }
+        finally
+        {
+            Entries.Dispose();
+            _whenClosed.TrySetResult();
+        }
     }
 
     /// <summary>
@@ -375,7 +408,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <summary>Called by the channel set, under its lock, after every change.</summary>
     private void OnChannelsChanged()
     {
-        var isMet = _context.IsMet(_onlineWhen, StreamId);
+        var isMet = _context.IsMet(_onlineWhen, Name);
         lock (_lock)
         {
             if (_closed || isMet == _online)
@@ -399,11 +432,12 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _attention.Set();
     }
 
-    /// <summary>Serves the line when the producer comes online, and ends stalls.</summary>
+    /// <summary>Serves the line when the producer comes online, ends stalls, and follows the entries of consumers.</summary>
     private async Task WatchAsync()
     {
         while (!_closed)
         {
+            Entries.Renew();
             PublishEffects effects = default;
             TimeSpan? wait;
             lock (_lock)

@@ -10,6 +10,9 @@ internal abstract class ProducerDriver
     /// <summary>The stream.</summary>
     public abstract StreamId StreamId { get; }
 
+    /// <summary>What logs and errors call it.</summary>
+    public abstract string Name { get; }
+
     /// <summary>A second id, by which some consumers look for the stream.</summary>
     public abstract StreamId? Alias { get; }
 

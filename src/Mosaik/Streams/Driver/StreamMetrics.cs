@@ -63,6 +63,7 @@ internal sealed class StreamMetrics
         _bytesTotal = meter.CreateCounter<long>("mosaik.streams.bytes.total", "By", "Payload on the wire, both directions.");
         _consumersConnected = meter.CreateGauge<long>("mosaik.streams.producer.consumers", null, "Connected consumers.");
         _producersConnected = meter.CreateGauge<long>("mosaik.streams.consumer.producers", null, "Connected producers.");
+        GuardedCounter.Begin(_network, _producersActive, _connectionsAccepted, _connectionsRejected);
     }
 
     /// <summary>Labels of one stream; built once per producer or consumer.</summary>
@@ -71,9 +72,23 @@ internal sealed class StreamMetrics
 
     public void ProducerOpened() => _producersActive.Add(1, _network);
 
+    /// <summary>The series of a stream that is produced here exist from now on.</summary>
+    public void BeginProducing(StreamId stream, in TagList labels)
+    {
+        GuardedCounter.Begin(
+            labels, _consumersAccepted, _consumersRejected, _itemsSent, _bytesSent, _itemsDropped, _itemsUndelivered, _itemsCutShort,
+            _datumsTotal, _bytesTotal);
+        ConsumersConnected(stream, labels, 0);
+    }
+
     public void ProducerClosed() => _producersActive.Add(-1, _network);
 
-    public void ConsumerOpened(in TagList labels) => _consumersActive.Add(1, labels);
+    public void ConsumerOpened(StreamId stream, in TagList labels)
+    {
+        _consumersActive.Add(1, labels);
+        GuardedCounter.Begin(labels, _itemsReceived, _bytesReceived, _itemsDiscarded, _itemsUndecodable, _datumsTotal, _bytesTotal);
+        ProducersConnected(stream, labels, 0);
+    }
 
     public void ConsumerClosed(in TagList labels) => _consumersActive.Add(-1, labels);
 

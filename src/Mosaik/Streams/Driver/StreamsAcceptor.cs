@@ -64,7 +64,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
     private async Task DecideAsync(InboundConnection inbound, Link link, ReadOnlyMemory<byte> payload)
     {
         var refusal = Check(payload, out var producer, out var asked, out var criteria);
-        if (producer is not null && context.Discovery.Catalog.GetKnown(inbound.RemoteId) is { } peer)
+        if (producer is not null && context.Find(inbound.RemoteId) is { } peer)
         {
             context.Metrics.ConnectionAccepted();
             peer = new PeerInfo(peer.Entry, context.Discovery.RttWith(peer.Id, inbound.Connection.Rtt));
@@ -120,7 +120,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
 
     private CloseCode? CheckCaller(InboundConnection inbound)
     {
-        if (context.Discovery.Catalog.GetKnown(inbound.RemoteId) is null)
+        if (context.Find(inbound.RemoteId) is null)
             return CloseCode.UnknownPeer;
         if (inbound.Connection.Rtt is not { } rtt)
             return null;

@@ -26,7 +26,9 @@ internal sealed class StreamsSubsystem : ISubsystem
     /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {
-        _local.Router.Register(WireProtocol.Streams, new StreamsAcceptor(_context, Streams));
+        var acceptor = new StreamsAcceptor(_context, Streams);
+        _local.Router.Register(WireProtocol.Streams, acceptor);
+        _context.OwnLinks.Acceptor = acceptor;
         return ValueTask.CompletedTask;
     }
 
@@ -40,5 +42,9 @@ internal sealed class StreamsSubsystem : ISubsystem
     public ValueTask LeaveAsync(CancellationToken cancellationToken) => Streams.StopAsync();
 
     /// <inheritdoc/>
-    public ValueTask DisposeAsync() => Streams.StopAsync();
+    public async ValueTask DisposeAsync()
+    {
+        await Streams.StopAsync().ConfigureAwait(false);
+        await _context.OwnLinks.WhenEndedAsync().ConfigureAwait(false);
+    }
 }

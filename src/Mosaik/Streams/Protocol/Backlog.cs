@@ -76,6 +76,9 @@ internal sealed class Backlog
     /// <summary>What was taken last, with its references.</summary>
     public FrameBatch Batch { get; } = new();
 
+    /// <summary>Datums that no writer has taken yet.</summary>
+    public int Waiting => _waiting;
+
     /// <summary>Datums given and not handed over.</summary>
     public int Count => _waiting + _taken;
 

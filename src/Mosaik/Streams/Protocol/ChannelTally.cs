@@ -6,7 +6,7 @@ namespace Mosaik.Streams.Protocol;
 
 /// <summary>
 /// The running value of one condition: how many connected channels match. A change of a channel costs O(1), whatever
-/// the number of channels, because each channel is judged once: what predicates see of it never changes.
+/// the number of channels, because each channel is judged once for each entry of its peer.
 /// </summary>
 /// <remarks>Not thread-safe: whoever owns the channels serialises the calls.</remarks>
 internal sealed class ChannelTally
@@ -34,6 +34,16 @@ internal sealed class ChannelTally
     /// <summary>A channel is no longer connected.</summary>
     public void OnDisconnected(ChannelInfo channel) => Count(channel, -1);
 
+    /// <summary>The peer of a channel says something else of itself.</summary>
+    public void OnRenewed(ChannelInfo channel)
+    {
+        if (channel.IsConnected)
+            Count(channel, -1); // as it was judged before
+        _judged.Remove(channel.Generation);
+        if (channel.IsConnected)
+            Count(channel, 1);
+    }
+
     /// <summary>A channel has left the set; it is not connected.</summary>
     public void OnRemoved(ChannelInfo channel) => _judged.Remove(channel.Generation);
 
@@ -47,7 +57,7 @@ internal sealed class ChannelTally
         }
 
         if (!_judged.TryGetValue(channel.Generation, out var matches))
-            _judged[channel.Generation] = matches = Judge(channel.Peer);
+            _judged[channel.Generation] = matches = Judge(channel.CurrentPeer);
         if (matches is null)
             _failing += change;
         else if (matches.Value)

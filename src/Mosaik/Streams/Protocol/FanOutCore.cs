@@ -115,14 +115,14 @@ internal sealed class FanOutCore
 
     /// <summary>
     /// Takes a subscription out, if <see cref="Publish(SharedFrame, ref PublishEffects)"/> has not done so already, and
-    /// releases the frames that wait in it. Returns how many datums it had pending; a batch that was taken belongs to
-    /// its writer.
+    /// releases the frames that wait in it. Returns how many they were; a batch that was taken belongs to its writer,
+    /// and counts as sent.
     /// </summary>
     public int Remove(Backlog backlog)
     {
         _active.Remove(backlog);
         NoteRoom();
-        var pending = backlog.Count;
+        var pending = backlog.Waiting;
         backlog.ReleaseWaiting();
         Check();
         return pending;

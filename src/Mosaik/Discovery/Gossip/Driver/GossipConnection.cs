@@ -78,8 +78,14 @@ internal sealed partial class GossipConnection
         _tasks.Start(AcceptAsync);
         await Transport.WaitClosedAsync().ConfigureAwait(false);
         Queue.Complete();
-        await _tasks.WhenEmptyAsync().ConfigureAwait(false);
-        await _inbox.PostAsync(new Inbound(this, default, null)).ConfigureAwait(false);
+        try
+        {
+            await _tasks.WhenEmptyAsync().ConfigureAwait(false);
+        }
+        finally
+        {
+            await _inbox.PostAsync(new Inbound(this, default, null)).ConfigureAwait(false); // else the peer stays a neighbor
+        }
     }
 
     /// <summary>The peer breaks the protocol: the connection ends, with one line in the log.</summary>

@@ -83,8 +83,14 @@ internal sealed partial class GossipDriver
         topic.Readers.Add(handle.Reader);
         foreach (var neighbor in topic.Neighbors)
             handle.Reader.Post(new GossipEvent.NeighborUp(neighbor));
-        Run((core, _) => core.Join(handle.Id, peers));
-        subscribed.TrySetResult();
+        try
+        {
+            Run((core, _) => core.Join(handle.Id, peers));
+        }
+        finally
+        {
+            subscribed.TrySetResult(); // a failure ends the loop, and with it the events of the handle
+        }
     }
 
     private void EndUnusedTopics()

@@ -44,7 +44,10 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         _limiter = new LogLimiter(context.TimeProvider);
         _tasks = new TaskSet(context.Scheduler);
         _epoch = context.TimeProvider.GetTimestamp();
-        _core = new GossipCore(context.LocalId, EncodeAddress(context.Address), context.Options, context.Random, context.Options.IsPlain);
+        _core = new GossipCore(context.LocalId, EncodeAddress(context.Address), context.Options, context.Random, context.Options.IsPlain)
+        {
+            RoundTrips = context.Options.IsPlain ? RoundTrips.None : new RoundTrips(peer => _peers.GetValueOrDefault(peer)?.Sending?.Transport.Rtt),
+        };
     }
 
     public GossipOptions Options => _context.Options;

@@ -35,6 +35,12 @@ internal sealed class GossipMetrics
         _messages = meter.CreateCounter<long>("mosaik.discovery.gossip.messages", null, "Gossip messages.");
         _dropped = meter.CreateCounter<long>("mosaik.discovery.gossip.dropped", null, "Gossip messages or data that were dropped.");
         _dials = meter.CreateCounter<long>("mosaik.discovery.gossip.dials", null, "Dials made for gossip.");
+        foreach (var labels in _received.Values.Concat(_sent.Values))
+            GuardedCounter.Begin(labels, _messages);
+        _dropped.Begin(_network, "reason", "queue-full", "oversized", "bad-id", "bad-peer-data", "undecodable");
+        _dials.Begin(_network, "result", "success", "failure", "cancelled");
+        SetNeighbors(0);
+        SetConnections(0);
     }
 
     public void SetNeighbors(int count)

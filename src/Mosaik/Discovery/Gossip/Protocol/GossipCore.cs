@@ -40,6 +40,9 @@ internal sealed class GossipCore
         _upstreamExact = upstreamExact;
     }
 
+    /// <summary>What the owner measures; timers follow it.</summary>
+    public RoundTrips RoundTrips { get; init; } = RoundTrips.None;
+
     /// <summary>What the owner has to do, in order.</summary>
     public List<GossipEffect> Effects => _effects;
 
@@ -60,7 +63,7 @@ internal sealed class GossipCore
     {
         if (!_topics.TryGetValue(topic, out var core))
         {
-            core = new TopicCore(topic, _me, _myData, _options, new TopicRandom(_random), _upstreamExact, _effects);
+            core = new TopicCore(topic, _me, _myData, _options, new TopicRandom(_random), _upstreamExact, RoundTrips, _effects);
             _topics.Add(topic, core);
             _order.Add(topic);
         }

@@ -145,7 +145,9 @@ internal sealed partial class HyParViewCore
         if (_passive.Pick(_random, p => p != skip && !_pending.Contains(p) && !HasRefused(p)) is not { } candidate)
             return;
         SendNeighbor(candidate, _active.Count == 0 ? NeighborPriority.High : NeighborPriority.Low);
-        _effects.Schedule(_options.NeighborRequestTimeout, new GossipTimer.PendingNeighbor(candidate));
+
+        // A handshake, the answer, and one to spare; the candidate is about as far away as the others.
+        _effects.Schedule(_options.NeighborRequestTimeout + (3 * RoundTrips.Largest(_active.Items)), new GossipTimer.PendingNeighbor(candidate));
     }
 
     /// <summary>

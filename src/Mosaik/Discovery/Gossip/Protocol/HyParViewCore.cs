@@ -62,6 +62,9 @@ internal sealed partial class HyParViewCore
         _maxPeerData = PeerData.LimitFor(options.MaxMessageSize);
     }
 
+    /// <summary>What timers add to their configured times.</summary>
+    public RoundTrips RoundTrips { get; init; } = RoundTrips.None;
+
     /// <summary>The neighbors, the longest-standing first.</summary>
     public IReadOnlyList<PeerId> Active => _active.Items;
 

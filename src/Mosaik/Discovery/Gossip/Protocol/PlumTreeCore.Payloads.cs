@@ -91,15 +91,19 @@ internal sealed partial class PlumTreeCore
     {
         if (!IsNeighbor(from))
             return;
+        TimeSpan? patience = null;
         foreach (var item in message.Items)
         {
             if (_recent.Contains(item.Id))
                 continue;
             AddSource(item, from, now);
             if (_graftTimers.Count < MaxMissing && _graftTimers.Add(item.Id))
-                _effects.Schedule(_options.GraftTimeout1, new GossipTimer.SendGraft(item.Id));
+                _effects.Schedule(patience ??= FirstPatience(), new GossipTimer.SendGraft(item.Id));
         }
     }
+
+    /// <summary>The way through the tree may be eight hops longer than that of the announcement, before it is worth replacing.</summary>
+    private TimeSpan FirstPatience() => _options.GraftTimeout1 + (4 * RoundTrips.Largest(_eager.Concat(_lazy)));
 
     private void AddSource(Announced item, PeerId from, TimeSpan now)
     {
@@ -133,7 +137,7 @@ internal sealed partial class PlumTreeCore
             _missing.Remove(id, out _);
         ToEager(source.Peer);
         _effects.Send(source.Peer, new GraftMessage(id, source.Round));
-        _effects.Schedule(_options.GraftTimeout2, new GossipTimer.SendGraft(id));
+        _effects.Schedule(_options.GraftTimeout2 + (1.1 * RoundTrips.To(source.Peer)), new GossipTimer.SendGraft(id));
     }
 
     private void OnGraft(PeerId from, GraftMessage message)

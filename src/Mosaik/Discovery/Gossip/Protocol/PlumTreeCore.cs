@@ -63,6 +63,9 @@ internal sealed partial class PlumTreeCore
         _effects = effects;
     }
 
+    /// <summary>What timers add to their configured times.</summary>
+    public RoundTrips RoundTrips { get; init; } = RoundTrips.None;
+
     /// <summary>Neighbors that get payloads at once.</summary>
     public IReadOnlyCollection<PeerId> Eager => _eager;
 

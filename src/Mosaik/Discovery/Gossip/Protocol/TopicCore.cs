@@ -22,13 +22,14 @@ internal sealed class TopicCore
         GossipOptions options,
         RandomSource random,
         bool upstreamExact,
+        RoundTrips roundTrips,
         List<GossipEffect> effects)
     {
         _all = effects;
         _upstreamExact = upstreamExact;
         var own = new TopicEffects(id, effects);
-        Membership = new HyParViewCore(me, myData, options, random, upstreamExact, own);
-        Broadcasts = new PlumTreeCore(options, Membership.IsActive, upstreamExact, own);
+        Membership = new HyParViewCore(me, myData, options, random, upstreamExact, own) { RoundTrips = roundTrips };
+        Broadcasts = new PlumTreeCore(options, Membership.IsActive, upstreamExact, own) { RoundTrips = roundTrips };
     }
 
     public HyParViewCore Membership { get; }

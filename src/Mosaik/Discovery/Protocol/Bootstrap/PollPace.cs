@@ -1,13 +1,11 @@
 namespace Mosaik.Discovery.Protocol.Bootstrap;
 
 /// <summary>How often a node looks for others in the DHT: often while it has no neighbor, less so the longer that is in vain.</summary>
-internal sealed class PollPace(Func<double> random)
+internal sealed class PollPace(TimeSpan often, Func<double> random)
 {
     private const int PollsInVain = 24;
 
-    private static readonly TimeSpan Often = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan Rarely = TimeSpan.FromSeconds(60);
-
+    private readonly TimeSpan _rarely = often * 12;
     private int _inVain;
 
     /// <summary>A time and up to a third of it, so that nodes that start together do not go on together.</summary>
@@ -19,7 +17,7 @@ internal sealed class PollPace(Func<double> random)
     public TimeSpan Next(bool isAlone, bool hasFound)
     {
         _inVain = isAlone && !hasFound ? _inVain + 1 : 0;
-        var often = Often * Math.Pow(2, Math.Clamp(_inVain - PollsInVain, 0, 4));
-        return Jittered(isAlone && often < Rarely ? often : Rarely, random);
+        var pause = often * Math.Pow(2, Math.Clamp(_inVain - PollsInVain, 0, 4));
+        return Jittered(isAlone && pause < _rarely ? pause : _rarely, random);
     }
 }

@@ -1,3 +1,4 @@
+using System.Numerics;
 using System.Runtime.InteropServices;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -146,8 +147,26 @@ internal readonly record struct PeerEntryLayout
     [StructLayout(LayoutKind.Auto)]
     internal readonly record struct IdSpan(int Start, int Count)
     {
+        /// <summary>Offset of the count, which comes before them.</summary>
+        public int CountStart => Start - Math.Max(1, (32 - BitOperations.LeadingZeroCount((uint)Count) + 6) / 7); // canonical: the shortest
+
         /// <summary>The bytes of one of them.</summary>
         public ReadOnlySpan<byte> Slice(ReadOnlySpan<byte> entry, int index) =>
             entry.Slice(Start + (index * UniqueId.Length), UniqueId.Length);
+
+        /// <summary>The place of an id among those of a canonical entry; else the complement of where it would be.</summary>
+        public int Find(ReadOnlySpan<byte> entry, ReadOnlySpan<byte> id)
+        {
+            var (low, high) = (0, Count - 1);
+            while (low <= high)
+            {
+                var middle = (low + high) / 2;
+                var order = Slice(entry, middle).SequenceCompareTo(id);
+                if (order == 0)
+                    return middle;
+                (low, high) = order < 0 ? (middle + 1, high) : (low, middle - 1);
+            }
+            return ~low;
+        }
     }
 }

@@ -21,6 +21,13 @@ internal sealed class BondMetrics(Meter meter, TagList labels)
     private readonly GuardedCounter _entriesRejected = meter.CreateCounter<long>(
         "mosaik.groups.bonds.entries.rejected", null, "Entries of peers that did not verify.");
 
+    /// <summary>The group is joined: its series exist from now on.</summary>
+    public void Begin()
+    {
+        GuardedCounter.Begin(labels, _bytesSent, _bytesReceived, _messagesSent, _messagesReceived, _skipped, _entriesRejected);
+        Count(0);
+    }
+
     public void Count(int bonds) => _active.Record(bonds, labels);
 
     public void Sent(int messages, long bytes)

@@ -52,6 +52,8 @@ internal sealed class GroupMetrics
     {
         _active.Add(1, _network);
         MetricsEndpoint.OnMembership(_ids.Network, _ids.Group, isMember: true);
+        GuardedCounter.Begin(_labels, _elections, _leaderChanges, _reverts, _catchUps, _traceNotesDropped);
+        Bonds.Begin();
     }
 
     /// <summary>Nothing is recorded afterwards.</summary>

@@ -1,0 +1,129 @@
+using System.Net;
+using Mosaik.Networking;
+using Mosaik.Networking.Protocol;
+using Mosaik.Networking.Transport;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Streams.Driver;
+
+/// <summary>
+/// One end of a connection of a node with itself, and the one stream that a link needs: memory in the place of the network, so that
+/// pace, rules, criteria and the end are those of every other subscription.
+/// </summary>
+/// <remarks>What was written has arrived. A link never ends its stream alone, so ending that ends the connection.</remarks>
+internal sealed class OwnConnection : ITransportConnection, ITransportStream
+{
+    private static long LastId; // counts down: those of transports count up
+
+    private readonly OwnPipe _in;
+    private readonly OwnPipe _out;
+    private readonly Completion<Closing> _closed; // shared by both ends: the first to close decides
+    private int _isStreamTaken;
+
+    private OwnConnection(PeerId node, bool isDialler, OwnPipe incoming, OwnPipe outgoing, Completion<Closing> closed) =>
+        (RemoteId, IsDialler, _in, _out, _closed) = (node, isDialler, incoming, outgoing, closed);
+
+    /// <inheritdoc cref="ITransportConnection.Id"/>
+    public long Id { get; } = Interlocked.Decrement(ref LastId);
+
+    /// <inheritdoc/>
+    public PeerId RemoteId { get; }
+
+    /// <inheritdoc/>
+    public string Alpn => WireProtocol.Streams.Alpn;
+
+    /// <inheritdoc/>
+    public bool IsDialler { get; }
+
+    /// <inheritdoc/>
+    public IPEndPoint RemoteEndPoint => new(IPAddress.Loopback, 0);
+
+    /// <summary>There is nothing to measure.</summary>
+    public TimeSpan? Rtt => null;
+
+    /// <inheritdoc/>
+    public TransportCloseInfo? CloseInfo => _closed.TryGetResult(out var closing) && closing is not null ? InfoOf(closing) : null;
+
+    /// <inheritdoc/>
+    public TransportStreamDirection Direction => TransportStreamDirection.Bidirectional;
+
+    /// <summary>Both ends.</summary>
+    public static (OwnConnection Dialler, OwnConnection Acceptor) Pair(PeerId node, TaskScheduler scheduler)
+    {
+        var (there, back, closed) = (new OwnPipe(scheduler), new OwnPipe(scheduler), new Completion<Closing>(scheduler));
+        return (new OwnConnection(node, isDialler: true, back, there, closed), new OwnConnection(node, isDialler: false, there, back, closed));
+    }
+
+    /// <inheritdoc/>
+    public ValueTask<ITransportStream> OpenStreamAsync(TransportStreamDirection direction, CancellationToken cancellationToken = default) =>
+        IsDialler && TryTakeStream(direction) ? new(this) : throw new NotSupportedException("The dialler opens the only stream.");
+
+    /// <inheritdoc/>
+    public async ValueTask<ITransportStream> AcceptStreamAsync(
+        TransportStreamDirection direction, CancellationToken cancellationToken = default)
+    {
+        if (!IsDialler && TryTakeStream(direction))
+            return this;
+        await _closed.WaitAsync(cancellationToken).ConfigureAwait(false);
+        throw Closed();
+    }
+
+    /// <inheritdoc/>
+    public ValueTask CloseAsync(CloseCode code, string reason)
+    {
+        Abort(code, reason);
+        return default;
+    }
+
+    /// <inheritdoc/>
+    public void Abort(CloseCode code, string reason)
+    {
+        _closed.TrySetResult(new Closing(IsDialler, code, reason));
+        _in.End();
+        _out.End();
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<TransportCloseInfo> WaitClosedAsync(CancellationToken cancellationToken = default) =>
+        InfoOf(await _closed.WaitAsync(cancellationToken).ConfigureAwait(false));
+
+    /// <inheritdoc/>
+    public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output) =>
+        throw new NotSupportedException("A connection of a node with itself has no keys.");
+
+    /// <inheritdoc/>
+    public async ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken = default) =>
+        await _in.ReadAsync(destination, cancellationToken).ConfigureAwait(false) is > 0 and var read ? read : throw Closed();
+
+    /// <inheritdoc/>
+    public async ValueTask WriteAsync(ReadOnlyMemory<byte> data, bool completeWrites = false, CancellationToken cancellationToken = default)
+    {
+        if (!await _out.WriteAsync(data, cancellationToken).ConfigureAwait(false))
+            throw Closed();
+        if (completeWrites)
+            CompleteWrites();
+    }
+
+    /// <inheritdoc/>
+    public void CompleteWrites() => Reset(CloseCode.UnexpectedClose);
+
+    /// <inheritdoc/>
+    public void Reset(CloseCode code) => Abort(code, code.Name);
+
+    /// <inheritdoc/>
+    public void StopSending(CloseCode code) => Reset(code);
+
+    /// <inheritdoc/>
+    public ValueTask WaitAllAcknowledgedAsync(CancellationToken cancellationToken = default) =>
+        _closed.IsCompleted ? ValueTask.FromException(Closed()) : default;
+
+    private bool TryTakeStream(TransportStreamDirection direction) => direction == Direction && Interlocked.Exchange(ref _isStreamTaken, 1) == 0;
+
+    private TransportCloseInfo InfoOf(Closing closing) =>
+        new(TransportCloseKind.Application, IsRemote: closing.ByDialler != IsDialler, closing.Code, closing.Reason);
+
+    private TransportException Closed() => new(TransportErrorKind.ConnectionClosed, $"The connection was {CloseInfo}.", CloseInfo);
+
+    private sealed record Closing(bool ByDialler, CloseCode Code, string Reason);
+}
