@@ -42,7 +42,16 @@ public readonly struct CollectionCondition : IEquatable<CollectionCondition>
         }
     }
 
-    /// <summary>Lets the condition be awaited: the same as <see cref="WaitAsync"/> without a token.</summary>
+    /// <summary>The same for a limited time, by the clock of the node.</summary>
+    /// <param name="timeout">How long; <see cref="Timeout.InfiniteTimeSpan"/> for ever.</param>
+    /// <param name="cancellationToken">Ends this wait only.</param>
+    /// <returns>A task for that.</returns>
+    /// <exception cref="TimeoutException">It was not met in time.</exception>
+    [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
+    public ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default) =>
+        TimeLimit.WaitAsync(WaitAsync, timeout, _condition.Time, "a collection", cancellationToken);
+
+    /// <summary>Lets the condition be awaited: the same as <see cref="WaitAsync(CancellationToken)"/> without a token.</summary>
     /// <returns>The awaiter.</returns>
     public ValueTaskAwaiter GetAwaiter() => WaitAsync().GetAwaiter();
 

@@ -15,7 +15,8 @@ public sealed class GroupBonds : IReadOnlyCollection<Bond>
 {
     private readonly ObservedValue<Snapshot> _value;
 
-    internal GroupBonds(TaskScheduler scheduler) => _value = new ObservedValue<Snapshot>(new Snapshot([], 0), scheduler);
+    internal GroupBonds(TaskScheduler scheduler, TimeProvider time) =>
+        _value = new ObservedValue<Snapshot>(new Snapshot([], 0), scheduler) { Time = time };
 
     /// <inheritdoc/>
     public int Count => _value.Current.Bonds.Length;

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Groups.Driver.Telling;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
@@ -16,20 +17,25 @@ public readonly struct GroupCondition : IEquatable<GroupCondition>
     private readonly Func<bool>? _isMet;
     private readonly Func<bool, CancellationToken, ValueTask>? _wait;
     private readonly bool _inverted;
+    private readonly TimeProvider? _time;
 
-    private GroupCondition(Func<bool>? isMet, Func<bool, CancellationToken, ValueTask>? wait, bool inverted)
+    private GroupCondition(Func<bool>? isMet, Func<bool, CancellationToken, ValueTask>? wait, bool inverted, TimeProvider? time)
     {
         _isMet = isMet;
         _wait = wait;
         _inverted = inverted;
+        _time = time;
     }
 
     /// <summary>Whether it is met now.</summary>
     public bool IsMet => _isMet is not null && _isMet() != _inverted;
 
+    /// <summary>The clock of its node.</summary>
+    internal TimeProvider Time => _time ?? TimeProvider.System;
+
     /// <summary>The opposite condition.</summary>
     /// <returns>A new condition.</returns>
-    public GroupCondition Not() => new(_isMet, _wait, !_inverted);
+    public GroupCondition Not() => new(_isMet, _wait, !_inverted, _time);
 
     /// <summary>Waits until it is met.</summary>
     /// <param name="cancellationToken">Ends this wait only.</param>
@@ -40,7 +46,16 @@ public readonly struct GroupCondition : IEquatable<GroupCondition>
         ? throw new InvalidOperationException("A condition comes from a group.")
         : _wait(_inverted, cancellationToken);
 
-    /// <summary>Lets the condition be awaited: the same as <see cref="WaitAsync"/> without a token.</summary>
+    /// <summary>The same for a limited time, by the clock of the node.</summary>
+    /// <param name="timeout">How long; <see cref="Timeout.InfiniteTimeSpan"/> for ever.</param>
+    /// <param name="cancellationToken">Ends this wait only.</param>
+    /// <returns>A task for that.</returns>
+    /// <exception cref="TimeoutException">It was not met in time.</exception>
+    [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
+    public ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default) =>
+        TimeLimit.WaitAsync(WaitAsync, timeout, Time, "a group", cancellationToken);
+
+    /// <summary>Lets the condition be awaited: the same as <see cref="WaitAsync(CancellationToken)"/> without a token.</summary>
     /// <returns>The awaiter.</returns>
     public ValueTaskAwaiter GetAwaiter() => WaitAsync().GetAwaiter();
 
@@ -72,7 +87,8 @@ public readonly struct GroupCondition : IEquatable<GroupCondition>
         () => predicate(value.Current),
         async (inverted, token) =>
             await value.WaitAsync(v => predicate(v) != inverted || (!inverted && Misses(whyNever, v)), token).ConfigureAwait(false),
-        inverted: false);
+        inverted: false,
+        value.Time);
 
     /// <summary>For a value that does not meet a condition: false, or the reason why none will.</summary>
     internal static bool Misses<T>(Func<T, Exception?>? whyNever, T value) => whyNever?.Invoke(value) is { } error ? throw error : false;
@@ -91,6 +107,7 @@ public readonly struct GroupCondition : IEquatable<GroupCondition>
                 if (!inverted)
                     Volatile.Write(ref seen, count(met));
             },
-            inverted: false);
+            inverted: false,
+            value.Time);
     }
 }

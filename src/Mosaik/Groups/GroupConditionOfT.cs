@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Groups.Driver.Telling;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
@@ -9,11 +10,13 @@ public readonly struct GroupCondition<TValue> : IEquatable<GroupCondition<TValue
 {
     private readonly Func<bool>? _isMet;
     private readonly Func<CancellationToken, ValueTask<TValue>>? _wait;
+    private readonly TimeProvider? _time;
 
-    private GroupCondition(Func<bool> isMet, Func<CancellationToken, ValueTask<TValue>> wait)
+    private GroupCondition(Func<bool> isMet, Func<CancellationToken, ValueTask<TValue>> wait, TimeProvider time)
     {
         _isMet = isMet;
         _wait = wait;
+        _time = time;
     }
 
     /// <summary>Whether it is met now.</summary>
@@ -28,7 +31,22 @@ public readonly struct GroupCondition<TValue> : IEquatable<GroupCondition<TValue
         ? throw new InvalidOperationException("A condition comes from a group.")
         : _wait(cancellationToken);
 
-    /// <summary>Lets the condition be awaited: the same as <see cref="WaitAsync"/> without a token.</summary>
+    /// <summary>The same for a limited time, by the clock of the node.</summary>
+    /// <param name="timeout">How long; <see cref="Timeout.InfiniteTimeSpan"/> for ever.</param>
+    /// <param name="cancellationToken">Ends this wait only.</param>
+    /// <returns>The value that met it.</returns>
+    /// <exception cref="TimeoutException">It was not met in time.</exception>
+    [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
+    public async ValueTask<TValue> WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default)
+    {
+        var (self, met) = (this, default(TValue));
+        await TimeLimit.WaitAsync(
+            async token => met = await self.WaitAsync(token).ConfigureAwait(false), timeout, _time ?? TimeProvider.System, "a group",
+            cancellationToken).ConfigureAwait(false);
+        return met!; // the wait has ended, so it is set
+    }
+
+    /// <summary>Lets the condition be awaited: the same as <see cref="WaitAsync(CancellationToken)"/> without a token.</summary>
     /// <returns>The awaiter.</returns>
     public ValueTaskAwaiter<TValue> GetAwaiter() => WaitAsync().GetAwaiter();
 
@@ -61,5 +79,6 @@ public readonly struct GroupCondition<TValue> : IEquatable<GroupCondition<TValue
         where T : class => new(
         () => predicate(value.Current),
         async token => select(
-            await value.WaitAsync(v => predicate(v) || GroupCondition.Misses(whyNever, v), token).ConfigureAwait(false)));
+            await value.WaitAsync(v => predicate(v) || GroupCondition.Misses(whyNever, v), token).ConfigureAwait(false)),
+        value.Time);
 }

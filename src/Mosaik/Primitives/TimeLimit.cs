@@ -29,10 +29,11 @@ internal static class TimeLimit
         {
             await waiting.ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested && limit.IsCancellationRequested)
+        catch (OperationCanceledException error) when (!cancellationToken.IsCancellationRequested && limit.IsCancellationRequested)
         {
             throw new TimeoutException(
-                string.Create(CultureInfo.InvariantCulture, $"A condition of {subject} was not met within {timeout.TotalSeconds:0.###} s."));
+                string.Create(CultureInfo.InvariantCulture, $"A condition of {subject} was not met within {timeout.TotalSeconds:0.###} s."),
+                error);
         }
     }
 }

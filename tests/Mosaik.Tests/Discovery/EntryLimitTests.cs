@@ -82,7 +82,9 @@ public sealed class EntryLimitTests : IDisposable
         {
             var (list, isAdded) = (random.NextBelow(3), random.NextBelow(2) == 0);
             UniqueId[] ids = [.. Enumerable.Range(0, random.NextBelow(9)).Select(_ => UniqueId.From($"{random.NextBelow(256)}"))]; // counts cross 127
-            var isChange = ids.Count(id => isAdded ? model[list].Add(id) : model[list].Remove(id)) > 0;
+            var isChange = false;
+            foreach (var id in ids)
+                isChange |= isAdded ? model[list].Add(id) : model[list].Remove(id);
             var (tags, streams, groups) = (Array.ConvertAll(ids, id => (Tag)id), Array.ConvertAll(ids, id => (StreamId)id), Array.ConvertAll(ids, id => (GroupId)id));
             var changed = (list, isAdded) switch
             {

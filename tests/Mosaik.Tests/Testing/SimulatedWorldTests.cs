@@ -31,6 +31,25 @@ public sealed class SimulatedWorldTests
     }
 
     [Fact]
+    public void Time_limits_of_conditions_run_by_the_time_of_the_world()
+    {
+        using var world = new SimulatedWorld();
+        world.Run(async () =>
+        {
+            var node = await world.StartAsync("bank");
+            var (limit, start) = (TimeSpan.FromMinutes(1), world.Time.GetTimestamp());
+            var few = node.Groups.Join(GroupKey.FromSecret("few"), new Counter(), GroupOptions.Replicas(3));
+            var map = node.Collections.Map<int, int>("map");
+            await Assert.ThrowsAsync<TimeoutException>(async () => await few.When.Online().WaitAsync(limit));
+            await Assert.ThrowsAsync<TimeoutException>(async () => await few.When.LeaderElected().WaitAsync(limit));
+            await map.When.Online().WaitAsync(limit);
+            await Assert.ThrowsAsync<TimeoutException>(async () => await map.When.Online().Not().WaitAsync(limit));
+            Assert.Equal(3 * limit, world.Time.GetElapsedTime(start));
+            Assert.Equal(node.Local.Id, await node.Groups.Join(GroupKey.FromSecret("one")).When.LeaderElected().WaitAsync(limit));
+        });
+    }
+
+    [Fact]
     public void A_test_that_waits_for_what_cannot_happen_fails()
     {
         using var world = new SimulatedWorld();

@@ -16,7 +16,7 @@ public readonly partial record struct StreamId
     public static StreamId Of<T>() => From(WireNames.Of<T>());
 
     /// <summary>For people: <c>prices (3d1d92230f)</c>, or the beginning of the id alone if this process has not named it.</summary>
-    internal string Describe() => Names.Find(_id) is { } name ? $"{name} ({this:S})" : ToString("S");
+    internal string Describe() => Names.Find(_id) is { } name ? $"{name} ({this:S})" : ToString("S", null);
 
     static partial void OnNamed(UniqueId id, string text) => Names.Note(id, text);
 }

@@ -13,7 +13,7 @@ internal sealed class BondList(GroupContext context)
     private BondConnection[] _all = [];
 
     /// <summary>The bonds as the application sees them.</summary>
-    public GroupBonds Published { get; } = new(context.Scheduler);
+    public GroupBonds Published { get; } = new(context.Scheduler, context.TimeProvider);
 
     /// <summary>All bonds, ascending by peer. What was returned does not change.</summary>
     public ReadOnlySpan<BondConnection> All

@@ -27,7 +27,10 @@ internal sealed class GroupTeller
                 IsAuthorized = context.Options.Tickets.Count == 0,
                 Voters = [],
             }),
-            context.Scheduler);
+            context.Scheduler)
+        {
+            Time = context.TimeProvider,
+        };
         Divergences = new DivergenceHub<RaftDivergence>(context.Scheduler);
     }
 

@@ -15,6 +15,9 @@ internal sealed class ObservedValue<T>(T initial, TaskScheduler scheduler)
     private T _current = initial;
     private Exception? _error;
 
+    /// <summary>The clock of waits with a time limit.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
     /// <summary>The value published last.</summary>
     public T Current => Volatile.Read(ref _current);
 
