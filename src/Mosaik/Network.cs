@@ -153,7 +153,9 @@ public sealed partial class Network : IAsyncDisposable
     /// <summary>Binds the sockets; metrics are collected before anything is recorded.</summary>
     private static async ValueTask<Network> CreateAsync(NetworkId networkId, NetworkOptions options)
     {
-        var metrics = options.PrometheusEndpoint is { } endPoint ? MetricsEndpoint.Open(endPoint, networkId) : null;
+        var metrics = options.PrometheusEndpoint is { } endPoint
+            ? MetricsEndpoint.Open(endPoint, networkId, options.WaitForPrometheusEndpoint)
+            : null;
         DataFolder? data = null;
         try
         {
@@ -224,6 +226,8 @@ public sealed partial class Network : IAsyncDisposable
             throw new NetworkClosedException(_completion.Error ?? e); // a subsystem failed meanwhile
         }
 
+        if (_metricsEndpoint is { IsListening: false })
+            NetworkLog.MetricsPortTaken(_logger, _metricsEndpoint.At);
         NetworkLog.Started(_logger, NetworkId, Local.Id, string.Join(", ", Local.Address.Addresses));
     }
 

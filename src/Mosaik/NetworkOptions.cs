@@ -117,6 +117,12 @@ public sealed record NetworkOptions
     public IPEndPoint? PrometheusEndpoint { get; init; }
 
     /// <summary>
+    /// Whether the node starts although another process has the port of <see cref="PrometheusEndpoint"/>, such as the one that it replaces:
+    /// it warns, and takes the port as soon as it is free. By default the start fails.
+    /// </summary>
+    public bool WaitForPrometheusEndpoint { get; init; }
+
+    /// <summary>
     /// Whether other nodes of the network may ask this one for figures about its streams, groups and collections, as <c>mosaik top</c>
     /// does: rates, positions, sizes and names of types, never content. False: they see what discovery tells.
     /// </summary>
@@ -169,7 +175,7 @@ public sealed record NetworkOptions
     /// <exception cref="FormatException">It is something else; the message says what to write.</exception>
     public static IPEndPoint ParseBindAddress(string text)
     {
-        ArgumentNullException.ThrowIfNull(text);
+        text = SettingText.Trim(text);
 
         // To the base class library a number alone is an address: 7001 would be 0.0.27.89.
         if (ushort.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out _))

@@ -6,6 +6,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Diagnostics.Http;
 using Mosaik.Groups;
 using Mosaik.Primitives;
+using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Diagnostics;
 
@@ -135,6 +136,37 @@ public sealed partial class PrometheusTests
         await second.DisposeAsync();
         await using var third = await StartAsync("prometheus-4", at);
         Assert.Contains($"{third.NetworkId:S}", await ReadAsync(at), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_node_that_waits_for_the_port_runs_and_takes_it_when_it_is_free()
+    {
+        using var other = new TcpListener(AnyPort);
+        other.Start();
+        var at = (IPEndPoint)other.LocalEndpoint;
+        var log = new ListLogger();
+        await using var node = await Network.StartAsync(
+            "prometheus-11",
+            new NetworkOptions { BindAddresses = [AnyPort], PrometheusEndpoint = at, WaitForPrometheusEndpoint = true, LoggerFactory = log },
+            Cancel);
+        lock (log.Lines)
+            Assert.Single(log.Lines, static l => l.Id == 1050);
+        node.Streams.Produce<string>();
+        other.Stop();
+        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(2));
+        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
+        while (await pace.WaitForNextTickAsync(limit.Token))
+        {
+            try
+            {
+                Assert.Contains($"producers_active{{network=\"{node.NetworkId:S}\"}} 1", await ReadAsync(at), StringComparison.Ordinal);
+                return;
+            }
+            catch (HttpRequestException)
+            {
+                // Nobody listens yet.
+            }
+        }
     }
 
     [Fact]

@@ -1,3 +1,4 @@
+using System.Net;
 using Microsoft.Extensions.Logging;
 using Mosaik.Primitives;
 
@@ -51,4 +52,7 @@ internal static partial class NetworkLog
 
     [LoggerMessage(1014, LogLevel.Warning, "{Subsystem} failed while the network was stopping")]
     public static partial void StopFailed(ILogger logger, Exception exception, string subsystem);
+
+    [LoggerMessage(1050, LogLevel.Warning, "Another process has {EndPoint}: metrics are offered there as soon as it is free")]
+    public static partial void MetricsPortTaken(ILogger logger, IPEndPoint endPoint);
 }
