@@ -225,13 +225,10 @@ public sealed partial class QuicTransport : ITransport
     private void ReadAddresses()
     {
         var bound = LocalEndPoints;
-        var isWild = bound.Any(IsWildcard);
         var networks = _hasInterfaces
             ? LocalInterfaces.Read()
             : [.. bound.Select(static e => (e.Address, HostPrefix))];
-        IPEndPoint[] addresses = isWild
-            ? [.. bound.SelectMany(e => Expand(e, networks)).Distinct()]
-            : [.. bound];
+        var addresses = Listening(bound, [.. networks.Select(static n => n.Address)]);
         lock (_lock)
         {
             _networks = networks;
@@ -239,15 +236,16 @@ public sealed partial class QuicTransport : ITransport
         }
     }
 
-    private static IEnumerable<IPEndPoint> Expand(
-        IPEndPoint bound, IReadOnlyList<(IPAddress Address, int PrefixLength)> networks)
+    /// <summary>Where sockets listen, on a machine with these addresses. One of IPv6 takes IPv4 too, unless that has a socket of its own.</summary>
+    internal static IPEndPoint[] Listening(IReadOnlyList<IPEndPoint> bound, IReadOnlyList<IPAddress> addresses)
     {
-        if (!IsWildcard(bound))
-            return [bound];
-        var both = bound.Address.Equals(IPAddress.IPv6Any);
-        return networks
-            .Where(n => both || n.Address.AddressFamily == AddressFamily.InterNetwork)
-            .Select(n => new IPEndPoint(n.Address, bound.Port));
+        var isDual = bound.All(static e => e.AddressFamily != AddressFamily.InterNetwork);
+        return
+        [
+            .. bound.SelectMany(e => IsWildcard(e)
+                ? addresses.Where(a => isDual || a.AddressFamily == e.AddressFamily).Select(a => new IPEndPoint(a, e.Port))
+                : [e]).Distinct(),
+        ];
     }
 
     private static bool IsWildcard(IPEndPoint endPoint) =>
