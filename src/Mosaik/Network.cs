@@ -118,6 +118,16 @@ public sealed partial class Network : IAsyncDisposable
     /// <exception cref="NetworkBindException">An address cannot be bound.</exception>
     /// <exception cref="StorageException">The data directory cannot be read or written.</exception>
     /// <exception cref="MetricsEndpointException">That for metrics cannot be opened.</exception>
+    /// <example>
+    /// The first node prints its address, and others name it:
+    /// <code>
+    /// await using var first = await Network.StartAsync("shop");
+    /// Console.WriteLine(first.Local.Address);
+    ///
+    /// await using var second = await Network.StartAsync(
+    ///     "shop", new NetworkOptions { Discovery = new() { BootstrapPeers = [first.Local.Address] } });
+    /// </code>
+    /// </example>
     public static ValueTask<Network> StartAsync(
         NetworkId networkId, NetworkOptions? options = null, CancellationToken cancellationToken = default) =>
         StartAsync(networkId, options, Compose, cancellationToken);

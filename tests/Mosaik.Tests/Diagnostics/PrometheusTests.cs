@@ -43,7 +43,9 @@ public sealed partial class PrometheusTests
     [Fact]
     public async Task Every_counter_is_there_before_its_first_event()
     {
-        await using var node = await StartAsync("prometheus-9", AnyPort);
+        using var meters = new OneMeter(); // of its own: nodes of other tests have instruments that this one lacks
+        await using var node = await Network.StartAsync(
+            "prometheus-9", new NetworkOptions { BindAddresses = [AnyPort], PrometheusEndpoint = AnyPort, MeterFactory = meters }, Cancel);
         await using var producer = node.Streams.Produce<int>("out");
         await using var consumer = node.Streams.Consume<int>("in");
         await using var map = node.Collections.Map<int, int>("map");
@@ -53,7 +55,7 @@ public sealed partial class PrometheusTests
         {
             InstrumentPublished = (instrument, _) =>
             {
-                if (instrument is Counter<long> && instrument.Meter == MosaikDiagnostics.MeterOf(null))
+                if (instrument is Counter<long> && instrument.Meter == MosaikDiagnostics.MeterOf(meters))
                     counters.Add(instrument.Name.Replace('.', '_'));
             },
         };

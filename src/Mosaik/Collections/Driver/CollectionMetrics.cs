@@ -33,7 +33,7 @@ internal sealed class CollectionMetrics : ISyncWatch
         _contested = meter.CreateCounter<long>("mosaik.collections.contested", null, "Those that gave way to changes of another part.");
         _duration = meter.CreateHistogram(
             "mosaik.collections.sync.duration", "s", "From the request to the state.", tags: null, GuardedHistogram.Seconds);
-        GuardedCounter.Begin(_labels, _served, _sessions, _bytes);
+        GuardedCounter.Begin(_labels, _served, _sessions, _bytes, _merged, _contested);
     }
 
     /// <summary>A state was published.</summary>

@@ -4,22 +4,22 @@ using Mosaik.Diagnostics;
 namespace Mosaik.Groups.Driver.Keeping;
 
 /// <summary>The instruments <c>mosaik.groups.disk.*</c> of one group.</summary>
-internal sealed class StorageMetrics(GroupContext context)
+internal sealed class StorageMetrics
 {
-    private readonly GuardedCounter _flushes =
-        context.Node.Meter.CreateCounter<long>("mosaik.groups.disk.flushes", null, "Batches that were written and flushed.");
+    private readonly GuardedCounter _flushes;
+    private readonly GuardedCounter _time;
+    private readonly GuardedGauge _bytes;
+    private readonly TagList _labels;
 
-    private readonly GuardedCounter _time =
-        context.Node.Meter.CreateCounter<long>("mosaik.groups.disk.flush.time", "us", "The time that they took.");
-
-    private readonly GuardedGauge _bytes =
-        context.Node.Meter.CreateGauge<long>("mosaik.groups.disk.bytes", "By", "What a start has to read: the last state, and the batches behind it.");
-
-    private readonly TagList _labels = new()
+    public StorageMetrics(GroupContext context)
     {
-        { "network", context.NetworkId.ToString("S", null) },
-        { "group", context.GroupId.ToString("S", null) },
-    };
+        var meter = context.Node.Meter;
+        _labels = new TagList { { "network", context.NetworkId.ToString("S", null) }, { "group", context.GroupId.ToString("S", null) } };
+        _flushes = meter.CreateCounter<long>("mosaik.groups.disk.flushes", null, "Batches that were written and flushed.");
+        _time = meter.CreateCounter<long>("mosaik.groups.disk.flush.time", "us", "The time that they took.");
+        _bytes = meter.CreateGauge<long>("mosaik.groups.disk.bytes", "By", "What a start has to read: the last state, and the batches behind it.");
+        GuardedCounter.Begin(_labels, _flushes, _time);
+    }
 
     public void Flushed(TimeSpan time, long bytes)
     {
