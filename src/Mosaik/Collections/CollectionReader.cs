@@ -4,6 +4,7 @@ using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
@@ -44,6 +45,11 @@ public abstract class CollectionReader : IAsyncDisposable
 
     private protected CollectionInstance Instance => _handle.Instance;
 
+    /// <summary>Whether a write that two parts of a divided network have is there twice when they are merged.</summary>
+    private protected virtual bool WritesAddUp => false;
+
+    private Patience Patience => new(_handle.Options.WriteTimeout, WritesAddUp);
+
     internal CollectionState State => Instance.Read();
 
     /// <summary>Closes the handle. Others to the same collection stay open.</summary>
@@ -60,7 +66,7 @@ public abstract class CollectionReader : IAsyncDisposable
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken)
     {
         var command = Encode(encode, arguments);
-        return ObserveAsync(arguments, Instance.Group.ExecuteEncodedAsync(command, command, _handle.Options.WriteTimeout, cancellationToken));
+        return ObserveAsync(arguments, Instance.Group.ExecuteEncodedAsync(command, command, Patience, cancellationToken));
     }
 
     /// <summary>The same for a caller that wants to know whether the write did what it was for.</summary>
@@ -68,7 +74,7 @@ public abstract class CollectionReader : IAsyncDisposable
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken)
     {
         var command = Encode(encode, arguments);
-        return ObserveAsync(arguments, Instance.Group.AskEncodedAsync(command, command, _handle.Options.WriteTimeout, cancellationToken));
+        return ObserveAsync(arguments, Instance.Group.AskEncodedAsync(command, command, Patience, cancellationToken));
     }
 
     /// <summary>The same for a list; nothing is submitted where there is nothing to write.</summary>
@@ -117,7 +123,7 @@ public abstract class CollectionReader : IAsyncDisposable
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
-            throw new CollectionEncodingException<TArguments>(arguments, e);
+            throw new CollectionEncodingException<TArguments>(StoreId, arguments, e);
         }
 
         Instance.Merger.BeforeWrite(command);
@@ -152,6 +158,6 @@ public abstract class CollectionReader : IAsyncDisposable
 
     private MosaikException Failed<TArguments>(TArguments arguments, MosaikException cause) =>
         cause is GroupOfflineException offline
-            ? new CollectionOfflineException<TArguments>(arguments, offline)
+            ? new CollectionOfflineException<TArguments>(StoreId, arguments, offline)
             : new CollectionClosedException(StoreId, (GroupTerminatedException)cause); // as caught
 }

@@ -21,7 +21,8 @@ public sealed class Map<TKey, TValue> : MapReader<TKey, TValue>
     {
     }
 
-    /// <summary>Gives a key a value.</summary>
+    /// <summary>Gives a key a value, on all members: returns when that is committed, and is read here.</summary>
+    /// <remarks>Without a leader it waits for one, for <see cref="CollectionOptions.WriteTimeout"/>.</remarks>
     /// <param name="key">The key.</param>
     /// <param name="value">Its new value.</param>
     /// <param name="cancellationToken">Stops the wait, not the write.</param>

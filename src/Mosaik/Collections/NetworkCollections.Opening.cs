@@ -8,6 +8,17 @@ namespace Mosaik.Collections;
 public sealed partial class NetworkCollections
 {
     /// <summary>Opens a map.</summary>
+    /// <remarks>
+    /// All nodes that open it with the same name, types and options share it; other ones give another, empty map. It is empty here until
+    /// <see cref="CollectionWhen.Online"/>; writes wait for a leader by themselves. Dispose the handle to leave.
+    /// </remarks>
+    /// <example>
+    /// <code>
+    /// await using var prices = network.Collections.Map&lt;string, double&gt;("prices");
+    /// await prices.SetAsync("ETH", 3812.5);
+    /// Console.WriteLine(prices["ETH"]);
+    /// </code>
+    /// </example>
     /// <typeparam name="TKey">The keys. Their encodings decide which are equal.</typeparam>
     /// <typeparam name="TValue">The values.</typeparam>
     /// <param name="store">Its name.</param>
@@ -20,65 +31,65 @@ public sealed partial class NetworkCollections
         where TKey : notnull => new(OpenMap<TKey, TValue>(store, options, isWriter: true));
 
     /// <summary>Opens a map to read it. The node replicates it, and leads only when no writer could.</summary>
-    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)"/>
+    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public MapReader<TKey, TValue> MapReader<TKey, TValue>(StoreId store, CollectionOptions? options = null)
         where TKey : notnull => new(OpenMap<TKey, TValue>(store, options, isWriter: false));
 
     /// <summary>Opens a sequence.</summary>
     /// <typeparam name="T">The elements.</typeparam>
-    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)"/>
+    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public Vec<T> Vec<T>(StoreId store, CollectionOptions? options = null) => new(OpenVec<T>(store, options, isWriter: true));
 
     /// <summary>Opens a sequence to read it. The node replicates it, and leads only when no writer could.</summary>
     /// <typeparam name="T">The elements.</typeparam>
-    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)"/>
+    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public VecReader<T> VecReader<T>(StoreId store, CollectionOptions? options = null) =>
         new(OpenVec<T>(store, options, isWriter: false));
 
     /// <summary>Opens a set.</summary>
     /// <typeparam name="T">The elements. Their encodings decide which are equal.</typeparam>
-    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)"/>
+    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public Set<T> Set<T>(StoreId store, CollectionOptions? options = null)
         where T : notnull => new(OpenSet<T>(store, options, isWriter: true));
 
     /// <summary>Opens a set to read it. The node replicates it, and leads only when no writer could.</summary>
     /// <typeparam name="T">The elements.</typeparam>
-    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)"/>
+    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public SetReader<T> SetReader<T>(StoreId store, CollectionOptions? options = null)
         where T : notnull => new(OpenSet<T>(store, options, isWriter: false));
 
     /// <summary>Opens a single value.</summary>
     /// <typeparam name="T">The value.</typeparam>
-    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)"/>
+    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public Register<T> Register<T>(StoreId store, CollectionOptions? options = null) =>
         new(OpenRegister<T>(CollectionKind.Register, store, options, isWriter: true));
 
     /// <summary>Opens a single value to read it. The node replicates it, and leads only when no writer could.</summary>
     /// <typeparam name="T">The value.</typeparam>
-    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)"/>
+    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public RegisterReader<T> RegisterReader<T>(StoreId store, CollectionOptions? options = null) =>
         new(OpenRegister<T>(CollectionKind.Register, store, options, isWriter: false));
 
     /// <summary>Opens a single value that Rust members call a cell; another collection than a register of the same name.</summary>
     /// <typeparam name="T">The value.</typeparam>
-    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)"/>
+    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public Register<T> Cell<T>(StoreId store, CollectionOptions? options = null) =>
         new(OpenRegister<T>(CollectionKind.Cell, store, options, isWriter: true));
 
     /// <summary>Opens a cell to read it. The node replicates it, and leads only when no writer could.</summary>
     /// <typeparam name="T">The value.</typeparam>
-    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)"/>
+    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public RegisterReader<T> CellReader<T>(StoreId store, CollectionOptions? options = null) =>
         new(OpenRegister<T>(CollectionKind.Cell, store, options, isWriter: false));
 
     /// <summary>Opens a value that is written once.</summary>
     /// <typeparam name="T">The value.</typeparam>
-    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)"/>
+    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public Once<T> Once<T>(StoreId store, CollectionOptions? options = null) => new(OpenOnce<T>(store, options, isWriter: true));
 
     /// <summary>Opens a value that is written once, to read it. The node replicates it, and leads only when no writer could.</summary>
     /// <typeparam name="T">The value.</typeparam>
-    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)"/>
+    /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public OnceReader<T> OnceReader<T>(StoreId store, CollectionOptions? options = null) =>
         new(OpenOnce<T>(store, options, isWriter: false));
 
@@ -142,6 +153,7 @@ public sealed partial class NetworkCollections
     private Driver.CollectionHandle OpenQueue<TPriority, TKey, TValue>(
         StoreId store, ulong capacity, CollectionOptions? options, bool isWriter)
     {
+        OptionCheck.Require(capacity > 0, nameof(capacity), "is 0: the queue would lose every entry. Leave it out for a queue without a limit");
         RequireKey<TKey>(nameof(TKey));
         RequirePriority<TPriority>();
         RequireSendable<TValue>();

@@ -109,6 +109,8 @@ public sealed partial class NetworkCollections
             }
             else
             {
+                if (options.Sync != instance.Options.Sync)
+                    CollectionsLog.OpenedAgain(_logger, store);
                 instance.Count(wish, 1);
                 if (group.Role == GroupRole.Voter)
                     instance.Group.BecomeVoter(); // it may have been opened to read

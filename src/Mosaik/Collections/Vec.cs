@@ -18,6 +18,8 @@ public sealed class Vec<T> : VecReader<T>
     {
     }
 
+    private protected override bool WritesAddUp => true;
+
     /// <summary>Puts an element behind the last.</summary>
     /// <param name="element">The element.</param>
     /// <param name="cancellationToken">Stops the wait, not the write.</param>

@@ -5,6 +5,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 
@@ -103,7 +104,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     /// <param name="encoded">Its bytes, within the limits. The log keeps them; nobody copies or checks them again.</param>
     /// <param name="patience">How long it waits for a leader, and is submitted again when it is known to be lost.</param>
     /// <param name="cancellationToken">Stops the observation and the repetition, not the command.</param>
-    internal ValueTask<LogIndex> ExecuteEncodedAsync(TCommand command, byte[] encoded, TimeSpan patience, CancellationToken cancellationToken)
+    internal ValueTask<LogIndex> ExecuteEncodedAsync(TCommand command, byte[] encoded, Patience patience, CancellationToken cancellationToken)
     {
         var call = Submit(new CommandCall([encoded], encoded.Length, SubmitMode.Execute, Scheduler), patience, cancellationToken);
         return Traced(call, FirstAsync(command, call, cancellationToken));
@@ -233,7 +234,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
         return Submit(CallOf(encoded, total, mode));
     }
 
-    private protected TCall Submit<TCall>(TCall call, TimeSpan patience, CancellationToken cancellationToken)
+    private protected TCall Submit<TCall>(TCall call, Patience patience, CancellationToken cancellationToken)
         where TCall : CommandCall
     {
         ThrowIfDisposed();

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 
@@ -69,7 +70,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     }
 
     /// <summary>As <see cref="Group{TCommand, TQuery, TResult}.ExecuteEncodedAsync"/>, and yields what the machine replied.</summary>
-    internal ValueTask<ReplyAt<TReply>> AskEncodedAsync(TCommand command, byte[] encoded, TimeSpan patience, CancellationToken cancellationToken)
+    internal ValueTask<ReplyAt<TReply>> AskEncodedAsync(TCommand command, byte[] encoded, Patience patience, CancellationToken cancellationToken)
     {
         var call = Submit(new ReplyCall<TReply>([encoded], encoded.Length, Scheduler), patience, cancellationToken);
         return Traced(call, FirstReplyAsync(command, call, cancellationToken));

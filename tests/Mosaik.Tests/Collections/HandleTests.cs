@@ -90,9 +90,22 @@ public sealed class HandleTests : IDisposable
     public void Only_what_was_not_written_is_safe_to_repeat(OfflineOutcome outcome, bool isSafe)
     {
         var cause = new GroupOfflineException<int>([1], outcome, OfflineReason.LeadershipLost, null);
-        var error = new CollectionOfflineException<string>("a", cause);
+        var error = new CollectionOfflineException<string>("m", "a", cause);
         Assert.Equal((true, isSafe), (error.IsTransient, error.IsSafeToRepeat));
     }
+
+    [Fact]
+    public void Settings_of_a_second_handle_that_are_not_used_are_told() => _world.Run(async () =>
+    {
+        var log = new Networking.ListLogger();
+        var node = await _world.JoinAsync(log);
+        await using var first = node.Collections.Map<int, int>("m");
+        await using var second = node.Collections.Map<int, int>("m", new() { WriteTimeout = TimeSpan.Zero });
+        Assert.DoesNotContain(log.Lines, static line => line.Id == 5020);
+        await using var third = node.Collections.Map<int, int>("m", new() { Sync = new() { RetainedWrites = 5 } });
+        Assert.Equal(first.GroupId, third.GroupId);
+        Assert.Single(log.Lines, static line => line.Id == 5020);
+    });
 
     [Fact]
     public void Errors_carry_the_arguments() => _world.Run(async () =>
@@ -109,6 +122,8 @@ public sealed class HandleTests : IDisposable
         Assert.Equal("a", large.Arguments.Item1);
         Assert.Contains("MaxCommandBytes", large.Message, StringComparison.Ordinal);
         Assert.Throws<CollectionEncodingException<string>>(() => { _ = map.RemoveAsync("\ud800"); });
+        Assert.Contains($"{map.StoreId:S}", large.Message, StringComparison.Ordinal);
+        Assert.Throws<MosaikConfigurationException>(() => nodes[0].Collections.PriorityQueue<int, int, int>("q", capacity: 0));
         Assert.Equal(default, map.Revision);
         await using var blobs = nodes[0].Collections.Set<byte[]>("s", new() { MaxCommandBytes = int.MaxValue });
         Assert.Throws<CollectionEncodingException<byte[]>>(() => { _ = blobs.AddAsync(new byte[RaftWire.MaxCommand]); });

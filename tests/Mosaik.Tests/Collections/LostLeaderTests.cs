@@ -1,5 +1,7 @@
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
 using Mosaik.Tests.Groups;
 
 namespace Mosaik.Tests.Collections;
@@ -32,6 +34,8 @@ public sealed class LostLeaderTests : IDisposable
         var error = await Assert.ThrowsAnyAsync<CollectionOfflineException>(() => write);
         Assert.Equal((OfflineOutcome.NotSubmitted, OfflineReason.NoLeader), (error.Outcome, error.Reason));
         Assert.InRange((_world.Nodes.Now - start).TotalSeconds, seconds, seconds + 0.1);
+        Assert.StartsWith($"{typeof(CollectionOfflineException)}: The collection {error.StoreId:S} did not", error.ToString(), StringComparison.Ordinal);
+        Assert.Equal("list", error.StoreId);
     });
 
     [Fact]
@@ -54,23 +58,27 @@ public sealed class LostLeaderTests : IDisposable
     [InlineData(false), InlineData(true)]
     public void Writes_to_a_dead_leader_are_carried_out_once_and_in_their_order(bool isMajority) => _world.Run(async () =>
     {
-        var lists = await OpenAsync(isMajority);
-        List<Task> writes = [];
+        var maps = await OpenAsync(static (node, options) => node.Collections.Map<int, int>("map", options), isMajority);
+        List<Task<Revision>>[] writes = [[], []];
         var start = _world.Nodes.Now;
         for (var i = 0; i < 200; i++)
         {
             if (i == 20)
                 _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
-            writes.Add(lists[1].PushBackAsync(i).AsTask());
-            writes.Add(lists[2].PushBackAsync(1000 + i).AsTask());
+            writes[0].Add(maps[1].CompareExchangeAsync(1, i == 0 ? default(Optional<int>) : i, i + 1).AsTask());
+            writes[1].Add(maps[2].SetAsync(2, i + 1).AsTask());
             await _world.DelayAsync(i is > 15 and < 20 ? 0.2 : 0.02);
         }
 
-        await Task.WhenAll(writes);
+        Revision[][] revisions = [await Task.WhenAll(writes[0]), await Task.WhenAll(writes[1])];
         Assert.InRange((_world.Nodes.Now - start).TotalSeconds, 4, 5);
-        await _world.ReachAsync(lists[2].Revision, lists[1]);
-        Assert.Equal(Enumerable.Range(0, 200), lists[1].Where(static i => i < 1000));
-        Assert.Equal(Enumerable.Range(1000, 200), lists[1].Where(static i => i >= 1000));
+        Assert.All(revisions, static own => Assert.Equal(own.Order(), own));
+        await _world.ReachAsync(maps[2].Revision, maps[1]);
+        Assert.Equal((200, 200), (maps[1][1], maps[1][2]));
+
+        // A leader of a majority begins with an entry of its own.
+        var all = revisions.SelectMany(static r => r).ToArray();
+        Assert.Equal(isMajority ? 400UL : 399UL, all.Max().Value - all.Min().Value);
     });
 
     [Theory]
@@ -109,34 +117,55 @@ public sealed class LostLeaderTests : IDisposable
     [Fact]
     public void Among_plain_members_the_next_leader_repeats_and_the_others_do_not_guess() => _world.Run(async () =>
     {
-        var lists = await OpenAsync(isMajority: false, isPlain: true);
-        await _world.ReachAsync(await lists[0].PushBackAsync(0), lists);
+        var sets = await OpenAsync(static (node, options) => node.Collections.Set<int>("set", options with { IsPlain = true }), isMajority: false);
+        await _world.ReachAsync(await sets[0].AddAsync(0), sets);
         _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
-        Task[] writes = [lists[1].PushBackAsync(1).AsTask(), lists[2].PushBackAsync(2).AsTask()];
+        Task[] writes = [sets[1].AddAsync(1).AsTask(), sets[2].AddAsync(2).AsTask()];
         var error = await Assert.ThrowsAnyAsync<CollectionOfflineException>(() => Task.WhenAll(writes));
-        var leader = _nodes[1].Groups.Find(lists[1].GroupId)!.Status.Current.IsLeader ? 1 : 2; // it has joined
+        var leader = _nodes[1].Groups.Find(sets[1].GroupId)!.Status.Current.IsLeader ? 1 : 2; // it has joined
         Assert.Equal((OfflineOutcome.Unknown, true), (error.Outcome, writes[leader - 1].IsCompletedSuccessfully));
-        Assert.Equal([0, leader], lists[leader]);
+        Assert.Equal([0, leader], sets[leader].Order());
+    });
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void What_only_a_leader_has_that_is_cut_off_is_appended_once(bool isMajority) => _world.Run(async () =>
+    {
+        var lists = await OpenAsync(isMajority);
+        Block(0, 1);
+        Block(0, 2);
+        var write = lists[1].PushBackAsync(7).AsTask();
+        await _world.DelayAsync(0.1);
+        _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
+        await _world.DelayAsync(10);
+        Assert.Equal((true, isMajority), (write.IsCompleted, write.IsCompletedSuccessfully));
+        await lists[1].PushBackAsync(8);
+        _world.Nodes.Transports.Links.Heal();
+        await _world.DelayAsync(30);
+        Assert.All(lists, static list => Assert.Equal([7, 8], list.Order()));
     });
 
     [Fact]
     public void Options_do_not_show_their_secret()
     {
-        var secret = Mosaik.Primitives.UniqueId.From("secret");
+        var secret = UniqueId.From("secret");
         Assert.DoesNotContain(secret.ToString()[..8], new CollectionOptions { Secret = secret }.ToString(), StringComparison.Ordinal);
     }
 
     private void Block(int from, int to) => _world.Nodes.Transports.Links.Block(GroupWorld.HostOf(_nodes[from]), GroupWorld.HostOf(_nodes[to]));
 
+    private Task<Vec<int>[]> OpenAsync(bool isMajority) => OpenAsync(static (node, options) => node.Collections.Vec<int>("list", options), isMajority);
+
     /// <summary>Three members, of which the first one leads.</summary>
-    private async Task<Vec<int>[]> OpenAsync(bool isMajority, bool isPlain = false)
+    private async Task<T[]> OpenAsync<T>(Func<Network, CollectionOptions, T> open, bool isMajority)
+        where T : CollectionReader
     {
         _nodes = await _world.StartAsync(3);
-        var options = new CollectionOptions { Safety = isMajority ? Safety.Majority(3) : Safety.Available, IsPlain = isPlain };
-        List<Vec<int>> lists = [];
+        var options = new CollectionOptions { Safety = isMajority ? Safety.Majority(3) : Safety.Available };
+        List<T> lists = [];
         foreach (var node in _nodes)
         {
-            lists.Add(node.Collections.Vec<int>("list", options));
+            lists.Add(open(node, options));
             await _world.DelayAsync(1);
         }
 

@@ -23,6 +23,16 @@ public sealed class HeartbeatCoreTests
         Assert.Equal(HeartbeatCore.Action.None, Core().Tick(Start, Start, Start, isIdle: false));
 
     [Fact]
+    public void So_do_the_heartbeats_of_a_leader_as_long_as_they_come_and_are_answered()
+    {
+        var (answered, unanswered) = (Core(), Core());
+        var heard = Start + TimeSpan.FromSeconds(1);
+        Assert.Equal(HeartbeatCore.Action.None, answered.Tick(heard + TimeSpan.FromMilliseconds(499), heard, heard, isIdle: true, isLed: true));
+        Assert.Equal(HeartbeatCore.Action.Ping, answered.Tick(answered.NextTick, heard, heard, isIdle: true, isLed: true));
+        Assert.Equal(HeartbeatCore.Action.Ping, unanswered.Tick(heard, heard, Start, isIdle: true, isLed: true));
+    }
+
+    [Fact]
     public void A_silent_peer_is_given_up_after_3_9_to_5_5_seconds()
     {
         for (ulong seed = 0; seed < 100; seed++)

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Bonds;
@@ -101,7 +102,7 @@ public sealed class SharedConnectionTests : IDisposable
         ];
         var (ours, theirs) = (Join(nodes[0], Count), Join(nodes[1], Count));
         await _world.DiscoverAsync(nodes);
-        await _world.DelayAsync(10);
+        await _world.DelayAsync(8);
         var alone = Enumerable.Range(0, Count).Where(i => ours[i].Bonds.Count == 0).ToArray();
         Assert.Equal(Count - Room, alone.Length);
         Assert.DoesNotContain(alone, i => ours[i].IsLeader || theirs[i].IsLeader);
@@ -114,7 +115,7 @@ public sealed class SharedConnectionTests : IDisposable
         await _world.UntilAsync(() => alone.All(i => ours[i].IsLeader), 10, "they lead when the other one has left");
     });
 
-    /// <summary>More streams than QUIC allows at first, and its own flow control.</summary>
+    /// <summary>More streams than QUIC allows at first, and its own flow control. <c>MOSAIK_GROUPS=2000</c> takes more.</summary>
     [Fact]
     public async Task A_link_that_is_not_read_holds_up_no_other_on_real_QUIC()
     {
@@ -127,7 +128,8 @@ public sealed class SharedConnectionTests : IDisposable
             Consensus = new() { HeartbeatInterval = TimeSpan.FromSeconds(30), ElectionTimeout = TimeSpan.FromMinutes(5) },
             VoterReplacementDelay = TimeSpan.FromMinutes(5),
         };
-        var (ours, theirs) = (Join(one, 150, patient), Join(other, 150, patient));
+        var count = int.Parse(Environment.GetEnvironmentVariable("MOSAIK_GROUPS") ?? "150", CultureInfo.InvariantCulture);
+        var (ours, theirs) = (Join(one, count, patient), Join(other, count, patient));
         await one.SyncWithAsync(other.Local.Address);
         await Task.WhenAll(ours.Concat(theirs).Select(static g => g.Bonds.WhenAny(static b => b.Count == 1).WaitAsync().AsTask())).WaitAsync(BusyMachine.Patience);
 

@@ -9,6 +9,10 @@ internal static partial class CollectionsLog
     [LoggerMessage(5000, LogLevel.Information, "Opened {Kind} {Store:S} of {Types}. Members with another group than {Group} have other types or options.")]
     public static partial void Opened(ILogger logger, string kind, StoreId store, string types, GroupId group);
 
+    [LoggerMessage(5020, LogLevel.Warning,
+        "{Store:S} is opened again with other settings in Sync, which are not used: those of the first handle stay in force.")]
+    public static partial void OpenedAgain(ILogger logger, StoreId store);
+
     [LoggerMessage(5001, LogLevel.Information, "Group {Group:S}: fetched the state, {Items} items, in {Duration}.")]
     public static partial void Installed(ILogger logger, GroupId group, int items, TimeSpan duration);
 

@@ -8,8 +8,13 @@ namespace Mosaik.Collections;
 /// </summary>
 public abstract class CollectionEncodingException : MosaikException
 {
-    private protected CollectionEncodingException(Exception cause)
-        : base($"The write cannot be encoded: {cause.Message}", cause)
-    {
-    }
+    private protected CollectionEncodingException(StoreId store, Exception cause)
+        : base($"The write to the collection {store:S} cannot be encoded: {cause.Message}", cause) => StoreId = store;
+
+    /// <summary>The collection's name.</summary>
+    public StoreId StoreId { get; }
+
+    /// <summary>As of any exception, without the type of the arguments.</summary>
+    /// <returns>The text.</returns>
+    public override string ToString() => typeof(CollectionEncodingException).FullName + base.ToString()[GetType().ToString().Length..];
 }

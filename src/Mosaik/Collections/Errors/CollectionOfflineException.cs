@@ -10,9 +10,12 @@ namespace Mosaik.Collections;
 /// </summary>
 public abstract class CollectionOfflineException : MosaikException
 {
-    private protected CollectionOfflineException(GroupOfflineException cause)
-        : base($"The collection did not take the write ({cause.Reason}): {OfflineText.Of(cause.Reason)}. {OfflineText.Of(cause.Outcome)}", cause) =>
-        (Outcome, Reason) = (cause.Outcome, cause.Reason);
+    private protected CollectionOfflineException(StoreId store, GroupOfflineException cause)
+        : base($"The collection {store:S} did not take the write ({cause.Reason}): {OfflineText.Of(cause.Reason)}. {OfflineText.Of(cause.Outcome)}", cause) =>
+        (StoreId, Outcome, Reason) = (store, cause.Outcome, cause.Reason);
+
+    /// <summary>The collection's name.</summary>
+    public StoreId StoreId { get; }
 
     /// <inheritdoc/>
     public override bool IsTransient => true;
@@ -25,4 +28,8 @@ public abstract class CollectionOfflineException : MosaikException
 
     /// <summary>Why.</summary>
     public OfflineReason Reason { get; }
+
+    /// <summary>As of any exception, without the type of the arguments.</summary>
+    /// <returns>The text.</returns>
+    public override string ToString() => typeof(CollectionOfflineException).FullName + base.ToString()[GetType().ToString().Length..];
 }

@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
@@ -8,8 +9,8 @@ namespace Mosaik.Collections;
 /// </typeparam>
 public sealed class CollectionOfflineException<TArguments> : CollectionOfflineException
 {
-    internal CollectionOfflineException(TArguments arguments, GroupOfflineException cause)
-        : base(cause) => Arguments = arguments;
+    internal CollectionOfflineException(StoreId store, TArguments arguments, GroupOfflineException cause)
+        : base(store, cause) => Arguments = arguments;
 
     /// <summary>What the method was given, to call it again.</summary>
     public TArguments Arguments { get; }

@@ -12,6 +12,10 @@ namespace Mosaik.Groups.Driver;
 /// </summary>
 internal sealed class GroupsSubsystem : ISubsystem
 {
+    // Each group that is joined changes the entry, and each change wakes all groups: with many of them changes are gathered.
+    private static readonly TimeSpan PausePerGroup = TimeSpan.FromMicroseconds(250);
+    private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(5);
+
     private readonly LocalNode _local;
     private readonly GroupsContext _context;
     private readonly GroupsAcceptor _acceptor;
@@ -80,7 +84,11 @@ internal sealed class GroupsSubsystem : ISubsystem
         {
             await Groups.FirstJoined.WaitAsync(_stop.Token).ConfigureAwait(false); // nobody else needs the catalog here
             await foreach (var update in _context.Discovery.WatchCatalogAsync(_stop.Token).ConfigureAwait(false))
+            {
                 Groups.OnCatalogUpdate(update);
+                if (_context.Discovery.Me.Entry.Groups.Count * PausePerGroup is var pause && pause >= ShortestPause)
+                    await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(pause, _stop.Token).ConfigureAwait(false);
+            }
         }
         catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)
         {

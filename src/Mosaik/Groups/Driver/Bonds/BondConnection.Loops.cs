@@ -60,6 +60,7 @@ internal sealed partial class BondConnection
         message = null;
         if (payload.IsEmpty)
             return false;
+        IsLed = IsExtended && payload.Span[0] == BondMessage.Raft;
         switch (payload.Span[0])
         {
             case BondMessage.Ping:

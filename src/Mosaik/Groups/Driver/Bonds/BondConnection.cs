@@ -106,6 +106,9 @@ internal sealed partial class BondConnection
     /// <summary>Whether nothing waits to be sent.</summary>
     public bool IsIdle => _queue.IsEmpty;
 
+    /// <summary>Whether it is extended, and the last message was one of consensus.</summary>
+    public bool IsLed { get; private set; }
+
     /// <summary>Why it ended, once it has.</summary>
     public CloseCode EndCode { get; private set; }
 

@@ -55,7 +55,7 @@ internal sealed class BondHeartbeat
             var lastReceipt = _context.Node.TimeOf(Math.Max(_bond.LastReadAt, _formedAt));
             var lastSent = _context.Node.TimeOf(Volatile.Read(ref _lastWriteAt));
             while (_core.NextTick <= now && action != HeartbeatCore.Action.GiveUp)
-                action = _core.Tick(now, lastReceipt, lastSent, _bond.IsIdle);
+                action = _core.Tick(now, lastReceipt, lastSent, _bond.IsIdle, _bond.IsLed);
             var due = TimeSpan.FromMilliseconds(Math.Ceiling((_core.NextTick - now).TotalMilliseconds));
             _timer.Change(due, Timeout.InfiniteTimeSpan);
         }

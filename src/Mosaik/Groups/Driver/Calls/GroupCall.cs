@@ -46,9 +46,9 @@ internal class CommandCall(
     public Completion<CommandCompletion> Result { get; } = new(scheduler);
 
     /// <summary>Lets a call with one command wait for a leader, for a time and while its caller does. Before it is queued.</summary>
-    public void WaitForLeader(TimeSpan patience, TimeSpan now, CancellationToken cancellationToken)
+    public void WaitForLeader(Patience patience, TimeSpan now, CancellationToken cancellationToken)
     {
-        if (patience > TimeSpan.Zero)
+        if (patience.Time > TimeSpan.Zero)
             Repetition = new Awaited(this, now, patience, cancellationToken);
     }
 
@@ -60,7 +60,7 @@ internal class CommandCall(
 
     public override void Fail(Exception error) => Result.TrySetException(error);
 
-    private sealed class Awaited(CommandCall call, TimeSpan now, TimeSpan patience, CancellationToken cancellationToken)
+    private sealed class Awaited(CommandCall call, TimeSpan now, Patience patience, CancellationToken cancellationToken)
         : Repetition(call, call.Commands[0], now, patience)
     {
         public override bool IsAbandoned => cancellationToken.IsCancellationRequested;

@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// the first is immediate, and a late one delays the next. A receipt does not put off the tick of who has sent nothing
 /// for an interval: the other end would hear nothing for as long as it sends something large. On a tick without a
 /// receipt within interval plus jitter one heartbeat counts as missed; at the limit the bond is lost. If nothing is
-/// waiting to be sent, a tick sends a ping.</para>
+/// waiting to be sent, a tick sends a ping, unless the heartbeats of a leader and their answers do that work.</para>
 /// <para>Call <see cref="Tick"/> at <see cref="NextTick"/>. Receipts are not reported one by one: the time of the last
 /// one is enough.</para>
 /// </remarks>
@@ -57,7 +57,8 @@ internal sealed class HeartbeatCore
     /// <param name="lastReceipt">When the last bytes came.</param>
     /// <param name="lastSent">When something was written last.</param>
     /// <param name="isIdle">Whether nothing is waiting to be sent.</param>
-    public Action Tick(TimeSpan now, TimeSpan lastReceipt, TimeSpan lastSent, bool isIdle)
+    /// <param name="isLed">Whether the last receipt was a message of consensus on an extended bond: the next one is due in an interval.</param>
+    public Action Tick(TimeSpan now, TimeSpan lastReceipt, TimeSpan lastSent, bool isIdle, bool isLed = false)
     {
         if (lastReceipt > _lastSeen)
         {
@@ -74,6 +75,8 @@ internal sealed class HeartbeatCore
         Invariant.Holds(NextTick > now && NextTick <= now + _interval);
         if (now - _lastSeen > _interval + _jitter && ++Missed >= _maxMissed)
             return Action.GiveUp;
+        if (isLed && now - _lastSeen < _interval && now - lastSent < _interval)
+            return Action.None;
         return isIdle ? Action.Ping : Action.None;
     }
 

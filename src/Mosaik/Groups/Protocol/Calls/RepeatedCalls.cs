@@ -152,7 +152,7 @@ internal sealed class RepeatedCalls(RaftCore core, bool isCommitFinal)
         }
 
         // An equal entry may be another member's, from before this call was made.
-        if (remains?.IsAbsent(new LogIndex(call.After), call.Command) != true)
+        if ((call.Patience.AddsUp && !isCommitFinal) || remains?.IsAbsent(new LogIndex(call.After), call.Command) != true)
         {
             End(call, call.Failure, effects);
             return false;

@@ -6,12 +6,14 @@ namespace Mosaik.Groups.Protocol.Calls;
 /// <param name="token">The call, as the core names it.</param>
 /// <param name="command">Its command.</param>
 /// <param name="calledAt">When it was made.</param>
-/// <param name="patience">How long it may wait for a leader.</param>
-internal class Repetition(object token, ReadOnlyMemory<byte> command, TimeSpan calledAt, TimeSpan patience)
+/// <param name="patience">What it puts up with.</param>
+internal class Repetition(object token, ReadOnlyMemory<byte> command, TimeSpan calledAt, Patience patience)
 {
     public object Token => token;
 
     public ReadOnlyMemory<byte> Command => command;
+
+    public Patience Patience => patience;
 
     /// <summary>Whether nobody waits for it any more.</summary>
     public virtual bool IsAbandoned => false;
@@ -41,7 +43,7 @@ internal class Repetition(object token, ReadOnlyMemory<byte> command, TimeSpan c
     public void StartWaiting(TimeSpan stalledSince)
     {
         if (GivesUpAt == TimeSpan.MaxValue)
-            GivesUpAt = (calledAt > stalledSince ? calledAt : stalledSince) + patience;
+            GivesUpAt = (calledAt > stalledSince ? calledAt : stalledSince) + patience.Time;
     }
 }
 
