@@ -13,12 +13,25 @@ internal sealed class Client(Group<string, string, IReadOnlyList<string>> group,
 
     private string _leader = "";
     private string _roster = "";
+    private bool _isWhole;
 
     // A write may end in the very moment in which its leader goes.
     private string Leader => group.Leader?.ToString() ?? "none";
 
     /// <summary>Works until it is stopped; what is under way is finished.</summary>
     public async Task RunAsync(CancellationToken stop)
+    {
+        try
+        {
+            await WorkAsync(stop);
+        }
+        catch (GroupTerminatedException error) when (error.InnerException is StorageException storage)
+        {
+            Console.WriteLine($"ended {storage.Problem}");
+        }
+    }
+
+    private async Task WorkAsync(CancellationToken stop)
     {
         using var timer = new PeriodicTimer(Period);
         for (var n = 1; !stop.IsCancellationRequested; n++)
@@ -87,5 +100,7 @@ internal sealed class Client(Group<string, string, IReadOnlyList<string>> group,
         var roster = string.Join(' ', group.Voters.Select(voter => voter.PeerId.ToString()));
         if (roster != _roster)
             Console.WriteLine($"roster {_roster = roster}");
+        if (_isWhole != (group.When.RosterComplete().IsMet && group.IsDurable))
+            Console.WriteLine($"whole {_isWhole = !_isWhole}");
     }
 }

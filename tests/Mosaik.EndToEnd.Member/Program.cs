@@ -2,10 +2,12 @@
 //
 //   Mosaik.EndToEnd.Member NETWORK REPLICAS KEY [PEER]
 //
+// MEMBER_DATA in the environment names its data directory.
 // stdin:   stop = the client ends; all = read everything; end of input = leave.
 // SIGTERM: the client ends; leave.
 // stdout:  address ADDRESS | leader ID | roster ID... | try TEXT TIME | ack TEXT TIME LEADER | refused TEXT |
-//          read COUNT FROM TO | stopped | all TEXT...          ID and LEADER may be "none"
+//          read COUNT FROM TO | stopped | all TEXT... | whole True|False | ended PROBLEM
+//          ID and LEADER may be "none"
 using System.Globalization;
 using System.Net;
 using System.Runtime.InteropServices;
@@ -36,6 +38,7 @@ var options = GroupOptions.Replicas(int.Parse(args[1], CultureInfo.InvariantCult
 await using var network = await Network.StartAsync(args[0], new NetworkOptions
 {
     SecretKey = SecretKey.FromText(args[2]),
+    DataDirectory = Environment.GetEnvironmentVariable("MEMBER_DATA"),
     BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)],
     Discovery = new DiscoveryOptions { BootstrapPeers = [.. args.Skip(3).Select(EndpointAddress.Parse)] },
 });

@@ -10,10 +10,11 @@ internal sealed partial class GroupProcess : IAsyncDisposable
     private readonly Process _process;
     private readonly Task _output;
 
-    private GroupProcess(string key, string[] arguments, Action<GroupProcess, string, string> onLine)
+    private GroupProcess(string key, string[] arguments, string? data, Action<GroupProcess, string, string> onLine)
     {
         var start = new ProcessStartInfo("dotnet") { RedirectStandardInput = true, RedirectStandardOutput = true };
         start.Environment["DOTNET_TieredPGO"] = "0"; // lives for seconds: most of its time is compiling
+        start.Environment["MEMBER_DATA"] = data;
         start.ArgumentList.Add(Path.Combine(AppContext.BaseDirectory, "Mosaik.EndToEnd.Member.dll"));
         foreach (var argument in arguments)
             start.ArgumentList.Add(argument);
@@ -37,6 +38,12 @@ internal sealed partial class GroupProcess : IAsyncDisposable
     /// <summary>The voters as it knows them.</summary>
     public IReadOnlyList<string> Roster { get; set; } = [];
 
+    /// <summary>Whether all voters are there, each with a disk.</summary>
+    public bool IsWhole { get; set; }
+
+    /// <summary>What was wrong with its disk, if its group has ended.</summary>
+    public string? Problem { get; set; }
+
     /// <summary>Whether its client has ended.</summary>
     public bool IsStopped { get; set; }
 
@@ -49,11 +56,12 @@ internal sealed partial class GroupProcess : IAsyncDisposable
     /// <param name="replicas">As the program says.</param>
     /// <param name="key">As the program says.</param>
     /// <param name="contact">The address of another one, unless it is the first.</param>
+    /// <param name="data">Its data directory, if it has one.</param>
     public static GroupProcess Start(
-        Action<GroupProcess, string, string> onLine, string network, int replicas, string key, string? contact)
+        Action<GroupProcess, string, string> onLine, string network, int replicas, string key, string? contact, string? data = null)
     {
         string[] arguments = [network, replicas.ToString(CultureInfo.InvariantCulture), key];
-        return new(key, contact is null ? arguments : [.. arguments, contact], onLine);
+        return new(key, contact is null ? arguments : [.. arguments, contact], data, onLine);
     }
 
     public void Tell(string line)

@@ -16,6 +16,9 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
     private string _lastLeader = "";
     private Exception? _misread;
 
+    /// <summary>The data directory of the replica with a key; null = they have none.</summary>
+    public Func<string, string>? DataOf { get; init; }
+
     /// <summary>How many writes some client was told are committed.</summary>
     public int Acknowledged
     {
@@ -51,7 +54,8 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
     public async Task StartAsync(string? key = null)
     {
         var contact = _running is [{ Address: { } address }, ..] ? address : null;
-        var process = GroupProcess.Start(OnLine, network, replicas, key ?? $"{network} {_all.Count}", contact);
+        key ??= $"{network} {_all.Count}";
+        var process = GroupProcess.Start(OnLine, network, replicas, key, contact, DataOf?.Invoke(key));
         _all.Add(process);
         lock (_lock)
             _running.Add(process);
@@ -82,6 +86,30 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
         var killed = Stopwatch.GetTimestamp();
         await UntilAsync(() => _lastLeader.Length > 0 && _lastLeader != leader.Id, "a commit after the kill");
         return (leader.Key, Stopwatch.GetElapsedTime(killed));
+    }
+
+    /// <summary>SIGKILL for all, at the same moment.</summary>
+    public async Task KillAllAsync()
+    {
+        GroupProcess[] all;
+        lock (_lock)
+        {
+            all = [.. _running];
+            _running.Clear();
+        }
+
+        await Task.WhenAll(all.Select(static process => process.KillAsync()));
+    }
+
+    /// <summary>Waits until the group has ended in one replica, and ends that. Returns what was wrong with its disk.</summary>
+    public async Task<string?> EndedAsync(string key)
+    {
+        var process = _running.Single(p => p.Key == key);
+        await UntilAsync(() => process.Problem is not null, $"the end of the group in {key}");
+        lock (_lock)
+            _running.Remove(process);
+        await process.KillAsync();
+        return process.Problem;
     }
 
     /// <summary>Stops every replica by SIGTERM, one after the other, and starts each again before the next one.</summary>
@@ -127,7 +155,8 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
     private bool IsComplete()
     {
         var ids = _running.Select(static p => p.Id).ToHashSet();
-        return _running.TrueForAll(p => ids.SetEquals(p.Roster) && p.Leader == _running[0].Leader) && ids.Contains(_running[0].Leader);
+        return _running.TrueForAll(p => ids.SetEquals(p.Roster) && p.Leader == _running[0].Leader) && ids.Contains(_running[0].Leader)
+            && (DataOf is null || _running.TrueForAll(static p => p.IsWhole));
     }
 
     private void OnLine(GroupProcess process, string word, string rest)
@@ -182,6 +211,12 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
                 break;
             case "read":
                 _history.Read((int)Number(words[0]), Number(words[1]), Number(words[2]));
+                break;
+            case "whole":
+                process.IsWhole = bool.Parse(rest);
+                break;
+            case "ended":
+                process.Problem = rest;
                 break;
             case "stopped":
                 process.IsStopped = true;

@@ -22,6 +22,7 @@ internal static class Worlds
     [
         new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true), new CollectionsWorldKind(CollectionsVariant.Founding),
         new CollectionsWorldKind(CollectionsVariant.Plain), new SplitsWorldKind(),
+        new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks),
     ];
 
     /// <summary>The world of a name.</summary>

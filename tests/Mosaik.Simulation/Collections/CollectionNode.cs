@@ -14,6 +14,7 @@ internal sealed class CollectionNode
     private const int Port = 4433;
 
     private readonly CollectionsWorld _world;
+    private readonly NodeDisk? _disk;
     private SecretKey _key;
     private TransportTap? _tap;
     private Task _writing = Task.CompletedTask;
@@ -25,6 +26,7 @@ internal sealed class CollectionNode
         _key = SecretKey.FromText($"node {index}");
         Host = new IPAddress([10, 3, 0, (byte)(index + 1)]);
         Processor = new NodeProcessor(world.Scheduler, world.Scheduler.CreateClock(1, TimeSpan.Zero));
+        _disk = world.Plan.HasDisks ? new NodeDisk(world, index) : null;
     }
 
     public int Index { get; }
@@ -56,7 +58,7 @@ internal sealed class CollectionNode
     /// <summary>Whether its handle is to work.</summary>
     public bool IsRunning { get; private set; }
 
-    /// <summary>A process starts, with nothing but its key.</summary>
+    /// <summary>A process starts, with nothing but its key and perhaps a disk.</summary>
     /// <param name="hasNewKey">Whether even that is another one.</param>
     public async Task StartAsync(bool hasNewKey = false)
     {
@@ -68,6 +70,7 @@ internal sealed class CollectionNode
             BindAddresses = [new IPEndPoint(Host, Port)],
             TimeProvider = Processor.Clock,
             Scheduler = Processor,
+            Disk = _disk?.Mount(isEmpty: hasNewKey, Processor.Clock) ?? new(),
             TransportFactory = options => _tap = new TransportTap(_world.Transports.CreateTransport(options)),
         }, []);
         _world.Record(Index, "starts", _lives);
@@ -108,7 +111,11 @@ internal sealed class CollectionNode
         Network = null;
         _world.Record(Index, crash ? "crashes" : "stops", _lives);
         if (crash)
+        {
             _world.Transports.Crash(Host);
+            _disk?.Crash();
+        }
+
         await _world.ExpectAsync(network.DisposeAsync().AsTask(), 15, "RE-4", $"n{Index} stops");
         await EndAsync();
     }

@@ -60,7 +60,7 @@ internal sealed class CollectionsFaults(CollectionsWorld world)
 
     /// <summary>Whether a process may forget what it has: of the voters of a majority more than half keep their memory.</summary>
     public bool TryLose(CollectionNode node) =>
-        node.Handle is null || node.Index >= world.Plan.Voters || ++_lost <= world.Plan.Budget;
+        node.Handle is null || (world.Plan.HasDisks && !world.IsQuiet) || node.Index >= world.Plan.Voters || ++_lost <= world.Plan.Budget;
 
     private async Task InterruptAsync(CollectionNode node, GroupFault fault)
     {
@@ -71,7 +71,7 @@ internal sealed class CollectionsFaults(CollectionsWorld world)
                 world.Faults.Count(fault.Kind);
                 await node.StopAsync(crash: fault.Kind == FaultKind.Crash);
                 await world.DelayAsync(fault.Duration);
-                await node.StartAsync(hasNewKey: fault.Others % 3 == 0);
+                await node.StartAsync(hasNewKey: fault.Others % 3 == 0 && !world.Plan.HasDisks);
                 if (hadIt)
                     node.Open();
                 break;

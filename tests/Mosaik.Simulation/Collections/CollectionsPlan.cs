@@ -31,7 +31,7 @@ internal sealed class CollectionsPlan
         _variant = variant;
         _random = random;
         Nodes = 3 + Below(3);
-        Voters = Chance(0.35) || IsMixed ? 0 : Pick(1, 2, 3, 3, 3, 5) is var most && most > Nodes ? Nodes : most;
+        Voters = (Chance(0.35) && !HasDisks) || IsMixed ? 0 : Pick(1, 2, 3, 3, 3, 5) is var most && most > Nodes ? Nodes : most;
         var hasReaders = IsMajority || Chance(0.5);
         Roles = [.. Enumerable.Range(0, Nodes).Select(i =>
             i < Math.Max(Voters, 1) || !hasReaders ? MemberRole.Writer
@@ -73,6 +73,8 @@ internal sealed class CollectionsPlan
             Faults = [.. Enumerable.Range(0, 4 + Below(4)).Select(_ => DrawEarlyFault())];
         }
 
+        if (HasDisks)
+            Faults = [.. Faults, .. GroupFault.DrawBlackouts(random, Nodes)];
         FaultsEnd = TimeSpan.FromSeconds(12);
         foreach (var fault in Faults)
             FaultsEnd = fault.At + fault.Duration > FaultsEnd ? fault.At + fault.Duration : FaultsEnd;
@@ -87,6 +89,9 @@ internal sealed class CollectionsPlan
 
     /// <summary>Whether half of the members are plain.</summary>
     public bool IsMixed => _variant == CollectionsVariant.Plain;
+
+    /// <summary>Whether all have a data directory.</summary>
+    public bool HasDisks => _variant == CollectionsVariant.Disks;
 
     /// <summary>Of so many voters may be lost, without ever being replaced.</summary>
     public int Budget => Voters - ((Voters / 2) + 1);

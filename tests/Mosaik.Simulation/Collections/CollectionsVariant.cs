@@ -11,4 +11,7 @@ internal enum CollectionsVariant
 
     /// <summary>Half of them are plain, as Rust members.</summary>
     Plain,
+
+    /// <summary>All have a data directory and count a majority; any number of them may crash.</summary>
+    Disks,
 }

@@ -45,6 +45,13 @@ internal sealed class CollectionsWorld : NodeWorld
 
     private IEnumerable<CollectionNode> Members => _nodes.Where(static node => node.Handle is not null);
 
+    /// <inheritdoc/>
+    public override void OnError(string node, string message, Exception? exception)
+    {
+        if (!NodeDisk.IsOfCrash(exception))
+            base.OnError(node, message, exception);
+    }
+
     protected override string Describe() => string.Join("; ", _nodes);
 
     protected override async Task RunAsync()

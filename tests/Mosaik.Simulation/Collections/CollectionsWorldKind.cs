@@ -5,7 +5,7 @@ namespace Mosaik.Simulation.Collections;
 /// </summary>
 /// <param name="variant">
 /// <c>collections/founding</c>: four voters in trouble while they found their group; <c>collections/plain</c>: half of the nodes are
-/// plain.
+/// plain; <c>collections/disks</c>: all have a data directory, and crash together.
 /// </param>
 internal sealed class CollectionsWorldKind(CollectionsVariant variant = CollectionsVariant.Any) : IWorld
 {
@@ -13,6 +13,7 @@ internal sealed class CollectionsWorldKind(CollectionsVariant variant = Collecti
     {
         CollectionsVariant.Founding => "collections/founding",
         CollectionsVariant.Plain => "collections/plain",
+        CollectionsVariant.Disks => "collections/disks",
         _ => "collections",
     };
 

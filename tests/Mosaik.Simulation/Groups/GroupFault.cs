@@ -28,6 +28,13 @@ internal sealed record GroupFault(TimeSpan At, FaultKind Kind, int Node, int Oth
             TimeSpan.FromMilliseconds(fromMs + random.NextBelow(toMs - fromMs + 1));
     }
 
+    /// <summary>Once or twice all nodes crash at the same moment, and come back one by one.</summary>
+    public static IEnumerable<GroupFault> DrawBlackouts(SimulationRandom random, int nodes) =>
+        from blackout in Enumerable.Range(0, 1 + random.NextBelow(2))
+        let at = TimeSpan.FromMilliseconds(4000 + random.NextBelow(20_000))
+        from node in Enumerable.Range(0, nodes)
+        select new GroupFault(at, FaultKind.Crash, node, 1, TimeSpan.FromMilliseconds(50 + random.NextBelow(4000)));
+
     /// <summary>Whom else it meets.</summary>
     public IEnumerable<int> OthersOf(int nodes) =>
         Enumerable.Range(0, nodes).Where(i => i != Node && (Others >> i & 1) != 0);

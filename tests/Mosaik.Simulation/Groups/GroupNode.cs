@@ -27,6 +27,7 @@ internal sealed class GroupNode
     private readonly GroupsWorld _world;
     private readonly Dictionary<SimulatedGroup, Membership> _members = [];
     private readonly List<ITransportConnection> _links = [];
+    private readonly NodeDisk? _disk;
     private TransportTap? _tap;
     private SecretKey _key;
     private int _lives;
@@ -41,6 +42,7 @@ internal sealed class GroupNode
         (var rate, var offset) = world.Plan.Clocks[index];
         Processor = new NodeProcessor(world.Scheduler, world.Scheduler.CreateClock(rate, offset));
         Welcome = new Welcome(Processor.Clock);
+        _disk = world.Plan.HasDisks ? new NodeDisk(world, index) : null;
     }
 
     public int Index { get; }
@@ -102,7 +104,7 @@ internal sealed class GroupNode
     /// <summary>What it is in a group now; null if it is no member.</summary>
     public Membership? MemberOf(SimulatedGroup group) => _members.GetValueOrDefault(group);
 
-    /// <summary>A process starts, with nothing but its key.</summary>
+    /// <summary>A process starts, with nothing but its key and perhaps a disk.</summary>
     /// <param name="hasNewKey">Whether even that is another one.</param>
     public async Task StartAsync(bool hasNewKey = false)
     {
@@ -115,6 +117,7 @@ internal sealed class GroupNode
             BindAddresses = [new IPEndPoint(Host, Port)],
             TimeProvider = Processor.Clock,
             Scheduler = Processor,
+            Disk = _disk?.Mount(isEmpty: hasNewKey, Processor.Clock) ?? new(),
             TransportFactory = options =>
             {
                 _tap = new TransportTap(_world.Transports.CreateTransport(options));
@@ -165,7 +168,11 @@ internal sealed class GroupNode
         foreach (var member in _members.Values)
             member.BeginEnd(crash);
         if (crash)
+        {
             _world.Transports.Crash(Host);
+            _disk?.Crash();
+        }
+
         await _world.ExpectAsync(node.DisposeAsync().AsTask(), 15, "RE-4", $"n{Index} stops");
         foreach (var member in _members.Values)
             await member.EndAsync();

@@ -13,13 +13,13 @@ internal sealed class GroupPlan
     private readonly uint _maxMissed;
     private readonly int[] _patience;
 
-    public GroupPlan(SimulationRandom random, int index, int nodes, bool hasTickets, bool isMixed)
+    public GroupPlan(SimulationRandom random, int index, int nodes, bool hasTickets, bool isMixed, bool hasDisks = false)
     {
         _random = random;
         Index = index;
         HasTickets = hasTickets;
         IsMixed = isMixed;
-        Voters = Chance(0.5) || isMixed ? 0 : 1 + Below(Math.Min(nodes, 5));
+        Voters = (Chance(0.5) && !hasDisks) || isMixed ? 0 : 1 + Below(Math.Min(nodes, 5));
         IsMember = [.. Enumerable.Range(0, nodes).Select(i => i < Math.Max(Voters, 2) || Chance(0.8))];
         Preferences = [.. Enumerable.Range(0, nodes).Select(DrawPreference)];
         Heartbeat = TimeSpan.FromMilliseconds(Pick(200, 350, 500));

@@ -60,7 +60,7 @@ internal sealed class GroupsFaults(GroupsWorld world)
                 world.Faults.Count(fault.Kind);
                 await node.StopAsync(crash: fault.Kind == FaultKind.Crash);
                 await world.DelayAsync(fault.Duration);
-                await node.StartAsync(hasNewKey: fault.Others % 3 == 0);
+                await node.StartAsync(hasNewKey: fault.Others % 3 == 0 && !world.Plan.HasDisks);
                 break;
             case FaultKind.Withdrawal when node.MemberOf(group) is not null && group.TryLose(node):
                 world.Faults.Count(fault.Kind);

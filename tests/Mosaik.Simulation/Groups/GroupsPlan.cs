@@ -18,14 +18,14 @@ internal sealed class GroupsPlan
 
     private readonly SimulationRandom _random;
 
-    public GroupsPlan(SimulationRandom random, bool isMixed = false)
+    public GroupsPlan(SimulationRandom random, bool isMixed = false, bool hasDisks = false)
     {
-        _random = random;
+        (_random, HasDisks) = (random, hasDisks);
         Nodes = 3 + Below(5);
         HasTickets = Chance(0.2);
         var groups = Chance(0.7) ? 1 : 2 + Below(2);
         Groups = [.. Enumerable.Range(0, groups).Select(
-            i => new GroupPlan(random.Stream($"group/{i}"), i, Nodes, HasTickets && i == 0, isMixed))];
+            i => new GroupPlan(random.Stream($"group/{i}"), i, Nodes, HasTickets && i == 0, isMixed, hasDisks))];
         MaxLatency = Duration(1, 50);
         Loss = Chance(0.6) ? 0 : Below(30) / 1000.0;
         StreamWindow = !Chance(0.3) ? WideWindow : Groups.Any(static g => g.IsFat) ? 30_000 : 3000;
@@ -36,12 +36,17 @@ internal sealed class GroupsPlan
             : (1.0, TimeSpan.Zero))];
         FaultKind[] kinds = [.. Kinds.Where(_ => Chance(0.4))];
         Faults = kinds.Length == 0 ? [] : [.. Enumerable.Range(0, Below(9)).Select(_ => GroupFault.Draw(random, kinds, Nodes))];
+        if (hasDisks)
+            Faults = [.. Faults, .. GroupFault.DrawBlackouts(random, Nodes)];
         FaultsEnd = TimeSpan.FromSeconds(8);
         foreach (var fault in Faults)
             FaultsEnd = fault.At + fault.Duration > FaultsEnd ? fault.At + fault.Duration : FaultsEnd;
     }
 
     public int Nodes { get; }
+
+    /// <summary>Whether all have a data directory, and all groups count a majority.</summary>
+    public bool HasDisks { get; }
 
     public IReadOnlyList<GroupPlan> Groups { get; }
 

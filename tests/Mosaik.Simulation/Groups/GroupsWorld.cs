@@ -21,10 +21,10 @@ internal sealed class GroupsWorld : NodeWorld
     private readonly Dictionary<PeerId, int> _names = [];
     private bool _isJudged;
 
-    public GroupsWorld(ulong seed, bool isMixed, RunOptions options)
+    public GroupsWorld(ulong seed, bool isMixed, RunOptions options, bool hasDisks = false)
         : base(seed, options)
     {
-        Plan = new GroupsPlan(RandomOf("plan"), isMixed);
+        Plan = new GroupsPlan(RandomOf("plan"), isMixed, hasDisks);
         Transports.StreamWindow = Plan.StreamWindow;
         Transports.MaxChunkBytes = Plan.MaxChunkBytes;
         Transports.Links.Default = Links(Plan.MaxLatency, Plan.Loss);
@@ -64,7 +64,7 @@ internal sealed class GroupsWorld : NodeWorld
     /// <inheritdoc/>
     public override void OnError(string node, string message, Exception? exception)
     {
-        if (exception is not BrokenMachineException)
+        if (exception is not BrokenMachineException && !NodeDisk.IsOfCrash(exception))
             base.OnError(node, message, exception);
     }
 

@@ -2,11 +2,12 @@ namespace Mosaik.Simulation.Groups;
 
 /// <summary>
 /// The world <c>groups</c>: whole nodes that replicate a journal, in virtual time on the in-memory transport. In
-/// <c>groups/plain</c> half of them send no extensions, as Rust members.
+/// <c>groups/plain</c> half of them send no extensions, as Rust members; in <c>groups/disks</c> all have a data directory, and any
+/// number of them may crash.
 /// </summary>
-internal sealed class GroupsWorldKind(bool isMixed = false) : IWorld
+internal sealed class GroupsWorldKind(bool isMixed = false, bool hasDisks = false) : IWorld
 {
-    public string Name => isMixed ? "groups/plain" : "groups";
+    public string Name => isMixed ? "groups/plain" : hasDisks ? "groups/disks" : "groups";
 
     public int Plan => 3;
 
@@ -18,7 +19,7 @@ internal sealed class GroupsWorldKind(bool isMixed = false) : IWorld
 
     public RunResult Run(ulong seed, RunOptions options)
     {
-        using var world = new GroupsWorld(seed, isMixed, options);
+        using var world = new GroupsWorld(seed, isMixed, options, hasDisks);
         return world.Run(seed);
     }
 }

@@ -191,7 +191,7 @@ internal sealed class Membership
         if (Handle.State != GroupState.Terminated || Handle.IsOnline || Handle.Leader is not null || Handle.IsLeader
             || Handle.Bonds.Count > 0)
             _world.Fail("RE-4", $"after its end: {Describe()}");
-        if (Handle.Completion.IsFaulted != IsBroken || !Handle.Completion.IsCompleted)
+        if ((Handle.Completion.IsFaulted != IsBroken && !(HasCrashed && _world.Plan.HasDisks)) || !Handle.Completion.IsCompleted)
             _world.Fail("RE-4", $"{this} has ended, machine failed: {IsBroken}; its task is {Handle.Completion.Status}");
         CheckReversals();
         await _world.ExpectAsync(ReadDivergencesAsync(), 0.01, "RE-4", $"{this} has no more reversals to tell");

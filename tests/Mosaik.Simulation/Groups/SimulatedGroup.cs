@@ -43,7 +43,7 @@ internal sealed class SimulatedGroup
     /// </summary>
     public bool TryLose(GroupNode node)
     {
-        if (MemberOf(node) is null)
+        if (MemberOf(node) is null || (_world.Plan.HasDisks && !_world.IsQuiet))
             return true;
         if (!Plan.IsMajority || !Plan.IsVoter(node.Index))
             return true;

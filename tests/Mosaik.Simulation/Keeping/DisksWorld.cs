@@ -77,7 +77,12 @@ internal sealed partial class DisksWorld
         }
 
         foreach (var done in effects.Commands.Where(c => c.IsDone && Plan.IsMajority))
+        {
             _oracle.Acknowledged((string)done.Token);
+            if (_places.Count(place => place.OnDisk >= done.Assigned?.End) <= Plan.Voters / 2)
+                throw new InvariantViolationException("on a majority of disks", $"{process} acknowledges {done.Assigned}");
+        }
+
         foreach (var done in effects.Queries.Where(q => q.Outcome == QueryOutcome.Answered && Plan.IsMajority))
             _oracle.Read(process, (int)done.Token, done.Result.IsEmpty ? 0 : done.Result.Span.Count((byte)',') + 1);
         effects.Clear();
@@ -171,7 +176,7 @@ internal sealed partial class DisksWorld
     private void Bond(Process one, Process other)
     {
         var number = ++_bonds;
-        var traits = BondTraits.FoundsAmongMany | (Plan.IsMajority ? BondTraits.Durable : BondTraits.None);
+        var traits = BondTraits.FoundsAmongMany | BondTraits.Durable;
         foreach (var (near, far) in new[] { (one, other), (other, one) })
         {
             near.Give(() =>

@@ -1,3 +1,4 @@
+using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Simulation.Disks;
@@ -15,6 +16,9 @@ internal sealed class Place(int index, RandomSource random)
 
     /// <summary>Null while it is down.</summary>
     public Process? Process { get; set; }
+
+    /// <summary>The last entry of the last batch that was flushed.</summary>
+    public LogIndex OnDisk { get; set; }
 
     /// <summary>Bonds exist between places of one side only.</summary>
     public int Side { get; set; }

@@ -39,6 +39,7 @@ internal sealed class Process : IStateStore
         Core = new RaftCore(Settings, _journal.Log, Machine, world.Random, sync);
         opened.Load(sync?.State);
         Core.Start(opened.Memory, _loop.Now, Effects);
+        place.OnDisk = Log.Last.Index;
     }
 
     public Place Place { get; }
@@ -94,7 +95,7 @@ internal sealed class Process : IStateStore
         }
 
         while (_journal.Jobs.TryDequeue(out var job))
-            Run(job);
+            Run(job, job == _journal.Writing && !_journal.Log.IsReplaced ? Log.Last.Index : null);
         _isHeld = _journal.Holds(Core);
         if (!_isHeld)
             _world.CarryOut(this);
@@ -110,11 +111,13 @@ internal sealed class Process : IStateStore
         Machine.Load(pieces.SelectMany(static piece => Encoding.UTF8.GetString(piece.Span).Split('\n')));
 
     // The work is done at some moment of its time, and the loop hears of it later.
-    private void Run(DiskJob job) => _loop.Schedule(_loop.Now + _world.DiskTime(), () =>
+    private void Run(DiskJob job, LogIndex? last) => _loop.Schedule(_loop.Now + _world.DiskTime(), () =>
     {
         if (!IsAlive)
             return;
         job.Run();
+        if (job.Error is null && last is { } index)
+            Place.OnDisk = index;
         _loop.Schedule(_loop.Now + (_world.DiskTime() / 4), () =>
         {
             job.IsDone = true;

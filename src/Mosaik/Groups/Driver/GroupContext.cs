@@ -26,7 +26,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>The memory that this member has: drawn once per join, unless it is on a disk.</summary>
     public Incarnation Incarnation { get; private set; } = Incarnation.Random(node.Random);
 
-    /// <summary>Where the memory is on a disk: what was drawn for this join.</summary>
+    /// <summary>Where the member has a disk: what was drawn for this join.</summary>
     public Incarnation? Start { get; private set; }
 
     /// <summary>What the group is, for people who look at its folder.</summary>

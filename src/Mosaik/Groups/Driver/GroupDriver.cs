@@ -191,14 +191,14 @@ internal sealed partial class GroupDriver : IBondObserver
         {
             _context.Prepare?.Invoke();
             opened?.Load(_parts.Sync?.State);
-
-            // Until its own tickets have been looked at a node takes no part.
-            if (_context.Options.Tickets.Count > 0)
-                _core.SetAuthorized(isAuthorized: false, _context.Now, _batches.Filling);
             if (opened is null)
                 _core.Start(_context.Now, _batches.Filling);
             else
                 _core.Start(opened.Memory, _context.Now, _batches.Filling);
+
+            // Until its own tickets have been looked at a node takes no part.
+            if (_context.Options.Tickets.Count > 0)
+                _core.SetAuthorized(isAuthorized: false, _context.Now, _batches.Filling);
             _bonds.Start();
         }
         finally

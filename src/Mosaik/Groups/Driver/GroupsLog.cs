@@ -97,8 +97,8 @@ internal static partial class GroupsLog
     public static partial void MachineNotRebuildable(ILogger logger, GroupId group, LogCursor from, LogCursor to, PeerId leader);
 
     [LoggerMessage(4040, LogLevel.Warning,
-        "Group {Group:S}: {Seen} voter processes are running, at most {Limit} may. Start further copies as " +
-        "learners, and open a collection there with LeadershipPreference.Observer.")]
+        "Group {Group:S}: {Seen} voter processes are running, at most {Limit} may. Say how many there are, " +
+        "with Safety.Majority(n, members), or start further copies as learners, and open a collection there with LeadershipPreference.Observer.")]
     public static partial void TooManyVoters(ILogger logger, GroupId group, int seen, int limit);
 
     [LoggerMessage(4041, LogLevel.Warning, "Group {Group:S}: {Present} voters are present, {Needed} are needed; writes fail.")]

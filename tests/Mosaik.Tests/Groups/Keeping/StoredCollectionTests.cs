@@ -70,6 +70,40 @@ public sealed class StoredCollectionTests : IDisposable
         Assert.Equal(49, late[7]);
     });
 
+    /// <summary>The power goes so long after the member has taken the state of the others.</summary>
+    [Theory]
+    [InlineData(0.0), InlineData(0.5)]
+    public void What_a_member_has_to_merge_outlives_a_power_cut(double seconds) => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(3);
+        Map<int, int>[] maps = [.. hosts.Select(static host => host.Node.Collections.Map<int, int>("merged"))];
+        await _stored.MeetAsync();
+        await _stored.World.UntilAsync(() => maps.All(static map => map.When.Online().IsMet), 30, "all are online");
+        await maps[0].SetAsync(0, 0);
+        _stored.World.Cut([hosts[0].Node], [hosts[1].Node, hosts[2].Node]);
+        await _stored.World.DelayAsync(20);
+        for (var i = 1; i <= 10; i++)
+        {
+            await maps[0].SetAsync(i, i);
+            await maps[1].SetAsync(-i, i);
+        }
+
+        // From the moment in which it has the state of the others, nothing that it writes reaches them.
+        _stored.World.Transports.Links.Default = new() { MinLatency = TimeSpan.FromMilliseconds(20), MaxLatency = TimeSpan.FromMilliseconds(20) };
+        _stored.World.Transports.Links.Heal();
+        await _stored.MeetAsync();
+        while (!maps[0].ContainsKey(-10))
+            await _stored.World.DelayAsync(0.001);
+        _stored.World.Cut([hosts[0].Node], [hosts[1].Node, hosts[2].Node]);
+        await _stored.World.DelayAsync(seconds);
+        await _stored.CutAsync(hosts[0]);
+        Assert.False(maps[1].ContainsKey(10));
+        await _stored.StartAsync(hosts[0]);
+        maps[0] = hosts[0].Node.Collections.Map<int, int>("merged");
+        await _stored.MeetAsync();
+        await _stored.World.UntilAsync(() => maps.All(static map => map.Count == 21), 90, "all have everything");
+    });
+
     private static async Task<AllKinds> OpenAsync(NetworkCollections collections, CollectionOptions options)
     {
         var all = new AllKinds(

@@ -54,6 +54,34 @@ public sealed class StoredGroupTests : IDisposable
     });
 
     [Fact]
+    public void Nothing_is_told_of_a_term_before_it_is_on_the_disk() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(1);
+        _stored.Latency = 0.7;
+        var group = (await _stored.JoinAsync(hosts, GroupOptions.Replicas(1)))[0];
+        await group.When.IsLeader();
+        await _stored.CutAsync(hosts);
+        using var files = JournalFiles.Open(
+            hosts[0].FolderOf(group.Id), group.Id, default, Mosaik.Quic.RandomSource.Cryptographic, new InMemoryLogStore(), out var restored);
+        Assert.Equal(Term.One, restored.Term);
+    });
+
+    [Fact]
+    public void In_Available_nobody_waits_for_members_without_a_disk() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(2);
+        LinesGroup[] groups =
+            [.. await _stored.JoinAsync(hosts[..1], new GroupOptions()), .. await _stored.JoinAsync(hosts[1..], new GroupOptions { IsStored = false })];
+        await _stored.CompleteAsync(groups);
+        await WriteAsync(groups[1], 3);
+        await World.DelayAsync(1);
+        await _stored.CutAsync(hosts);
+        var start = World.Now;
+        await _stored.HasAsync(_written, await RestartAsync(hosts[..1], new GroupOptions()));
+        Assert.InRange((World.Now - start).TotalSeconds, 0, 6);
+    });
+
+    [Fact]
     public void A_call_that_is_repeated_after_a_restart_of_all_is_executed_once() => _stored.Run(async () =>
     {
         var options = Three with { RepeatableCalls = true };
@@ -260,6 +288,7 @@ public sealed class StoredGroupTests : IDisposable
         var groups = await _stored.JoinAsync(hosts, options with { MayFound = false });
         await World.DelayAsync(30);
         Assert.All(groups, static group => Assert.Null(group.Leader));
+        Assert.Contains(hosts[0].Log.Lines, static line => line.Id == 4107);
         foreach (var group in groups)
             await group.DisposeAsync();
         groups = await _stored.JoinAsync(hosts, options);
@@ -305,6 +334,7 @@ public sealed class StoredGroupTests : IDisposable
         var stale = (await RestartAsync(hosts[..1], options))[0];
         await World.DelayAsync(20);
         Assert.False(stale.IsOnline);
+        Assert.Contains(hosts[0].Log.Lines, static line => line.Id == 4108);
         groups = [stale, .. await RestartAsync(hosts[1..], options)];
         await _stored.CompleteAsync(groups);
         await WriteAsync(stale, 1);

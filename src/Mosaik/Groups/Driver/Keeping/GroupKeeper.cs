@@ -73,7 +73,8 @@ internal sealed class GroupKeeper
 
         // Available flushes late: it may have forgotten a term that it has led, and so is another member at every start.
         if (settings.IsDurable)
-            _context.Remember(settings.Incarnation = opened.Files.Incarnation);
+            settings.Incarnation = opened.Files.Incarnation;
+        _context.Remember(settings.Incarnation);
         return opened;
     }
 

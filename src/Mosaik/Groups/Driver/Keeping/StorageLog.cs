@@ -26,6 +26,15 @@ internal static partial class StorageLog
     [LoggerMessage(4105, LogLevel.Warning, "Group {Group:S}: a flush in '{Folder}' takes more than {Time}.")]
     public static partial void Slow(ILogger logger, GroupId group, string folder, TimeSpan time);
 
+    [LoggerMessage(4107, LogLevel.Warning,
+        "Group {Group:S}: this node has nothing of it, and waits for a member that has. It does not begin the group empty, because MayFound " +
+        "is false or its folder was damaged.")]
+    public static partial void WaitsForData(ILogger logger, GroupId group);
+
+    [LoggerMessage(4108, LogLevel.Warning,
+        "Group {Group:S}: this node waits up to {Time} before it leads, for members that may have newer data on their disks: {Missing}")]
+    public static partial void WaitsForCompany(ILogger logger, GroupId group, TimeSpan time, IEnumerable<string> missing);
+
     [LoggerMessage(4106, LogLevel.Warning, "Group {Group:S}: '{Folder}' could not be marked as an old copy. Delete it.")]
     public static partial void NotMarked(ILogger logger, Exception error, GroupId group, string folder);
 }

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 
@@ -44,6 +45,12 @@ internal sealed class RaftEventLog(GroupContext context)
                 break;
             case RaftEvent.NoQuorum e:
                 GroupsLog.NoQuorum(logger, group, e.Present, e.Needed);
+                break;
+            case RaftEvent.WaitsForData:
+                StorageLog.WaitsForData(logger, group);
+                break;
+            case RaftEvent.WaitsForCompany e:
+                StorageLog.WaitsForCompany(logger, group, context.Options.ReunionTimeout, e.Missing.Select(static p => p.ToString("S", null)));
                 break;
             case RaftEvent.VoterAdded e:
                 GroupsLog.VoterAdded(logger, group, e.Member, e.Index, e.Members);

@@ -24,7 +24,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private const uint StartType = 3;
     private const int LongestTlvs = 2 * (16 + Groups.Incarnation.Length);
 
-    /// <summary>Drawn at this start by a member whose incarnation is on its disk, as all that it answers for; null from others.</summary>
+    /// <summary>Drawn at this start by a member with a disk, whose incarnation may be an old one; null from others.</summary>
     public Incarnation? Start { get; init; }
 
     /// <summary>What tells this process from the one before it.</summary>

@@ -200,7 +200,7 @@ internal sealed partial class JournalFiles : IDisposable
     {
         var least = JournalBlock.Size + batch;
         if (!_disk.List().Contains(Prepared, StringComparer.Ordinal) || LengthOfPrepared() < least)
-            PrepareSegment(_disk, Math.Max(WantedSegment ?? _sizes.Smallest, least));
+            PrepareNow(Math.Max(WantedSegment ?? _sizes.Smallest, least), Math.Max(_sizes.Smallest, least));
         _file?.Dispose();
         _file = null;
         var segment = new SegmentHeader(_group, Incarnation, _segment.Number + 1, _nextBatch, NewSalt());
@@ -217,6 +217,19 @@ internal sealed partial class JournalFiles : IDisposable
         _disk.FlushNames();
         _file = _disk.OpenFile(name);
         (_segment, _position, _length, WantedSegment) = (segment, JournalBlock.Size, _file.Length, null);
+    }
+
+    /// <summary>A small segment may still fit, and last until a state is saved and old ones go.</summary>
+    private void PrepareNow(long wanted, long least)
+    {
+        try
+        {
+            PrepareSegment(_disk, wanted);
+        }
+        catch (IOException error) when (wanted > least && _disk.IsFull(error))
+        {
+            PrepareSegment(_disk, least);
+        }
     }
 
     private long LengthOfPrepared()

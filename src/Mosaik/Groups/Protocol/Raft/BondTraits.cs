@@ -10,6 +10,6 @@ internal enum BondTraits
     /// <summary>It founds by <see cref="Voting.FoundingRule"/>.</summary>
     FoundsAmongMany = 1,
 
-    /// <summary>It has on its disk what it answers for, and comes back as the same member.</summary>
+    /// <summary>It has a disk. In Majority what it answers for is there, and it comes back as the same member.</summary>
     Durable = 2,
 }

@@ -36,6 +36,12 @@ internal abstract record RaftEvent
     /// <summary>Majority: too few members of the roster are bonded to elect a leader.</summary>
     public sealed record NoQuorum(int Present, int Needed) : RaftEvent;
 
+    /// <summary>Nobody leads, and this node has nothing and must not begin the group.</summary>
+    public sealed record WaitsForData : RaftEvent;
+
+    /// <summary>Available: this node does not lead before some of those are there who may have more on their disks.</summary>
+    public sealed record WaitsForCompany(IReadOnlyList<PeerId> Missing) : RaftEvent;
+
     /// <summary>Majority: a member was added to the committed roster. The reason is known on the leader only.</summary>
     public sealed record VoterAdded(GroupMember Member, LogIndex Index, int Members) : RaftEvent;
 

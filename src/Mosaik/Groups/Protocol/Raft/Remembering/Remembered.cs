@@ -17,7 +17,7 @@ internal sealed record Remembered(Term Term, GroupMember? Vote, LogIndex Committ
     /// <summary>Available: whether the group has had plain members.</summary>
     public bool IsMixed { get; init; }
 
-    /// <summary>Available: the other members at the last commit, ascending.</summary>
+    /// <summary>Available: the other members with a disk at the last commit, ascending.</summary>
     public IReadOnlyList<PeerId> Company { get; init; } = [];
 
     /// <summary>Majority: what other members have had on their disks.</summary>

@@ -11,15 +11,25 @@ internal sealed class Reunion(RaftSettings settings, Turn turn, BondTable bonds)
     private TimeSpan _until;
     private bool _hasFollowed;
     private bool _isChanged;
+    private bool _hasSaidWhy;
 
-    /// <summary>The other members at the last commit, ascending: the same object until it changes.</summary>
+    /// <summary>The other members with a disk at the last commit, ascending: the same object until it changes.</summary>
     public IReadOnlyList<PeerId> Company { get; private set; } = [];
 
     /// <summary>Whether it waits for more of those that it remembers, and helps nobody to lead.</summary>
     public bool IsWaiting => turn.Now < _until && 1 + Company.Count(bonds.Contains) <= (1 + Company.Count) / 2;
 
     /// <summary>Whether it may ask for votes with a log that ends there.</summary>
-    public bool Allows(LogCursor last) => !IsWaiting && (settings.MayFound || _hasFollowed || !last.Index.IsZero);
+    public bool Allows(LogCursor last)
+    {
+        var isWaiting = IsWaiting;
+        if (!isWaiting && (settings.MayFound || _hasFollowed || !last.Index.IsZero))
+            return true;
+        if (!_hasSaidWhy)
+            turn.Raise(isWaiting ? new RaftEvent.WaitsForCompany([.. Company.Where(peer => !bonds.Contains(peer))]) : new RaftEvent.WaitsForData());
+        _hasSaidWhy = true;
+        return false;
+    }
 
     public void Restore(IReadOnlyList<PeerId> company)
     {
@@ -46,7 +56,12 @@ internal sealed class Reunion(RaftSettings settings, Turn turn, BondTable bonds)
         _isChanged = false;
         List<PeerId> present = [];
         foreach (var bond in bonds)
-            present.Add(bond.Peer);
+        {
+            // Who has no disk either runs, and is met soon, or has nothing any more.
+            if (bond.IsDurable)
+                present.Add(bond.Peer);
+        }
+
         if (!present.SequenceEqual(Company))
             Company = present;
     }

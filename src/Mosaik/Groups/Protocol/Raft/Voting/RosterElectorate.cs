@@ -132,6 +132,12 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
 
     public override void ReportMissingQuorum()
     {
+        if (rosters.Current is null && !settings.MayFound && turn.Now >= _nextNoQuorum)
+        {
+            _nextNoQuorum = turn.Now + ReportInterval;
+            turn.Raise(new RaftEvent.WaitsForData());
+        }
+
         if (rosters.Current is not { } roster || turn.Now < _nextNoQuorum)
             return;
         var present = roster.Members.Count(IsPresent);

@@ -1,0 +1,49 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Quic;
+using Mosaik.Simulation.Disks;
+
+namespace Mosaik.Simulation;
+
+/// <summary>The data directory of a whole node: slow while there are faults, and with limits so small that states are saved often.</summary>
+internal sealed class NodeDisk(NodeWorld world, int node)
+{
+    private static readonly JournalLimits Small = new()
+    {
+        Segments = new(8 * JournalBlock.Size, 32 * JournalBlock.Size),
+        SaveAfterBytes = 24 * JournalBlock.Size,
+    };
+
+    private readonly RandomSource _random = world.RandomOf($"disk/{node}");
+    private FakeDisk? _disk;
+    private bool _isDying;
+
+    /// <summary>Whether an error is that of a process which went on for a moment after its crash.</summary>
+    public static bool IsOfCrash(Exception? error) => error is StorageException { InnerException: KilledException } or KilledException;
+
+    /// <summary>For a process that starts.</summary>
+    /// <param name="isEmpty">Whether it gets a new disk.</param>
+    /// <param name="clock">Its clock.</param>
+    public DiskSetup Mount(bool isEmpty, TimeProvider clock)
+    {
+        if (isEmpty || _disk is null)
+            _disk = new FakeDisk(_random);
+        _disk.OperationsLeft = int.MaxValue;
+        if (_isDying && _random.NextBelow(3) > 0)
+        {
+            world.Faults.Count(FaultKind.PowerCut);
+            _disk.Cut();
+        }
+
+        _isDying = false;
+        return new DiskSetup { Disk = _disk.Root, Limits = Small, Latency = () => WaitAsync(clock) };
+    }
+
+    /// <summary>Its process crashes: a few more operations reach the cache.</summary>
+    public void Crash() => (_disk!.OperationsLeft, _isDying) = (_random.NextBelow(4), true); // it was mounted
+
+    private Task WaitAsync(TimeProvider clock) => world.IsQuiet || _isDying
+        ? Task.CompletedTask
+        : Task.Delay(TimeSpan.FromMilliseconds(1 + _random.NextBelow(40)), clock);
+}
