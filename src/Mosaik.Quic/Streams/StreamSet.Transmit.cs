@@ -26,8 +26,6 @@ internal sealed partial class StreamSet
         || _remoteStreams[0].IsUpdateDue || _remoteStreams[1].IsUpdateDue
         || _localStreams[0].BlockedPending || _localStreams[1].BlockedPending;
 
-    private ulong RoomToGrow => WindowsFrozen ? 0 : _largestConnectionWindow - _receiveCredit.Window;
-
     private bool IsMaxDataDue => _maxDataLost || (!WindowsFrozen && _receiveCredit.IsUpdateDue);
 
     /// <summary>
@@ -132,8 +130,8 @@ internal sealed partial class StreamSet
     {
         if (IsMaxDataDue)
         {
-            if (RoomToGrow > 0 && _receiveCredit.IsOutgrown(clock))
-                _receiveCredit.Window += Math.Min(_receiveCredit.Window, RoomToGrow);
+            if (!WindowsFrozen && _receiveCredit.IsOutgrown(clock))
+                _receiveCredit.Window = Math.Min(2 * _receiveCredit.Window, _largestConnectionWindow);
             var limit = WindowsFrozen ? _receiveCredit.Limit : _receiveCredit.NextLimit;
             if (writer.TryWriteMaxData(limit))
             {
@@ -194,8 +192,8 @@ internal sealed partial class StreamSet
                 return false;
             stream.Control &= ~StreamControl.MaxStreamData;
             var receive = stream.Receive!;   // only receiving halves have credit to give
-            _receiveCredit.Window += receive.Grow(clock, _largestStreamWindow, RoomToGrow);
-            _connectionFramesMayBeDue = true;
+            if (!WindowsFrozen)
+                Grow(receive, clock);
             var limit = receive.AnnounceLimit();
             writer.TryWriteMaxStreamData(id, limit);
             sent.Add(new SentFrame(SentFrameKind.MaxStreamData, id, limit));
@@ -209,6 +207,13 @@ internal sealed partial class StreamSet
             sent.Add(new SentFrame(SentFrameKind.StreamDataBlocked, id, limit));
         }
         return true;
+    }
+
+    private void Grow(ReceiveStream receive, in PathClock clock)
+    {
+        _roomForStreams -= receive.Grow(clock, _largestStreamWindow, _roomForStreams);
+        _receiveCredit.Window = Math.Max(_receiveCredit.Window, _largestConnectionWindow - _roomForStreams);
+        _connectionFramesMayBeDue = true;
     }
 
     /// <summary>

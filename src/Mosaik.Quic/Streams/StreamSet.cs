@@ -32,8 +32,8 @@ namespace Mosaik.Quic.Streams;
 /// streams are ignored.
 /// </para>
 /// <para>
-/// Receive windows double while they are too small for the path. What a stream's window grows by, that of the connection grows by
-/// as well, until the stream is forgotten: a large stream that is not read any more takes no credit from the others.
+/// Receive windows double while they are too small for the path. That of the connection is never less than its first size and all
+/// that its streams have grown by: a large stream that is not read any more takes no credit from the others.
 /// </para>
 /// <para>
 /// Not done here: packets, timers, priorities. Receive credit of the connection also stops rising while
@@ -57,6 +57,7 @@ internal sealed partial class StreamSet : IDisposable
     private TransportParameters? _peer;
     private SendCredit _sendCredit;
     private ReceiveCredit _receiveCredit;
+    private ulong _roomForStreams;      // by how much the windows of all streams may still grow
     private StreamState? _lastFound;
     private int _unacknowledged;
     private bool _windowsFrozen;
@@ -88,6 +89,7 @@ internal sealed partial class StreamSet : IDisposable
         _receiveCredit = new ReceiveCredit(Math.Min(local.InitialMaxData, StreamLimits.LargestWindow));
         _largestStreamWindow = Math.Min(largestStreamWindow, StreamLimits.LargestWindow);
         _largestConnectionWindow = Math.Clamp(largestConnectionWindow, _receiveCredit.Window, StreamLimits.LargestWindow);
+        _roomForStreams = _largestConnectionWindow - _receiveCredit.Window;
         _remoteStreams = [new(local.InitialMaxStreamsBidi), new(local.InitialMaxStreamsUni)];
     }
 
@@ -275,7 +277,7 @@ internal sealed partial class StreamSet : IDisposable
         _connectionFramesMayBeDue = true;
         stream.Send?.Release();
         stream.Receive?.Drop(ref _receiveCredit);
-        _receiveCredit.Window -= stream.Receive?.Growth ?? 0;
+        _roomForStreams += stream.Receive?.Growth ?? 0;
         stream.Control = StreamControl.None;
         Leave(stream.ControlNode);
         Leave(stream.UrgentNode);

@@ -92,6 +92,28 @@ public sealed class LongLineTests
     }
 
     [Fact]
+    public void Streams_one_after_the_other_all_grow()
+    {
+        var options = new QuicOptions
+        {
+            IdentitySeed = Seed,
+            StreamReceiveWindow = 20_000,
+            ConnectionReceiveWindow = 40_000,
+            MaxStreamReceiveWindow = 200_000,
+        };
+        (var world, _, var server, var receiver, var sender) = Connected(100, 100, options);
+        for (var i = 0; i < 5; i++)
+        {
+            var id = sender.Open(bidirectional: false);
+            _ = new Flow(server, sender, id);
+            world.RunFor(2);
+            Assert.InRange(MegabitsPerSecond(world, receiver, 1), 12, 17);
+            receiver.Core.StopSending(id, 0);
+            world.RunFor(0.5);
+        }
+    }
+
+    [Fact]
     public void A_window_does_not_grow_on_a_short_way()
     {
         (var world, _, var server, var receiver, var sender) = Connected(2, 100);
