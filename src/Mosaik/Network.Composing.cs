@@ -48,6 +48,7 @@ public sealed partial class Network
             AllowKeyLogFromEnvironment = options.AllowKeyLogFromEnvironment,
             BusyPolling = options.BusyPolling,
             MaxDatagramSize = options.MaxDatagramSize,
+            CongestionControl = options.CongestionControl,
         };
         try
         {

@@ -148,6 +148,12 @@ public sealed record NetworkOptions
     /// </summary>
     public int MaxDatagramSize { get; init; } = 1452;
 
+    /// <summary>
+    /// How the node finds out how fast it may send. <see cref="CongestionControl.Bbr"/> keeps the rate on long ways that lose
+    /// packets; peers need not have the same.
+    /// </summary>
+    public CongestionControl CongestionControl { get; init; }
+
     /// <summary>Settings of streams.</summary>
     public StreamsOptions Streams { get; init; } = new();
 
@@ -257,6 +263,8 @@ public sealed record NetworkOptions
             throw Invalid(nameof(ShutdownTimeout), "is not positive");
         if (BusyPolling < TimeSpan.Zero || BusyPolling > QuicOptions.LongestBusyPolling)
             throw Invalid(nameof(BusyPolling), $"is not between zero and {QuicOptions.LongestBusyPolling.TotalSeconds} s");
+        if (!Enum.IsDefined(CongestionControl))
+            throw Invalid(nameof(CongestionControl), $"is {CongestionControl}; write Cubic or Bbr");
         if (MaxDatagramSize is < QuicOptions.SmallestMaxDatagramSize or > QuicOptions.LargestMaxDatagramSize)
         {
             throw Invalid(

@@ -26,6 +26,7 @@ public sealed class NetworkTests : IDisposable
     {
         { "BusyPolling", new NetworkOptions { BusyPolling = TimeSpan.FromSeconds(2) } },
         { "MaxDatagramSize", new NetworkOptions { MaxDatagramSize = 1199 } },
+        { "CongestionControl", new NetworkOptions { CongestionControl = (Quic.CongestionControl)2 } },
         { "OnlineTimeout", new NetworkOptions { OnlineTimeout = TimeSpan.FromTicks(-1) } },
         { "ShutdownTimeout", new NetworkOptions { ShutdownTimeout = TimeSpan.Zero } },
         { "BindAddresses", new NetworkOptions { BindAddresses = null! } },

@@ -65,11 +65,12 @@ public sealed class QuicLifeTests : IDisposable
     /// <summary>With a window that does not grow it takes 6 s, and with CUBIC at this loss minutes.</summary>
     [Theory]
     [InlineData(CongestionControl.Cubic, 0)]
+    [InlineData(CongestionControl.Bbr, 0.01)]
     public void A_stream_fills_a_long_way(CongestionControl control, double loss) => Run(async () =>
     {
         var oneWay = TimeSpan.FromMilliseconds(150);
         _net.Links.Default = new LinkConditions { MinLatency = oneWay, MaxLatency = oneWay };
-        await using var publisher = await StartAsync();
+        await using var publisher = await StartAsync(adjust: options => options with { CongestionControl = control });
         await using var subscriber = await StartAsync(publisher);
         await using var producer = publisher.Streams.Produce(new ProducerOptions<byte[]> { Lagging = LagPolicy.SlowProducer });
         await using var consumer = subscriber.Streams.Consume<byte[]>();
