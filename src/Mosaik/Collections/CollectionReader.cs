@@ -43,6 +43,15 @@ public abstract class CollectionReader : IAsyncDisposable
     /// <summary>Conditions to await.</summary>
     public CollectionWhen When { get; }
 
+    /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.MissingVoters"/>
+    public string? MissingVoters => Instance.Group.MissingVoters;
+
+    /// <summary>
+    /// Completes when the collection has ended on this node. Faults with <see cref="GroupTerminatedException"/> if it ended by a failure, such as
+    /// that of its disk.
+    /// </summary>
+    public Task Completion => Instance.Group.Completion;
+
     private protected CollectionInstance Instance => _handle.Instance;
 
     /// <summary>Whether a write that two parts of a divided network have is there twice when they are merged.</summary>

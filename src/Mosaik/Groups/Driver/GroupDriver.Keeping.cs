@@ -5,6 +5,9 @@ namespace Mosaik.Groups.Driver;
 // A member with a folder: it waits for its disk, and ends with everything in it.
 internal sealed partial class GroupDriver
 {
+    /// <summary>What it has done with its folder; null = it has none.</summary>
+    public DiskTotals? Disk => _keeper?.Totals;
+
     /// <summary>Whether the group takes nothing in until the disk has caught up.</summary>
     private bool IsStalled => _isHeld || _keeper is { IsBacklogged: true };
 

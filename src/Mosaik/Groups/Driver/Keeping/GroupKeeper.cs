@@ -40,6 +40,9 @@ internal sealed class GroupKeeper
     /// <summary>The log for the core. It is filled when the folder is opened.</summary>
     public JournaledLog Log { get; }
 
+    /// <inheritdoc cref="StorageMetrics.Totals"/>
+    public DiskTotals Totals => _metrics.Totals;
+
     /// <inheritdoc cref="JournalCore.IsBacklogged"/>
     public bool IsBacklogged => Journal.IsBacklogged;
 

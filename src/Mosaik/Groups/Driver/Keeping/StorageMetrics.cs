@@ -10,6 +10,7 @@ internal sealed class StorageMetrics
     private readonly GuardedCounter _time;
     private readonly GuardedGauge _bytes;
     private readonly TagList _labels;
+    private long _flushCount, _flushTicks, _lastBytes;
 
     public StorageMetrics(GroupContext context)
     {
@@ -21,8 +22,14 @@ internal sealed class StorageMetrics
         GuardedCounter.Begin(_labels, _flushes, _time);
     }
 
+    /// <summary>The same for those who ask the node. Any thread may.</summary>
+    public DiskTotals Totals => new(Volatile.Read(ref _lastBytes), Volatile.Read(ref _flushCount), new TimeSpan(Volatile.Read(ref _flushTicks)));
+
     public void Flushed(TimeSpan time, long bytes)
     {
+        Volatile.Write(ref _lastBytes, bytes);
+        Volatile.Write(ref _flushTicks, _flushTicks + time.Ticks);
+        Volatile.Write(ref _flushCount, _flushCount + 1);
         _flushes.Add(1, _labels);
         _time.Add((long)time.TotalMicroseconds, _labels);
         if (_bytes.Enabled)
