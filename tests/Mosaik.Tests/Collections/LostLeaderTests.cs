@@ -1,5 +1,6 @@
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Tests.Groups;
@@ -111,6 +112,26 @@ public sealed class LostLeaderTests : IDisposable
         Assert.Equal(OfflineOutcome.Unknown, (await Assert.ThrowsAnyAsync<CollectionOfflineException>(() => write)).Outcome);
         await lists[1].PushBackAsync(8);
         Assert.Equal([7, 8], lists[1]);
+    });
+
+    // As far as this node can tell, that leader may append it at any time.
+    [Fact]
+    public void A_write_that_is_lost_under_a_leader_that_stays_is_not_repeated_and_holds_nobody_up() => _world.Run(async () =>
+    {
+        var lists = await OpenAsync(isMajority: true);
+        Block(1, 0);
+        var lost = lists[1].PushBackAsync(7).AsTask();
+        await _world.DelayAsync(0.1);
+        var leader = _nodes[0].Groups.Find(lists[0].GroupId)!; // it has joined
+        var (start, leadership) = (_world.Nodes.Now, leader.LeadershipToken);
+        await leader.Bonds.Single(b => b.PeerId == _nodes[1].Local.Id).CloseAsync(CloseCode.Cancelled);
+        _world.Nodes.Transports.Links.Heal();
+        await _world.DelayAsync(0.1);
+        await lists[1].PushBackAsync(8);
+        Assert.Equal(OfflineOutcome.Unknown, (await Assert.ThrowsAnyAsync<CollectionOfflineException>(() => lost)).Outcome);
+        Assert.InRange((_world.Nodes.Now - start).TotalSeconds, 0, 3);
+        Assert.False(leadership.IsCancellationRequested);
+        Assert.Equal([8], lists[1]);
     });
 
     // Beside plain members a follower fetches the state of each new leader, and a state does not say what is in it.

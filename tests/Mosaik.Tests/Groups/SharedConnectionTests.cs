@@ -8,6 +8,7 @@ using Mosaik.Networking.Driver.Sharing;
 using Mosaik.Networking.Protocol;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
+using Mosaik.Testing;
 using Mosaik.Tests.Discovery;
 using Mosaik.Tests.Networking;
 using Plain = Mosaik.Groups.Group<Mosaik.Groups.Unit, Mosaik.Groups.Unit, Mosaik.Groups.Unit>;
@@ -68,6 +69,37 @@ public sealed class SharedConnectionTests : IDisposable
         await _world.WithinAsync(connection.WaitClosedAsync(), 6);
         _world.Transports.Links.Heal();
         await _world.UntilAsync(() => ours.All(static g => g.Bonds.Count == 1), 3, "the bonds are made anew");
+    });
+
+    [Fact]
+    public void Of_two_connections_that_were_dialled_at_once_one_stays() => _world.Run(async () =>
+    {
+        var nodes = await _world.StartManyAsync(2);
+        var way = TimeSpan.FromMilliseconds(200);
+        _world.Transports.Links.Default = new LinkConditions { MinLatency = way, MaxLatency = way };
+        var (ours, theirs) = (Join(nodes[0], 20), Join(nodes[1], 20));
+        HashSet<SharedConnection> dialled = [];
+        foreach (var node in nodes)
+            node.Groups.Context.Connections.Opening = link => dialled.Add(((StreamConnection)link).Shared);
+        await _world.DiscoverAsync(nodes);
+        await _world.DelayAsync(6);
+        Assert.All(ours.Concat(theirs), static g => Assert.Single(g.Bonds));
+        Assert.Equal((2, 1), (dialled.Count, dialled.Count(static c => c.IsOpen)));
+    });
+
+    [Fact]
+    public void A_peer_whose_streams_do_not_become_bonds_gets_no_more_of_them() => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync();
+        var peer = new RawBondPeer(_world);
+        await peer.IntroduceAsync(node);
+        var connection = await peer.ConnectAsync(node, WireProtocol.SharedGroups);
+        for (var i = 0; i < 100; i++)
+            await (await OpenAsync(connection)).WriteAsync(new byte[1]);
+        var more = OpenAsync(connection).AsTask();
+        await _world.DelayAsync(1.5);
+        Assert.False(more.IsCompleted);
+        Assert.Equal(CloseCode.Timeout, (await _world.WithinAsync(connection.WaitClosedAsync(), 1)).RemoteCode);
     });
 
     [Fact]

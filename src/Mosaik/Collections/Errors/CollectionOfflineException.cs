@@ -11,7 +11,11 @@ namespace Mosaik.Collections;
 public abstract class CollectionOfflineException : MosaikException
 {
     private protected CollectionOfflineException(StoreId store, GroupOfflineException cause)
-        : base($"The collection {store:S} did not take the write ({cause.Reason}): {OfflineText.Of(cause.Reason)}. {OfflineText.Of(cause.Outcome)}", cause) =>
+        : base(
+            cause.Reason == OfflineReason.ReplyLost
+                ? $"The collection {store:S} has taken the write, but what it found there is not known here. Read before you repeat it."
+                : $"The collection {store:S} did not take the write ({cause.Reason}): {OfflineText.Of(cause.Reason)}. {OfflineText.Of(cause.Outcome, cause.Reason)}",
+            cause) =>
         (StoreId, Outcome, Reason) = (store, cause.Outcome, cause.Reason);
 
     /// <summary>The collection's name.</summary>

@@ -11,7 +11,7 @@ public abstract class GroupOfflineException : MosaikException
     private protected GroupOfflineException(OfflineOutcome outcome, OfflineReason reason, LogRange? assigned)
         : base(reason == OfflineReason.ReplyLost
             ? $"The group has executed the command ({reason}), but the machine's reply is not known on this node."
-            : $"The group did not execute the command ({reason}): {OfflineText.Of(reason)}. {OfflineText.Of(outcome)}")
+            : $"The group did not execute the command ({reason}): {OfflineText.Of(reason)}. {OfflineText.Of(outcome, reason)}")
     {
         Outcome = outcome;
         Reason = reason;

@@ -159,6 +159,43 @@ public sealed class RaftCallTests
         Assert.Equal(QueryOutcome.Offline, _cluster["B"].Queries[query].Outcome);
     }
 
+    [Theory]
+    [InlineData(false, 602), InlineData(true, 2)]
+    public void What_moves_puts_a_call_off_but_not_for_ever_and_not_on_another_bond(bool isBondNew, int seconds)
+    {
+        Pair();
+        var (command, follower) = (_cluster.Execute("B", "x"), _cluster["B"]);
+        var start = follower.Now;
+        if (isBondNew)
+        {
+            _cluster.Unbond("A", "B");
+            _cluster.Bond("A", "B");
+        }
+
+        while (!follower.Commands.ContainsKey(command))
+        {
+            _cluster.Step(follower, "a long message", n => n.Core.Moving(_cluster["A"].Peer, n.Now, n.Effects));
+            _cluster.Pass("B", TimeSpan.FromSeconds(1));
+        }
+
+        Assert.Equal((seconds, OfflineReason.ForwardTimeout), ((follower.Now - start).TotalSeconds, follower.Commands[command].Failure?.Reason));
+    }
+
+    [Fact]
+    public void Answers_to_later_calls_do_not_put_off_a_query_that_has_got_none()
+    {
+        Pair();
+        var query = _cluster.Query("B", isStrong: true, isUnknown: true);
+        for (var i = 0; i < 2; i++)
+        {
+            _cluster.Execute("B", $"c{i}");
+            _cluster.Settle();
+            _cluster.Pass("B", TimeSpan.FromSeconds(1));
+        }
+
+        Assert.Equal(QueryOutcome.Offline, _cluster["B"].Queries[query].Outcome);
+    }
+
     [Fact]
     public void A_new_election_fails_what_waits()
     {

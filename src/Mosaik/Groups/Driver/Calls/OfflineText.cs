@@ -23,8 +23,9 @@ internal static class OfflineText
     };
 
     /// <summary>What became of the commands, as a sentence.</summary>
-    public static string Of(OfflineOutcome outcome) => outcome switch
+    public static string Of(OfflineOutcome outcome, OfflineReason reason) => outcome switch
     {
+        OfflineOutcome.NotSubmitted when reason is OfflineReason.Diverged or OfflineReason.TooLarge => "Nothing was submitted.",
         OfflineOutcome.NotSubmitted => "Nothing was submitted: call again.",
         OfflineOutcome.Unknown => "It may still be executed: calling again can execute it twice.",
         OfflineOutcome.Lost => "It never will be: call again.",
