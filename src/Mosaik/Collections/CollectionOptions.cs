@@ -55,6 +55,10 @@ public sealed record CollectionOptions
     /// </summary>
     public TimeSpan ReunionTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>Priority queues: what orders their priorities. Only <see cref="PriorityOrder.ByComparer"/> makes another collection.</summary>
+    [AffectsGroupId]
+    public PriorityOrder PriorityOrder { get; init; }
+
     /// <summary>Largest encoded write in bytes; default 16 MiB. A larger one is refused at the call.</summary>
     public int MaxCommandBytes { get; init; } = 16 * 1024 * 1024;
 
@@ -74,6 +78,7 @@ public sealed record CollectionOptions
         OptionCheck.NotNull(Sync);
         Sync.Validate();
         OptionCheck.AtLeast(MaxCommandBytes, 1);
+        OptionCheck.Require(Enum.IsDefined(PriorityOrder), nameof(PriorityOrder), "must be ByMembers or ByComparer");
         OptionCheck.NotNegative(WriteTimeout);
         OptionCheck.Require(WriteTimeout <= TimeSpan.FromDays(1), nameof(WriteTimeout), "must be a day at most");
     }
@@ -82,5 +87,6 @@ public sealed record CollectionOptions
     /// <returns>The text.</returns>
     public override string ToString() =>
         $"{nameof(CollectionOptions)} {{ Safety = {Safety}, Preference = {Preference}, Secret = {(Secret is null ? "none" : "(hidden)")}, "
-        + $"Tickets = {Tickets?.Count ?? 0}, MaxCommandBytes = {MaxCommandBytes}, WriteTimeout = {WriteTimeout}, Sync = {Sync} }}";
+        + $"Tickets = {Tickets?.Count ?? 0}, MaxCommandBytes = {MaxCommandBytes}, WriteTimeout = {WriteTimeout}, "
+        + $"PriorityOrder = {PriorityOrder}, Sync = {Sync} }}";
 }

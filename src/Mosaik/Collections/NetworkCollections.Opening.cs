@@ -155,12 +155,11 @@ public sealed partial class NetworkCollections
     {
         OptionCheck.Require(capacity > 0, nameof(capacity), "is 0: the queue would lose every entry. Leave it out for a queue without a limit");
         RequireKey<TKey>(nameof(TKey));
-        RequirePriority<TPriority>();
+        var priorities = PrioritiesOf<TPriority, TKey>(store, options?.PriorityOrder ?? PriorityOrder.Unspecified);
         RequireSendable<TValue>();
         return Open(
             CollectionKind.PriorityQueue, store, options, isWriter,
-            () => new QueueCore(
-                PriorityForm<TPriority>.Instance, ValueForm<TKey>.Instance, ValueForm<TValue>.Instance, capacity),
+            () => new QueueCore(priorities, ValueForm<TKey>.Instance, ValueForm<TValue>.Instance, capacity),
             [typeof(TPriority), typeof(TKey), typeof(TValue)], capacity);
     }
 }

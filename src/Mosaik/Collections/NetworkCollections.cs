@@ -66,6 +66,8 @@ public sealed partial class NetworkCollections
         options.Validate();
         var names = Array.ConvertAll(types, _names.Resolve);
         var signature = kind.SignatureOf(store, names, capacity);
+        if (capacity is not null && options.PriorityOrder == PriorityOrder.ByComparer)
+            signature = signature.Derive("mosaik.net/collections/priority-comparer/1");
         var sync = kind.SyncSignatureOf(names, capacity, options.Sync);
         var key = CollectionKind.KeyOf(store, options.Secret);
         var isMajority = options.Safety?.Digest is not null;
@@ -152,16 +154,32 @@ public sealed partial class NetworkCollections
             CollectionsLog.MutableKey(_logger, typeof(T).Name, part);
     }
 
-    private static void RequirePriority<T>()
+    private PriorityForm PrioritiesOf<TPriority, TKey>(StoreId store, PriorityOrder order)
     {
-        RequireSendable<T>();
+        RequireSendable<TPriority>();
+        var name = typeof(TPriority).Name;
+        if (order == PriorityOrder.ByComparer)
+        {
+            OptionCheck.Require(KeyRules.IsComparable<TPriority>(), nameof(PriorityOrder), $"is ByComparer, but {name} is not IComparable<{name}>");
+            OptionCheck.Require(
+                !KeyRules.ComparesByCulture(typeof(TPriority)), nameof(PriorityOrder),
+                $"is ByComparer, but {name} compares text by the culture of the process, on which members do not agree. Use ByMembers");
+            return new ComparedPriorityForm<TPriority>();
+        }
+
         try
         {
-            ByteOrders.Of<T>();
+            ByteOrders.Of<TPriority>();
         }
         catch (NotSupportedException e)
         {
             throw new MosaikConfigurationException("TPriority", $"has no order: {e.Message.TrimEnd('.')}");
         }
+
+        if (order == PriorityOrder.Unspecified && KeyRules.ComparablePart<TPriority>() is { } priority)
+            CollectionsLog.PriorityComparerUnused(_logger, store, priority.Name);
+        if (order == PriorityOrder.Unspecified && KeyRules.ComparablePart<TKey>() is { } key)
+            CollectionsLog.KeyComparerUnused(_logger, store, key.Name);
+        return PriorityForm<TPriority>.Instance;
     }
 }

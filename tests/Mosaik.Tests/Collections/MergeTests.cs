@@ -153,6 +153,41 @@ public sealed class MergeTests
     }
 
     [Fact]
+    public void A_job_that_is_seen_in_advance_can_be_taken_and_stays_taken() => Split(
+        n => n.Collections.Map<string, int>("m"), 0, before: _ => Task.CompletedTask,
+        async (small, large, heal) =>
+        {
+            await small.SetManyAsync([new("job", 1), new("other", 1)]);
+            await large.SetAsync("theirs", 1);
+            var healing = heal();
+            while (!small.ContainsKey("theirs"))
+                await small.When.Updated();
+            Assert.False(large.ContainsKey("job"));
+            Assert.True(await small.TryRemoveAsync("job"));
+            await healing;
+            Assert.All([small, large], map => Assert.Equal(["other", "theirs"], map.Keys.Order()));
+        });
+
+    [Fact]
+    public void A_newcomer_merges_into_the_state_of_a_plain_member()
+    {
+        using var world = new CollectionWorld();
+        world.Run(async () =>
+        {
+            Network[] nodes = [await world.JoinAsync(), await world.JoinAsync()];
+            await using var plain = nodes[0].Collections.Set<int>("s", new CollectionOptions { IsPlain = true });
+            await using var newcomer = nodes[1].Collections.Set<int>("s");
+            await world.OnlineAsync(plain, newcomer);
+            await newcomer.AddAsync(-1);
+            for (var i = 0; i < 5; i++)
+                await plain.AddAsync(i);
+            await world.Nodes.DiscoverAsync(nodes);
+            await world.DelayAsync(30);
+            Assert.All([plain, newcomer], set => Assert.Equal([-1, 0, 1, 2, 3, 4], set.Order()));
+        });
+    }
+
+    [Fact]
     public void A_member_that_comes_back_late_does_not_undo_what_was_written_since_its_part_was_merged()
     {
         using var world = new CollectionWorld();

@@ -57,4 +57,14 @@ internal static partial class CollectionsLog
     [LoggerMessage(5010, LogLevel.Warning,
         "{Store:S} was left in the middle of a merge. The remaining changes of this part are lost, unless another member of it goes on.")]
     public static partial void LeftWhileMerging(ILogger logger, StoreId store);
+
+    [LoggerMessage(5011, LogLevel.Warning,
+        "{Store:S}: the comparer of {Type} is not used; priorities are ordered by their members. Set CollectionOptions.PriorityOrder to "
+        + "ByComparer on all nodes for that of the priority's type, which makes another collection, or to ByMembers if this order is the right one.")]
+    public static partial void PriorityComparerUnused(ILogger logger, StoreId store, string type);
+
+    [LoggerMessage(5012, LogLevel.Warning,
+        "{Store:S}: the comparer of the key {Type} is not used; entries of one priority are in no order of their keys. Put what is to decide "
+        + "into the priority, or set CollectionOptions.PriorityOrder to ByMembers if nothing is.")]
+    public static partial void KeyComparerUnused(ILogger logger, StoreId store, string type);
 }

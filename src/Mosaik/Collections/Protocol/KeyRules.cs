@@ -31,6 +31,36 @@ internal static class KeyRules
             ? null
             : shape.Properties.FirstOrDefault(static p => IsMutable(p.MemberInfo))?.Name;
 
+    /// <summary>Whether values of a type can be compared with each other.</summary>
+    /// <typeparam name="T">The type.</typeparam>
+    public static bool IsComparable<T>() => typeof(T).IsAssignableTo(typeof(IComparable<T>)) || typeof(T).IsAssignableTo(typeof(IComparable));
+
+    /// <summary>Whether the comparer of a type is that of text, or asks that: it depends on the culture of the process.</summary>
+    public static bool ComparesByCulture(Type type) =>
+        type == typeof(string) || (type.IsAssignableTo(typeof(ITuple)) && type.GenericTypeArguments.Any(ComparesByCulture));
+
+    /// <summary>A type of the program that has a comparer: the type itself, or one of what is sent of it; null = none.</summary>
+    /// <typeparam name="T">The type.</typeparam>
+    public static Type? ComparablePart<T>() =>
+        typeof(T).IsPrimitive || typeof(T) == typeof(string) || (IsBuiltIn(typeof(T)) && !typeof(T).IsGenericType && !typeof(T).IsArray)
+            ? null
+            : ComparablePart(PostcardSerializer.ShapeOf<T>(), []);
+
+    private static bool IsBuiltIn(Type type) =>
+        type.IsEnum || type.Assembly == typeof(KeyRules).Assembly || $"{type.Namespace}.".StartsWith("System.", StringComparison.Ordinal);
+
+    private static Type? ComparablePart(ITypeShape shape, HashSet<Type> seen)
+    {
+        var type = shape.Type;
+        if (!seen.Add(type) || (IsBuiltIn(type) && !type.IsGenericType && !type.IsArray))
+            return null;
+        if (!IsBuiltIn(type) && shape.Invoke(ComparableCheck.Instance) is true)
+            return type;
+        return shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null
+            ? null
+            : PartsOf(shape).Select(part => ComparablePart(part, seen)).FirstOrDefault(static t => t is not null);
+    }
+
     private static bool IsMutable(MemberInfo? member) => member switch
     {
         PropertyInfo { SetMethod: { IsPublic: true } set } =>
@@ -69,4 +99,11 @@ internal static class KeyRules
         ISurrogateTypeShape s => [s.SurrogateType],
         _ => [],
     };
+
+    private sealed class ComparableCheck : ITypeShapeFunc
+    {
+        public static ComparableCheck Instance { get; } = new();
+
+        public object Invoke<T>(ITypeShape<T> typeShape, object? state = null) => IsComparable<T>();
+    }
 }

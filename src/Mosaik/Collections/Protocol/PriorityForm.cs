@@ -1,44 +1,42 @@
-using System.Buffers.Binary;
-using Mosaik.Postcard;
-
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>
-/// The order of priorities as bytes: one priority is lower than another if its bytes are, compared one after the other.
-/// </summary>
+/// <summary>The order of priorities: by their ranks, and where these are equal by the rest of their orders.</summary>
 internal abstract class PriorityForm
 {
-    private const int RankLength = sizeof(ulong);
-
     /// <summary>How priorities are encoded.</summary>
     public abstract ValueForm Values { get; }
 
-    /// <summary>Whether orders all have the same length, and no more than eight bytes: then ranks say everything.</summary>
-    public abstract bool IsShort { get; }
-
-    /// <summary>The order of a priority.</summary>
-    /// <param name="priority">Its canonical encoding.</param>
-    /// <param name="rank">The first eight bytes, so that nearly all comparisons are of numbers.</param>
-    /// <returns>All bytes; null when the rank says everything.</returns>
-    public byte[]? OrderOf(ReadOnlySpan<byte> priority, out ulong rank)
+    /// <summary>Compares what <see cref="PlaceOf"/> has returned for two priorities of one rank.</summary>
+    public static int Compare(object? one, object? other) => one switch
     {
-        var writer = new PostcardWriter(stackalloc byte[256]);
-        try
-        {
-            Write(ref writer, priority);
-            var order = writer.Written;
-            Span<byte> first = stackalloc byte[RankLength];
-            first.Clear();
-            order[..Math.Min(order.Length, RankLength)].CopyTo(first);
-            rank = BinaryPrimitives.ReadUInt64BigEndian(first);
-            return IsShort ? null : order.ToArray();
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        null => 0,
+        byte[] bytes => bytes.AsSpan().SequenceCompareTo((byte[])other!), // of the same form
+        _ => ((IComparable)one).CompareTo(other),
+    };
+
+    /// <summary>Where a priority is in the order.</summary>
+    /// <param name="priority">Its canonical encoding.</param>
+    /// <param name="rank">A number that decides nearly all comparisons.</param>
+    /// <returns>What decides the others; null when the rank says everything.</returns>
+    public abstract object? PlaceOf(ReadOnlySpan<byte> priority, out ulong rank);
+}
+
+/// <summary>Priorities in the order of their own comparer.</summary>
+/// <typeparam name="T">The priorities.</typeparam>
+internal sealed class ComparedPriorityForm<T> : PriorityForm
+{
+    /// <inheritdoc/>
+    public override ValueForm Values => ValueForm<T>.Instance;
+
+    /// <inheritdoc/>
+    public override object PlaceOf(ReadOnlySpan<byte> priority, out ulong rank)
+    {
+        rank = 0;
+        return new Place(ValueForm<T>.Instance.Decode(priority));
     }
 
-    /// <summary>Writes the order of a priority.</summary>
-    protected abstract void Write(ref PostcardWriter writer, ReadOnlySpan<byte> priority);
+    private sealed record Place(T Value) : IComparable
+    {
+        int IComparable.CompareTo(object? obj) => Comparer<T>.Default.Compare(Value, ((Place)obj!).Value); // of the same form
+    }
 }

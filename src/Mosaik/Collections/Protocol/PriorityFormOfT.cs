@@ -1,11 +1,14 @@
+using System.Buffers.Binary;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>The same with the type of the priorities.</summary>
+/// <summary>The order of priorities as bytes: one priority is lower than another if its bytes are, compared one after the other.</summary>
 /// <typeparam name="T">The priorities.</typeparam>
 internal sealed class PriorityForm<T> : PriorityForm
 {
+    private const int RankLength = sizeof(ulong);
+
     private readonly ByteOrder<T> _order = ByteOrders.Of<T>();
 
     /// <summary>The form of a type.</summary>
@@ -15,10 +18,27 @@ internal sealed class PriorityForm<T> : PriorityForm
     /// <inheritdoc/>
     public override ValueForm Values => ValueForm<T>.Instance;
 
-    /// <inheritdoc/>
-    public override bool IsShort => _order.IsShort;
+    /// <summary>Whether orders all have the same length, and no more than eight bytes: then ranks say everything.</summary>
+    public bool IsShort => _order.IsShort;
 
     /// <inheritdoc/>
-    protected override void Write(ref PostcardWriter writer, ReadOnlySpan<byte> priority) =>
-        _order.Write(ref writer, ValueForm<T>.Instance.Decode(priority));
+    /// <remarks>The rank is the first eight bytes; the result has all of them.</remarks>
+    public override byte[]? PlaceOf(ReadOnlySpan<byte> priority, out ulong rank)
+    {
+        var writer = new PostcardWriter(stackalloc byte[256]);
+        try
+        {
+            _order.Write(ref writer, ValueForm<T>.Instance.Decode(priority));
+            var order = writer.Written;
+            Span<byte> first = stackalloc byte[RankLength];
+            first.Clear();
+            order[..Math.Min(order.Length, RankLength)].CopyTo(first);
+            rank = BinaryPrimitives.ReadUInt64BigEndian(first);
+            return IsShort ? null : order.ToArray();
+        }
+        finally
+        {
+            writer.Dispose();
+        }
+    }
 }

@@ -14,7 +14,7 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
         var (a, b) = ((QueueItem)one, (QueueItem)other); // queues have nothing else
         var order = a.PriorityPrefix.CompareTo(b.PriorityPrefix);
         if (order == 0)
-            order = a.PriorityOrder.SequenceCompareTo(b.PriorityOrder);
+            order = PriorityForm.Compare(a.PriorityOrder, b.PriorityOrder);
         if (order == 0)
             order = a.KeyRank.CompareTo(b.KeyRank);
         return order != 0 ? order : a.KeyBytes.SequenceCompareTo(b.KeyBytes);
@@ -28,7 +28,7 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 /// <param name="rank">The rank of the priority.</param>
 /// <param name="order">The rest of its order.</param>
 /// <param name="isBehind">Whether the place is behind the entries of this priority.</param>
-internal readonly struct PriorityBound(ulong rank, byte[]? order, bool isBehind) : ITreeProbe<StoredItem>
+internal readonly struct PriorityBound(ulong rank, object? order, bool isBehind) : ITreeProbe<StoredItem>
 {
     /// <inheritdoc/>
     public ulong Rank => order is null ? PriorityRank.Of(rank, isBehind ? ulong.MaxValue : 0) : rank;
@@ -39,7 +39,7 @@ internal readonly struct PriorityBound(ulong rank, byte[]? order, bool isBehind)
         var entry = (QueueItem)item; // queues have nothing else
         var comparison = rank.CompareTo(entry.PriorityPrefix);
         if (comparison == 0)
-            comparison = order.AsSpan().SequenceCompareTo(entry.PriorityOrder);
+            comparison = PriorityForm.Compare(order, entry.PriorityOrder);
         return comparison != 0 ? comparison : isBehind ? 1 : -1;
     }
 }

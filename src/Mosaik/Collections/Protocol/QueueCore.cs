@@ -178,7 +178,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
         ref readonly CommandReader command, int start, ReadOnlySpan<byte> priority, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         var (bytes, from) = command.Keep(start, 3, priority, key, value);
-        var order = priorities.OrderOf(priority, out var rank);
+        var order = priorities.PlaceOf(priority, out var rank);
         return new QueueItem(bytes, from, KeyProbe.RankOf(key), rank, order);
     }
 
@@ -281,7 +281,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
         var priority = command.Value(priorities.Values);
         if (!command.IsGood)
             return 0;
-        var order = priorities.OrderOf(priority, out var rank);
+        var order = priorities.PlaceOf(priority, out var rank);
         var isBehind = bound == (uint)(isEnd ? Bound.Included : Bound.Excluded);
         return _byPriority.PositionOf(new PriorityBound(rank, order, isBehind));
     }

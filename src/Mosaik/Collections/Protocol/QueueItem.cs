@@ -1,7 +1,7 @@
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>An entry of a priority queue: priority, key and value, and where it is in both orders.</summary>
-internal sealed class QueueItem(byte[] bytes, int start, ulong keyRank, ulong priorityPrefix, byte[]? priorityOrder)
+internal sealed class QueueItem(byte[] bytes, int start, ulong keyRank, ulong priorityPrefix, object? priorityOrder)
     : ArrayItem(bytes, start)
 {
     /// <summary>The rank of the key.</summary>
@@ -13,8 +13,8 @@ internal sealed class QueueItem(byte[] bytes, int start, ulong keyRank, ulong pr
     /// <summary>The rank among all entries in the order of their priorities.</summary>
     public ulong Rank => priorityOrder is null ? PriorityRank.Of(priorityPrefix, keyRank) : priorityPrefix;
 
-    /// <summary>All bytes of the priority's order; empty where the rank says everything.</summary>
-    public ReadOnlySpan<byte> PriorityOrder => priorityOrder;
+    /// <summary>The rest of the priority's order; null where the rank says everything.</summary>
+    public object? PriorityOrder => priorityOrder;
 
     /// <inheritdoc/>
     public override ReadOnlySpan<byte> KeyBytes => Part(1);

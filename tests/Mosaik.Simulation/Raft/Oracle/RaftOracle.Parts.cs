@@ -25,11 +25,12 @@ internal sealed partial class RaftOracle
         if (isMajority || view.HasMetPlain || part is null || view.Committed.Index.IsZero)
             return 0;
         var own = TermEndsOf(view, view.Committed.Index.Value);
-        ulong? shared = lineage is not null && view.Founding is not null && lineage != view.Founding
-            ? 0
-            : own.Join(part.TermEnds, static c => c.Term, static c => c.Term, static (a, b) => (ulong?)Math.Min(a.Index.Value, b.Index.Value))
-                .FirstOrDefault();
-        return shared < own[0].Index.Value && shared < part.TermEnds[0].Index.Value ? part.Size.CompareTo((ulong)PartSizeOf(view)) : 0;
+        var isApart = lineage is not null && view.Founding is not null && lineage != view.Founding;
+        var haveDiverged = isApart || (!MayHave(own, part.TermEnds[0]) && !MayHave(part.TermEnds, own[0]));
+        return haveDiverged ? part.Size.CompareTo((ulong)PartSizeOf(view)) : 0;
+
+        static bool MayHave(IReadOnlyList<LogCursor> ends, LogCursor entry) => entry.Index <= ends.Max(static e => e.Index)
+            && (ends.All(e => e.Term > entry.Term) || ends.FirstOrDefault(e => e.Term == entry.Term).Index >= entry.Index);
     }
 
     // Said exactly while a bond is new, and true.

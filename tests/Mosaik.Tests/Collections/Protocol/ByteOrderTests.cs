@@ -79,7 +79,7 @@ public sealed class ByteOrderTests
 
         public (ulong Rank, byte[]? Order) Of(T value)
         {
-            var order = _form.OrderOf(ValueForm<T>.Instance.Converter.Encode(in value), out var rank);
+            var order = _form.PlaceOf(ValueForm<T>.Instance.Converter.Encode(in value), out var rank);
             return (rank, order);
         }
     }

@@ -107,6 +107,9 @@ internal sealed class Ancestry
         return null;
     }
 
+    /// <summary>The terms of the own log that have entries from an index on.</summary>
+    public IEnumerable<Term> TermsFrom(LogIndex index) => _ends.Where(e => e.Index >= index && !e.Term.IsZero).Select(static e => e.Term);
+
     /// <summary>The entries of the own log behind an index.</summary>
     public VersionVector After(LogIndex index, UniqueId? lineage)
     {

@@ -43,7 +43,6 @@ internal sealed class EntryMerge(CollectionCore rules, PeerId self, MergeScope s
     {
         var mine = (unfinished?.Preview(own.Revision) ?? own).Items;
         (_items, _superseded) = (theirs, replay.Superseded);
-        _superseded.UnionWith((unfinished as EntryMerge)?._superseded ?? []);
         Rules.Load(theirs);
 
         // Removals first: they make room in a queue.

@@ -1,5 +1,6 @@
 using Mosaik.Collections.Persistent;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 
@@ -15,6 +16,20 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <param name="watch">Carries merges out.</param>
 internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotSyncOptions options, IMergeWatch watch)
 {
+    private const int MaxUniqueTerms = 256;
+
+    /// <summary>Longer than parts take to meet in several steps.</summary>
+    private static readonly TimeSpan CrossingTime = TimeSpan.FromMinutes(10);
+
+    // Terms that a .NET member has led. Only these name entries for certain where there are Rust members.
+    private readonly List<Term> _uniqueTerms = [];
+
+    // What keys have had for a time in the history that ended last, and until when another part may still bring that.
+    private (HashSet<UInt128> Values, TimeSpan Until)? _superseded;
+
+    // The last entry that others can have: this node has been alone since, and has given its state to nobody.
+    private LogCursor? _lastSent;
+    private bool _hasStarted;
     private CollectionState _state = CollectionState.Empty;
     private long _bytes;
     private Merge? _merge;
@@ -52,7 +67,46 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
     }
 
     /// <summary>The log is about to be pruned up to an entry.</summary>
-    public void OnCommitted(ISyncHost host, LogIndex pruned) => Checkpoints.Advance(_state, _bytes, host.Log, pruned, host.Now);
+    public void OnCommitted(ISyncHost host, LogIndex pruned)
+    {
+        Checkpoints.Advance(_state, _bytes, host.Log, pruned, host.Now);
+        if (_superseded?.Until <= host.Now)
+            _superseded = null;
+        if ((_uniqueTerms is [.., var last] && last == host.Term)
+            || !(host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { IsExtended: true })))
+            return;
+        if (_uniqueTerms.Count == MaxUniqueTerms)
+            _uniqueTerms.RemoveAt(0);
+        _uniqueTerms.Add(host.Term);
+    }
+
+    /// <summary>Time passes. The first time, the log has what an earlier process has left.</summary>
+    public void OnAdvance(ISyncHost host)
+    {
+        if (!_hasStarted && host.Bonds.Count == 0)
+            _lastSent = host.Log.Last;
+        _hasStarted = true;
+    }
+
+    /// <summary>A member is there.</summary>
+    public void OnBondUp(ISyncHost host, PeerId peer)
+    {
+        Checkpoints.OnBack(peer, host.Now);
+        if (_lastSent == host.Log.Last)
+            _lastSent = null; // it may have all there is, and then gets what follows
+    }
+
+    /// <summary>A member is gone.</summary>
+    public void OnBondDown(ISyncHost host, BondView bond)
+    {
+        if (!bond.HasDeparted)
+            Checkpoints.OnLost(bond.Peer, host.Now);
+        if (host.Bonds.Count == 0)
+            _lastSent ??= host.Log.Last;
+    }
+
+    /// <summary>A member is about to get the state, or the entries that it lacks.</summary>
+    public void OnServing() => _lastSent = null;
 
     /// <summary>Finds out what the own history has that a fetched state lacks.</summary>
     /// <param name="host">The group, still with the own log.</param>
@@ -65,9 +119,11 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
         ISyncHost host, Tree<StoredItem> items, LogCursor anchor, Ancestry? theirs, UniqueId? lineage, LogCursor? bound)
     {
         var founding = host.LineageToSend;
-        var isApart = founding is not null && lineage is not null && founding != lineage;
+        var isApart = _lastSent == LogCursor.Zero || (founding is not null && lineage is not null && founding != lineage);
+        if (_lastSent is { } sent && (bound is null || sent.Index < bound.Value.Index))
+            bound = sent;
         var found = isApart ? LogCursor.Zero : theirs is null ? null : Ancestry.LastShared(theirs);
-        var isCertain = isApart || (found is not null && !host.IsMixed);
+        var isCertain = isApart || (found is { } common && AreUnique(host, common.Index));
         var shared = found is null || bound?.Index < found.Value.Index ? bound : found;
         var kept = host.KeptBefore(anchor, lineage, shared)?.Index;
         var (parting, certain) = (kept ?? host.Committed.Index, isCertain ? (kept ?? host.Committed.Index).Value : default(ulong?));
@@ -75,21 +131,26 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
             return new Installation(items, []) { Ancestry = theirs, Shared = shared, Certain = certain };
 
         // Where terms do not name entries nobody can say what is merged already.
-        var told = host.IsMixed ? null : theirs;
+        var told = AreUnique(host, parting.Next) ? theirs : null;
         var known = told is null ? new VersionVector() : VersionVector.Union(told.Merged, told.After(default, lineage));
         var unfinished = _merge is not null && !known.Covers(_merge.Scope.Lost) ? _merge : null;
-        var scope = ScopeOf(parting, founding, told, known, unfinished, isCertain || kept is null);
+        var scope = ScopeOf(parting, founding, told, known, unfinished) with { IsMixed = host.IsMixed, IsCertain = isCertain || kept is null };
         var merged = Math.Max(parting.Value, told is null ? 0 : Ancestry.LastIn(told.Merged, founding));
         var core = rules();
         Merge merge = core is VecCore ? new ElementMerge(core, self, scope) : new EntryMerge(core, self, scope);
         var replay = new Replay(rules, parting.Value, merged, items, known);
+        if (scope.IsCrossed || unfinished is not null)
+            replay.Superseded.UnionWith(_superseded?.Values ?? []);
         var steps = Compare(merge, replay, Checkpoints.From(parting.Value, host.Log, _state), items, unfinished);
-        return new Installation(items, steps) { Ancestry = theirs, Shared = shared, Certain = certain, Merge = merge };
+        return new Installation(items, steps) { Ancestry = theirs, Shared = shared, Certain = certain, Merge = merge, Superseded = replay.Superseded };
     }
 
     /// <summary>The own log is about to be replaced.</summary>
     public void Leave(ISyncHost host, Installation installation)
     {
+        _lastSent = null;
+        if (installation.Superseded is { } values)
+            _superseded = (values, host.Now + CrossingTime);
         if (installation.Certain is { } shared)
             Checkpoints.Rewind(shared, host.Log, host.Now);
         else
@@ -103,7 +164,11 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
     public CollectionState OnInstalled(CollectionState state, LogCursor anchor, Installation? installation)
     {
         if (installation is null)
+        {
             Checkpoints.Clear();
+            _lastSent = null;
+        }
+
         Ancestry = installation?.Ancestry?.At(anchor) ?? Ancestry.Since(anchor);
         if (installation?.Merge is { } merge)
         {
@@ -119,15 +184,17 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
         return Show(state);
     }
 
-    private MergeScope ScopeOf(LogIndex parting, UniqueId? founding, Ancestry? theirs, VersionVector known, Merge? unfinished, bool isCertain)
+    private bool AreUnique(ISyncHost host, LogIndex from) => !host.IsMixed || Ancestry.TermsFrom(from).All(_uniqueTerms.Contains);
+
+    private MergeScope ScopeOf(LogIndex parting, UniqueId? founding, Ancestry? theirs, VersionVector known, Merge? unfinished)
     {
         if (theirs is null)
-            return new MergeScope(new(), new(), IsClaimed: false, IsCrossed: false, isCertain);
+            return new MergeScope(new(), new(), IsClaimed: false, IsCrossed: false);
         var lost = VersionVector.Union(Ancestry.Merged, unfinished?.Scope.Lost ?? new(), Ancestry.After(parting, founding)).Beyond(known);
         var touched = VersionVector.Union(Ancestry.Claimed.Beyond(Ancestry.Merged).Beyond(known), lost);
         var brought = VersionVector.Union(Ancestry.LastMarker > parting.Value ? Ancestry.Claimed : new(), unfinished?.Scope.Lost ?? new());
         var isCrossed = brought.Overlaps(known) || brought.Overlaps(theirs.Claimed);
-        return new MergeScope(lost, touched, theirs.Claimed.Beyond(theirs.Merged).Overlaps(lost), isCrossed, isCertain);
+        return new MergeScope(lost, touched, theirs.Claimed.Beyond(theirs.Merged).Overlaps(lost), isCrossed);
     }
 
     private IEnumerable<int> Compare(Merge merge, Replay replay, List<Stretch> stretches, Tree<StoredItem> theirs, Merge? unfinished)

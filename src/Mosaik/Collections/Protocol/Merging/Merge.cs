@@ -127,7 +127,7 @@ internal abstract class Merge(CollectionCore rules, PeerId self, MergeScope scop
     protected abstract List<byte[]> NextPortion();
 
     /// <summary>Whether a command is one of a merge, as far as that can be told: a Rust leader drops what says so.</summary>
-    protected bool MayBeMerging(byte[] command) => scope.Lost.IsEmpty || MergeMarker.IsSigned(rules, command);
+    protected bool MayBeMerging(byte[] command) => scope.IsMixed || MergeMarker.IsSigned(rules, command);
 
     /// <summary>Somebody has written one of the changes.</summary>
     protected void OnProgress() => _hasProgress = true;

@@ -5,9 +5,14 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <param name="Touched">The same, and those of which the ending history has some changes, from merges that were not finished.</param>
 /// <param name="IsClaimed">Whether somebody has begun to merge some of them, and has not finished.</param>
 /// <param name="IsCrossed">Whether something was merged into the ending history that may have reached the other one, too.</param>
-/// <param name="IsCertain">Whether it is known exactly where the histories part.</param>
-internal sealed record MergeScope(VersionVector Lost, VersionVector Touched, bool IsClaimed, bool IsCrossed, bool IsCertain)
+internal sealed record MergeScope(VersionVector Lost, VersionVector Touched, bool IsClaimed, bool IsCrossed)
 {
+    /// <summary>Whether there are Rust members: as leaders they drop what tells of merges.</summary>
+    public bool IsMixed { get; init; }
+
+    /// <summary>Whether it is known exactly where the histories part.</summary>
+    public bool IsCertain { get; init; }
+
     /// <summary>Whether the other history may have some of the changes without saying so.</summary>
-    public bool MayBeBegun => IsClaimed || IsCrossed || Lost.IsEmpty;
+    public bool MayBeBegun => IsClaimed || IsCrossed || IsMixed || Lost.IsEmpty;
 }

@@ -82,20 +82,20 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     }
 
     /// <inheritdoc/>
-    public void BondUp(BondView bond) => replica.History?.Checkpoints.OnBack(bond.Peer, host.Now);
+    public void BondUp(BondView bond) => replica.History?.OnBondUp(host, bond.Peer);
 
     /// <inheritdoc/>
     public void BondDown(BondView bond)
     {
         _askedAt.Remove(bond.Peer);
         _asked.Forget(bond);
-        if (!bond.HasDeparted)
-            replica.History?.Checkpoints.OnLost(bond.Peer, host.Now);
+        replica.History?.OnBondDown(host, bond);
     }
 
     /// <inheritdoc/>
     public void Advance(TimeSpan now)
     {
+        replica.History?.OnAdvance(host);
         if (_asked.TryNext(out var requester, out var fetch))
             Serve(requester, fetch);
         _retained.RemoveAll(s => s.ExpiresAt <= now);
@@ -103,6 +103,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
     private void Answer(BondView sender, SnapshotMessage.Request request)
     {
+        replica.History?.OnServing();
         if (request.Last is { } last && last.Index >= host.Log.Available.Start)
         {
             if (host.IsSameEntry(last, sender, request.Lineage))

@@ -45,23 +45,12 @@ internal sealed class Parts(RaftSettings settings, Turn turn, BondTable bonds, R
     }
 
     /// <summary>Whether each has committed what the other lacks, as far as is known. Otherwise the longer history loses nothing.</summary>
-    private bool HasDiverged(IReadOnlyList<LogCursor> others, UniqueId? lineage)
-    {
-        if (founding.IsOther(lineage))
-            return true;
-        foreach (var own in TermEnds())
-        {
-            foreach (var other in others)
-            {
-                if (other.Term != own.Term)
-                    continue;
-                var shared = own.Index < other.Index ? own.Index : other.Index;
-                return shared < log.Committed.Index && shared < others[0].Index;
-            }
-        }
+    private bool HasDiverged(IReadOnlyList<LogCursor> others, UniqueId? lineage) =>
+        founding.IsOther(lineage) || (TermEnds() is var own && Lacks(own, others[0]) && Lacks(others, own[0]));
 
-        return false;
-    }
+    /// <summary>Whether a history is known not to have an entry. Of terms before those that it names only its length tells.</summary>
+    private static bool Lacks(IReadOnlyList<LogCursor> ends, LogCursor entry) => entry.Index > ends[0].Index
+        || (entry.Term >= ends[^1].Term && !ends.Any(end => end.Term == entry.Term && end.Index >= entry.Index));
 
     private List<LogCursor> TermEnds()
     {

@@ -1,0 +1,84 @@
+using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Merging;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Tests.Collections.Protocol;
+
+/// <summary>Where histories part, and the messages that say so.</summary>
+public sealed class AncestryTests
+{
+    private static readonly PeerId Member = SecretKey.FromText("member").PeerId;
+
+    [Fact]
+    public void Histories_part_where_they_have_branched_or_it_is_too_long_ago()
+    {
+        var (random, found) = (new Random(1), 0);
+        for (var run = 0; run < 500; run++)
+        {
+            var (common, term) = (Ancestry.Since(LogCursor.Zero), 0UL);
+            Grow(common, random.Next(300), mayContinue: false);
+            var (one, other) = (common.At(common.Last), common.At(common.Last));
+            var most = Math.Max(Grow(one, random.Next(300), mayContinue: true), Grow(other, random.Next(300), mayContinue: false));
+            var shared = one.LastShared(Ancestry.Read(other.Encode().Span)!);
+            Assert.Equal(most < 256 ? common.Last : null, shared);
+            Assert.Equal(shared, other.LastShared(one));
+            found += shared is null ? 0 : 1;
+
+            int Grow(Ancestry ancestry, int terms, bool mayContinue)
+            {
+                if (mayContinue && !ancestry.Last.Term.IsZero)
+                    ancestry.Advance(new LogCursor(ancestry.Last.Term, new LogIndex(ancestry.Last.Index.Value + (ulong)random.Next(5))));
+                for (var i = 0; i < terms; i++)
+                    ancestry.Advance(new LogCursor(new Term(++term), new LogIndex(ancestry.Last.Index.Value + 1 + (ulong)random.Next(5))));
+                return terms;
+            }
+        }
+
+        Assert.InRange(found, 100, 499);
+    }
+
+    [Theory]
+    [InlineData("Map<string, ulong>"), InlineData("Vec<ulong>"), InlineData("Set<ulong>"), InlineData("Cell<string>"), InlineData("Once<string>")]
+    [InlineData("PriorityQueue<ulong, string, ulong>")]
+    public void A_marker_is_a_request_that_changes_nothing_and_says_less_without_its_tail(string type)
+    {
+        var (core, entries) = (CollectionVectors.CoreOf(type), new VersionVector());
+        entries.Raise(7, 300);
+        var command = new MergeMarker(MergeMarkerKind.Done, Member, entries).Encode(core);
+        var request = core.Apply(command)!.Value;
+        Assert.Equal((0, 1970), (core.FreezeItems().Count, request.RequestedAt.Year));
+        Assert.Equal([0x17, 1, 7, 0xAC, 0x02], command[^5..]);
+        Assert.Equal((MergeMarkerKind.Done, Member, 300UL), MergeMarker.Of(request, command) is { } m ? (m.Kind, m.Member, m.Entries[7]) : default);
+        Assert.True(MergeMarker.Of(request, core.Encode(request))!.Entries.IsEmpty);
+        Assert.Null(MergeMarker.Of(new SnapshotRequest(Member, DateTimeOffset.UnixEpoch.AddYears(55)), command));
+    }
+
+    [Fact]
+    public void Changed_bytes_are_refused_or_read_as_something_that_can_be_written()
+    {
+        var (ancestry, entries, random) = (Ancestry.Since(LogCursor.Zero), new VersionVector(), new Random(2));
+        for (var i = 1UL; i < 6; i++)
+        {
+            ancestry.Advance(new LogCursor(new Term(i << 20), new LogIndex(i * 100)));
+            entries.Raise(i, i * 1000);
+        }
+
+        ancestry.Note(new MergeMarker(MergeMarkerKind.Done, Member, entries), 9);
+        var writer = new PostcardWriter(new byte[PartInfo.MaxLength]);
+        new PartInfo(3, [ancestry.Last, LogCursor.Zero]).Write(ref writer);
+        byte[][] originals = [ancestry.Encode().ToArray(), writer.Written[1..].ToArray()];
+        Assert.Equal([ancestry.Last, LogCursor.Zero], PartInfo.Read(originals[1])!.TermEnds);
+        for (var i = 0; i < 200_000; i++)
+        {
+            var bytes = originals[i % 2][..^random.Next(2)];
+            for (var changes = 1 + random.Next(3); changes > 0; changes--)
+                bytes[random.Next(bytes.Length)] = (byte)random.Next(256);
+            Assert.InRange(PartInfo.Read(bytes)?.TermEnds.Count ?? 1, 1, PartInfo.MaxTerms);
+            if (Ancestry.Read(bytes) is { } read && i % 50 == 0)
+                Assert.Equal(read.Last, Ancestry.Read(read.Encode().Span)!.Last);
+        }
+    }
+}
