@@ -34,6 +34,37 @@ public sealed class NetworkMonitor
         throw new NetworkClosedException(); // figures come until somebody ends it, and nobody did
     }
 
+    /// <summary>Who is bonded with whom in a group: asks all of its members at once. This node need not be one.</summary>
+    /// <param name="group">The group.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>For each member, ascending, those that it has a bond with. Members that do not answer or do not tell are left out.</returns>
+    /// <exception cref="NetworkClosedException">This node is stopping.</exception>
+    public async Task<IReadOnlyDictionary<PeerId, IReadOnlyList<PeerId>>> BondsAsync(
+        GroupId group, CancellationToken cancellationToken = default)
+    {
+        var answers = await Task.WhenAll(_source.MembersOf(group).Select(TryAskAsync)).ConfigureAwait(false);
+        var mesh = new SortedDictionary<PeerId, IReadOnlyList<PeerId>>();
+        foreach (var figures in answers.Append(Here))
+        {
+            if (figures is not null && figures.Bonds.TryGetValue(group, out var bonds))
+                mesh[figures.Peer] = bonds;
+        }
+
+        return mesh;
+
+        async Task<NodeFigures?> TryAskAsync(PeerId member)
+        {
+            try
+            {
+                return await AskAsync(member, cancellationToken).ConfigureAwait(false);
+            }
+            catch (Exception e) when (e is LinkException or MosaikTimeoutException)
+            {
+                return null;
+            }
+        }
+    }
+
     /// <summary>Asks another node again and again: over one connection, or, from 30 s on, over a new one each time.</summary>
     /// <param name="peer">The node; a bare <see cref="PeerId"/> is looked up.</param>
     /// <param name="interval">The time between an answer and the next question. A node answers at most ten times a second.</param>

@@ -1,3 +1,4 @@
+using System.Collections.ObjectModel;
 using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring;
@@ -22,6 +23,10 @@ public sealed record NodeFigures
 
     /// <summary>The groups that it is a member of, collections among them, ascending by id.</summary>
     public IReadOnlyList<GroupFigures> Groups { get; init; } = [];
+
+    /// <summary>For each of its groups the members that it is bonded with, ascending. Empty where the node does not tell them.</summary>
+    public IReadOnlyDictionary<GroupId, IReadOnlyList<PeerId>> Bonds { get; init; } =
+        ReadOnlyDictionary<GroupId, IReadOnlyList<PeerId>>.Empty;
 
     /// <summary>How many streams and groups found no place in the lists.</summary>
     public int Omitted { get; init; }

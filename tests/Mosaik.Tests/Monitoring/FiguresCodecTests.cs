@@ -42,6 +42,19 @@ public sealed class FiguresCodecTests
     }
 
     [Fact]
+    public void Bonds_follow_the_other_figures_and_damaged_ones_stay_bounded()
+    {
+        var other = SecretKey.FromText("other").PeerId;
+        var bytes = FiguresCodec.Encode(Example with { Bonds = new Dictionary<GroupId, IReadOnlyList<PeerId>> { ["g"] = [Peer, other], ["c"] = [other] } });
+        Assert.True(bytes.AsSpan().StartsWith(FiguresCodec.Encode(Example)));
+        Assert.True(FiguresCodec.TryDecode(bytes, Peer, out var read));
+        Assert.Equal([Peer, other, other], [.. read.Bonds["g"], .. read.Bonds["c"]]);
+        Assert.False(FiguresCodec.TryDecode([.. bytes[..^1], 2], Peer, out _));
+        foreach (var damaged in Mutator.Mutate(bytes, 20_000, seed: 6))
+            Assert.True(!FiguresCodec.TryDecode(damaged, Peer, out read) || read.Bonds.Values.Sum(b => b.Count) <= damaged.Length);
+    }
+
+    [Fact]
     public void A_later_version_may_add_to_it()
     {
         Assert.True(FiguresCodec.TryDecode([.. FiguresCodec.Encode(Example), 1, 2, 3], Peer, out var read));

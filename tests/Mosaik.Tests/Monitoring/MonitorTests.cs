@@ -17,6 +17,29 @@ public sealed class MonitorTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
+    public void Bonds_between_others_are_told_to_a_node_that_is_no_member() => _world.Run(async () =>
+    {
+        var nodes = await _world.StartAsync(4);
+        var groups = nodes.Take(3).Select(n => GroupWorld.Join(n)).ToArray();
+        await Nodes.UntilAsync(() => groups.All(g => g.Bonds.Count == 2), 30, "all are bonded");
+        await Nodes.UntilAsync(() => nodes[3].Discovery.Catalog.PeersOf(groups[0].Id).Count() == 3, 30, "the members are known");
+        var members = nodes.Take(3).Select(n => n.Local.Id).Order().ToArray();
+        foreach (var asker in new[] { nodes[0], nodes[3] })
+        {
+            var mesh = await asker.Monitor.BondsAsync(groups[0].Id);
+            Assert.Equal(members, mesh.Keys);
+            Assert.All(mesh, member => Assert.Equal(members.Where(id => id != member.Key), member.Value));
+        }
+
+        nodes[2].Abort();
+        await Nodes.UntilAsync(() => groups.Take(2).All(g => g.Bonds.Count == 1), 30, "its bonds have ended");
+        await Nodes.DelayAsync(1); // an answer may be a moment old
+        var rest = await nodes[3].Monitor.BondsAsync(groups[0].Id);
+        Assert.Equal(2, rest.Count);
+        Assert.Equal([nodes[1].Local.Id], rest[nodes[0].Local.Id]);
+    });
+
+    [Fact]
     public void A_node_tells_what_it_does() => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(3);

@@ -36,7 +36,13 @@ internal sealed class FiguresSource(
             }),
         ],
         Groups = [.. discovery.Driver.Local.Entry.Groups.Select(Describe).OfType<GroupFigures>()],
+        Bonds = discovery.Driver.Local.Entry.Groups.ToDictionary(static id => id, BondsOf),
     };
+
+    /// <summary>The other nodes whose entries list a group.</summary>
+    public IEnumerable<PeerId> MembersOf(GroupId id) => discovery.Catalog.PeersOf(id).Select(static peer => peer.Id);
+
+    private IReadOnlyList<PeerId> BondsOf(GroupId id) => [.. groups.Find(id)?.Bonds.Select(static bond => bond.PeerId) ?? []];
 
     private GroupFigures? Describe(GroupId id)
     {

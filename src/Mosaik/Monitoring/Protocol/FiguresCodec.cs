@@ -42,6 +42,7 @@ internal static class FiguresCodec
                 Write(ref writer, group);
             writer.WriteUInt32((uint)(figures.Omitted
                 + Math.Max(0, figures.Streams.Count - MaxListed) + Math.Max(0, figures.Groups.Count - MaxListed)));
+            BondsCodec.Write(ref writer, figures);
             return writer.Written.ToArray();
         }
         finally
@@ -74,7 +75,7 @@ internal static class FiguresCodec
                 return false;
         }
 
-        if (!reader.TryReadUInt32(out var omitted))
+        if (!reader.TryReadUInt32(out var omitted) || !BondsCodec.TryRead(ref reader, groups, out var bonds))
             return false;
         figures = new NodeFigures
         {
@@ -83,6 +84,7 @@ internal static class FiguresCodec
             Version = version,
             Streams = streams,
             Groups = groups,
+            Bonds = bonds,
             Omitted = (int)Math.Min(omitted, int.MaxValue),
         };
         return true;
