@@ -2,6 +2,7 @@ using System.Buffers;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Protocols;
+using Mosaik.Waiting;
 using static Mosaik.Tests.Protocols.ProtocolWorld;
 
 namespace Mosaik.Tests.Protocols;
@@ -175,7 +176,7 @@ public sealed class OwnLinkTests
     public void A_handler_that_does_not_end_is_cancelled() => Run(async w =>
     {
         var token = CancellationToken.None;
-        var listener = w.Server.Protocols.Listen(Lengths, (_, stop) => Task.Delay(Timeout.InfiniteTimeSpan, w.World.Time, token = stop));
+        var listener = w.Server.Protocols.Listen(Lengths, (_, stop) => new Completion(w.Server.Local.Links.Scheduler).WaitAsync(token = stop).AsTask());
         await using var link = await w.DialAsync();
         await link.SendAsync("hello");
         await w.DelayAsync(1);
