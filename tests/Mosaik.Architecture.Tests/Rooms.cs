@@ -60,6 +60,10 @@ internal static class Rooms
             "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups", "Mosaik.Collections", "Mosaik",
         ],
         ["Mosaik.AspNetCore"] = ["Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Groups", "Mosaik.Collections"],
+        ["Mosaik.Tickets"] =
+        [
+            "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Diagnostics", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik",
+        ],
         ["Mosaik.Testing"] =
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Networking",
@@ -120,6 +124,7 @@ internal static class Rooms
             System.Reflection.Assembly.Load("Mosaik"),
             System.Reflection.Assembly.Load("Mosaik.Hosting"),
             System.Reflection.Assembly.Load("Mosaik.AspNetCore"),
+            System.Reflection.Assembly.Load("Mosaik.Tickets"),
             System.Reflection.Assembly.Load("Mosaik.Testing"))
         .Build());
 

@@ -1,0 +1,77 @@
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Mosaik.Networking;
+
+namespace Mosaik.Tickets;
+
+/// <summary>
+/// The one spelling of a JSON value that enters the ids of groups, here and in Rust: no white space, names in the order of their
+/// bytes, and only the escapes that JSON demands.
+/// </summary>
+internal static class CompactJson
+{
+    private static readonly string[] Registered = ["iss", "sub", "aud", "exp", "nbf", "iat", "jti"];
+
+    private static readonly Comparer<string> ByBytes = Comparer<string>.Create(
+        static (x, y) => Encoding.UTF8.GetBytes(x).AsSpan().SequenceCompareTo(Encoding.UTF8.GetBytes(y)));
+
+    /// <summary>The claims of an application by name, each with its value.</summary>
+    /// <exception cref="MosaikConfigurationException">One of them has a registered name or a fraction.</exception>
+    public static (string Name, string Value)[] OfClaims(JsonObject claims, string property)
+    {
+        OptionCheck.NotNull(claims, property);
+        var members = Members(JsonElement.Parse(claims.ToJsonString())).ToArray();
+        foreach (var member in members)
+        {
+            OptionCheck.Require(!Registered.Contains(member.Name, StringComparer.Ordinal), property, $"has {member.Name}, which is a setting of its own");
+            OptionCheck.Require(!HasFraction(member.Value), property, $"has a number in {member.Name} that is no integer; write it as a text");
+        }
+
+        return Array.ConvertAll(members, static member => (member.Name, Of(member.Value)));
+    }
+
+    /// <summary>The other way; a copy.</summary>
+    public static JsonObject ToObject(IEnumerable<(string Name, string Value)> claims) =>
+        new(claims.Select(static claim => KeyValuePair.Create(claim.Name, JsonNode.Parse(claim.Value))));
+
+    public static string Of(JsonElement value) => value.ValueKind switch
+    {
+        JsonValueKind.Object => Object(Members(value).Select(static member => (member.Name, Of(member.Value)))),
+        JsonValueKind.Array => $"[{string.Join(',', value.EnumerateArray().Select(Of))}]",
+        JsonValueKind.String => Of(value.GetString()!), // only null is null
+        _ => value.GetRawText(),
+    };
+
+    /// <summary>An object of values that are spelled already, in the given order.</summary>
+    public static string Object(IEnumerable<(string Name, string Value)> members) =>
+        $"{{{string.Join(',', members.Select(static member => $"{Of(member.Name)}:{member.Value}"))}}}";
+
+    public static string Of(string text)
+    {
+        var json = new StringBuilder("\"");
+        foreach (var c in text)
+        {
+            var shortly = "\"\\\b\f\n\r\t".IndexOf(c, StringComparison.Ordinal);
+            if (shortly >= 0)
+                json.Append('\\').Append("\"\\bfnrt"[shortly]);
+            else if (c < ' ')
+                json.Append(CultureInfo.InvariantCulture, $"\\u{(int)c:x4}");
+            else
+                json.Append(c);
+        }
+
+        return json.Append('"').ToString();
+    }
+
+    private static IEnumerable<JsonProperty> Members(JsonElement value) => value.EnumerateObject().OrderBy(static m => m.Name, ByBytes);
+
+    private static bool HasFraction(JsonElement value) => value.ValueKind switch
+    {
+        JsonValueKind.Object => value.EnumerateObject().Any(static member => HasFraction(member.Value)),
+        JsonValueKind.Array => value.EnumerateArray().Any(HasFraction),
+        JsonValueKind.Number => !value.TryGetInt64(out _) && !value.TryGetUInt64(out _),
+        _ => false,
+    };
+}

@@ -1,0 +1,98 @@
+using System.Security.Cryptography;
+using System.Text.Json;
+using Microsoft.IdentityModel.Tokens;
+using Mosaik.Networking.Driver;
+
+namespace Mosaik.Tickets.Driver;
+
+/// <summary>Asks a provider for its keys, as OpenID Connect Discovery 1.0 says.</summary>
+internal sealed class KeyFetcher(Uri issuer, HttpClient? shared) : IDisposable
+{
+    private const int MaxBytes = 1024 * 1024, MaxKeys = 64, LeastRsaBits = 2048;
+
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+
+    // A redirect could lead to an address that IsSafe has not seen.
+    private readonly HttpClient _http = shared ?? new HttpClient(new SocketsHttpHandler { AllowAutoRedirect = false, PooledConnectionLifetime = Limit });
+
+    /// <summary>Whether nobody on the way can put keys of their own into the answer.</summary>
+    public static bool IsSafe(Uri address) =>
+        address.IsAbsoluteUri && (address.Scheme == Uri.UriSchemeHttps || (address.Scheme == Uri.UriSchemeHttp && address.IsLoopback));
+
+    /// <exception cref="IdentityProviderException">Whatever went wrong.</exception>
+    public async Task<(string Issuer, JwtKey[] Keys)> FetchAsync(CancellationToken cancellationToken)
+    {
+        var expected = issuer.AbsoluteUri.TrimEnd('/');
+        var page = new Uri(expected + "/.well-known/openid-configuration");
+        var settings = await GetAsync(page, cancellationToken).ConfigureAwait(false);
+        if (Text(settings, "issuer") is not { } name || !Uri.TryCreate(name, UriKind.Absolute, out var named))
+            throw new IdentityProviderException(page, "names no issuer.");
+        if (named.AbsoluteUri.TrimEnd('/') != expected)
+            throw new IdentityProviderException(page, $"is the page of the issuer {named.AbsoluteUri}. Name that one, if it is meant.");
+        if (!Uri.TryCreate(Text(settings, "jwks_uri"), UriKind.Absolute, out var address) || !IsSafe(address) || (address.IsLoopback && !issuer.IsLoopback))
+            throw new IdentityProviderException(page, "names no jwks_uri with https.");
+        var set = await GetAsync(address, cancellationToken).ConfigureAwait(false);
+        return set.TryGetProperty("keys", out var keys) && keys.ValueKind == JsonValueKind.Array
+            ? (name, [.. keys.EnumerateArray().Select(KeyOf).OfType<JwtKey>().Take(MaxKeys)])
+            : throw new IdentityProviderException(address, "is no set of JSON Web Keys.");
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        if (shared is null)
+            _http.Dispose();
+    }
+
+    private static string? Text(JsonElement json, string name) =>
+        json.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.String ? value.GetString() : null;
+
+    /// <summary>Null for a key that is for something else, or not understood: RFC 7517 §5 has those left out.</summary>
+    private static JwtKey? KeyOf(JsonElement json)
+    {
+        try
+        {
+            var key = new JsonWebKey(json.GetRawText());
+
+            // A secret that is published is none, so keys of the type oct never count.
+            var usual = (key.Kty, key.Crv) switch
+            {
+                ("RSA", _) when key.KeySize >= LeastRsaBits => "RS256",
+                ("EC", "P-256") => "ES256",
+                ("EC", "P-384") => "ES384",
+                ("EC", "P-521") => "ES512",
+                ("OKP", "Ed25519") => "EdDSA",
+                _ => null,
+            };
+            return usual is null || key.Use is not (null or "sig") ? null : JwtKey.From(key, key.Alg ?? usual);
+        }
+        catch (Exception e) when (e is ArgumentException or FormatException or CryptographicException)
+        {
+            return null;
+        }
+    }
+
+    private async Task<JsonElement> GetAsync(Uri address, CancellationToken cancellationToken)
+    {
+        using var deadline = new Deadline(TimeProvider.System, Limit, "Fetching", null, null, cancellationToken);
+        try
+        {
+            using var response = await _http.GetAsync(address, HttpCompletionOption.ResponseHeadersRead, deadline.Token).ConfigureAwait(false);
+            var status = (int)response.StatusCode;
+            if (!response.IsSuccessStatusCode)
+                throw new IdentityProviderException(address, $"answers with the status {status}.", isTransient: status is 429 or >= 500);
+            await response.Content.LoadIntoBufferAsync(MaxBytes, deadline.Token).ConfigureAwait(false);
+            var json = JsonElement.Parse(await response.Content.ReadAsStringAsync(deadline.Token).ConfigureAwait(false));
+            return json.ValueKind == JsonValueKind.Object ? json : throw new JsonException("An object is wanted.");
+        }
+        catch (JsonException e)
+        {
+            throw new IdentityProviderException(address, "does not answer with a JSON object.", cause: e);
+        }
+        catch (Exception e) when (e is not IdentityProviderException && !cancellationToken.IsCancellationRequested)
+        {
+            var problem = deadline.IsExpired ? "does not answer within 30 s." : $"cannot be read: {e.Message}";
+            throw new IdentityProviderException(address, problem, isTransient: true, e);
+        }
+    }
+}

@@ -1,0 +1,141 @@
+using System.Globalization;
+using Mosaik.Discovery;
+using Mosaik.Networking.Driver;
+using Mosaik.Tickets.Driver;
+using Mosaik.Waiting;
+
+namespace Mosaik.Tickets;
+
+/// <summary>Keeps a good token in the entry of a node, so that its links outlast each single one.</summary>
+/// <remarks>
+/// A new token is asked for when half of the last one's time is over, and after a failure again and again. The last one stays for up
+/// to a minute beside it, for peers whose clocks are behind. Tickets that others have added are left alone.
+/// </remarks>
+public sealed class JwtRenewal : IAsyncDisposable
+{
+    private static readonly TimeSpan Shortest = TimeSpan.FromSeconds(1), Longest = TimeSpan.FromMinutes(1);
+
+    private readonly Network _network;
+    private readonly LinkContext _node;
+    private readonly Func<CancellationToken, Task<string>> _getToken;
+    private readonly CancellationTokenSource _stop;
+    private readonly Task _loop;
+    private int _isDisposed;
+
+    private JwtRenewal(Network network, Func<CancellationToken, Task<string>> getToken, Ticket ticket, Expiration end)
+    {
+        (_network, _node, _getToken) = (network, network.Local.Links, getToken);
+        _stop = CancellationTokenSource.CreateLinkedTokenSource(network.Local.Termination);
+        _loop = _node.Scheduler.Start(() => RunAsync(ticket, end));
+    }
+
+    /// <summary>Gives a node its first token, and further ones until this is disposed or the node ends.</summary>
+    /// <param name="network">The node.</param>
+    /// <param name="getToken">Gets a token for it, within a minute. What it throws the first time is thrown here, and logged later.</param>
+    /// <param name="cancellationToken">Ends the wait for the first one.</param>
+    /// <returns>What ends the renewing.</returns>
+    /// <exception cref="FormatException">The first token is none, or has expired.</exception>
+    public static async Task<JwtRenewal> StartAsync(
+        Network network, Func<CancellationToken, Task<string>> getToken, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(network);
+        ArgumentNullException.ThrowIfNull(getToken);
+        var (ticket, end) = await AddAsync(network, getToken, cancellationToken).ConfigureAwait(false);
+        return new JwtRenewal(network, getToken, ticket, end);
+    }
+
+    /// <summary>Renews no more. The last token stays until it ends.</summary>
+    /// <returns>A task for that.</returns>
+    public async ValueTask DisposeAsync()
+    {
+        if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
+            return;
+        _stop.Cancel();
+        await _loop.ConfigureAwait(false);
+        _stop.Dispose();
+    }
+
+    private static async Task<(Ticket Ticket, Expiration End)> AddAsync(
+        Network network, Func<CancellationToken, Task<string>> getToken, CancellationToken cancellationToken)
+    {
+        var time = network.Local.Links.TimeProvider;
+        var text = await Deadline.RunAsync(
+            time, Longest, "Getting a token", null, token => new ValueTask<string>(getToken(token).WaitAsync(token)), cancellationToken).ConfigureAwait(false);
+        var ticket = Jwt.TicketOf(text);
+        if (!SignedToken.TryRead(ticket.Data.Span, out var read) || !read.TryGetTime("exp", out var end))
+            throw new FormatException("The exp of the token is no whole number of seconds since 1970.");
+        var now = time.GetUtcNow();
+        if (end <= now)
+            throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"The token has expired at {end:u}, and it is {now:u} here."));
+        network.Discovery.AddTicket(ticket);
+        return (ticket, end is { } at ? Expiration.At(at) : Expiration.Never);
+    }
+
+    private static TimeSpan Between(TimeSpan time, TimeSpan most) => time > most ? most : time < Shortest ? Shortest : time;
+
+    private async Task RunAsync(Ticket current, Expiration end)
+    {
+        var clock = new Signal(_node.Scheduler, _node.TimeProvider); // never set
+        Ticket? former = null;
+        try
+        {
+            while (end.Time is { } at)
+            {
+                // In steps, for the clock of waits stands still while a machine sleeps, and that of tokens does not.
+                var now = _node.TimeProvider.GetUtcNow();
+                var due = now + ((at - now) / 2);
+                do
+                {
+                    await clock.WaitAsync(Between(due - _node.TimeProvider.GetUtcNow(), Longest), _stop.Token).ConfigureAwait(false);
+                    Remove(ref former);
+                }
+                while (_node.TimeProvider.GetUtcNow() < due);
+
+                (var next, end) = await RenewAsync(clock, at).ConfigureAwait(false);
+                if (!next.Equals(current))
+                    (former, current) = (current, next);
+            }
+        }
+        catch (Exception) when (_stop.IsCancellationRequested)
+        {
+            // Disposed, or the node has ended.
+        }
+
+        Remove(ref former);
+    }
+
+    private async Task<(Ticket Ticket, Expiration End)> RenewAsync(Signal clock, DateTimeOffset end)
+    {
+        for (var pause = Shortest; ; pause = Between(pause * 2, Longest))
+        {
+            try
+            {
+                return await AddAsync(_network, _getToken, _stop.Token).ConfigureAwait(false);
+            }
+            catch (Exception e) when (!_stop.IsCancellationRequested)
+            {
+                // The nearer the end, the more often.
+                if (end - _node.TimeProvider.GetUtcNow() is { Ticks: > 0 } left)
+                    pause = Between(left / 2, pause);
+                TicketsLog.NotRenewed(_node.Logger, e, end, pause);
+            }
+
+            await clock.WaitAsync(pause, _stop.Token).ConfigureAwait(false);
+        }
+    }
+
+    private void Remove(ref Ticket? ticket)
+    {
+        try
+        {
+            if (ticket is not null)
+                _network.Discovery.RemoveTicket(ticket.Id);
+        }
+        catch (Networking.NetworkClosedException)
+        {
+            // Its entry has gone with it.
+        }
+
+        ticket = null;
+    }
+}

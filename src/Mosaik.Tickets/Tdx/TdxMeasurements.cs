@@ -1,0 +1,48 @@
+using Mosaik.Networking;
+using Mosaik.Primitives;
+
+namespace Mosaik.Tickets.Tdx;
+
+/// <summary>
+/// What runs in a trust domain, each register as 96 hexadecimal digits. A quote has all of them; a validator names those that it
+/// cares about.
+/// </summary>
+public sealed record TdxMeasurements
+{
+    internal const int Bytes = 48;
+
+    /// <summary>The image that the domain was built from: its firmware.</summary>
+    public string? Mrtd { get; init => field = Checked(value, nameof(Mrtd)); }
+
+    /// <summary>Usually the configuration of the firmware.</summary>
+    public string? Rtmr0 { get; init => field = Checked(value, nameof(Rtmr0)); }
+
+    /// <summary>Usually the kernel.</summary>
+    public string? Rtmr1 { get; init => field = Checked(value, nameof(Rtmr1)); }
+
+    /// <summary>Usually its command line and initial file system.</summary>
+    public string? Rtmr2 { get; init => field = Checked(value, nameof(Rtmr2)); }
+
+    /// <summary>What the application has measured.</summary>
+    public string? Rtmr3 { get; init => field = Checked(value, nameof(Rtmr3)); }
+
+    internal UniqueId Signature => Registers.Aggregate(
+        UniqueId.From("mosaik.tee.tdx.measurements-criteria.v1"),
+        static (id, register) => id.Derive(
+            register.Value is { } value ? Convert.FromHexString(value) : Enumerable.Repeat(register.Filler, Bytes).ToArray()));
+
+    /// <summary>Each with the byte that stands for it in a signature where it is not named.</summary>
+    private (string Name, string? Value, byte Filler)[] Registers =>
+        [("MRTD", Mrtd, 9), ("RTMR0", Rtmr0, 1), ("RTMR1", Rtmr1, 2), ("RTMR2", Rtmr2, 3), ("RTMR3", Rtmr3, 4)];
+
+    /// <summary>The first register that is named here and has another value there, with that value; null if there is none.</summary>
+    internal string? DifferenceOf(TdxMeasurements actual) => Registers.Zip(actual.Registers)
+        .Where(static pair => pair.First.Value is not null && pair.First.Value != pair.Second.Value)
+        .Select(static pair => $"{pair.Second.Name} {pair.Second.Value}").FirstOrDefault();
+
+    private static string? Checked(string? value, string property)
+    {
+        OptionCheck.Require(value is null || (value.Length == 2 * Bytes && value.All(char.IsAsciiHexDigit)), property, "must be 96 hexadecimal digits");
+        return value?.ToLowerInvariant();
+    }
+}

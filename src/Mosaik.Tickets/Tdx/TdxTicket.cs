@@ -1,0 +1,118 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
+using Mosaik.Discovery;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+using ZstdSharp;
+
+namespace Mosaik.Tickets.Tdx;
+
+/// <summary>A quote, and what its report data bind it to: a node, a network and a time (docs/tickets.md#intel-tdx).</summary>
+public sealed class TdxTicket
+{
+    private const int MaxBytes = 64 * 1024, CompressionLevel = 3;
+
+    private TdxTicket(TdxQuote quote, Binding binding) => (Quote, Bound) = (quote, binding);
+
+    /// <summary>The class of such tickets.</summary>
+    public static TicketClass Class { get; } = "mosaik.tee.tdx.ticket.v1";
+
+    /// <summary>The quote, not verified.</summary>
+    public TdxQuote Quote { get; }
+
+    /// <summary>The node that runs in the domain.</summary>
+    public PeerId PeerId => Bound.Peer;
+
+    /// <summary>Its network.</summary>
+    public NetworkId NetworkId => Bound.Network;
+
+    /// <summary>When it was started, in whole seconds.</summary>
+    public DateTimeOffset StartedAt => Bound.StartedAt;
+
+    /// <summary>When it has asked for the quote, by its own clock.</summary>
+    public DateTimeOffset QuotedAt => Bound.QuotedAt;
+
+    /// <summary>Until when it wants the ticket to count.</summary>
+    public Expiration Expiration => Bound.Expiration;
+
+    private Binding Bound { get; }
+
+    /// <summary>Makes the ticket of a node that runs in a trust domain.</summary>
+    /// <param name="node">Its entry.</param>
+    /// <param name="now">The current time.</param>
+    /// <param name="expiration">Until when the ticket counts.</param>
+    /// <param name="getQuote">Asks the platform for a quote with these 64 bytes as its report data.</param>
+    /// <returns>The ticket, for <see cref="NetworkDiscovery.ReplaceTicket"/>.</returns>
+    /// <exception cref="FormatException">What the platform gave is no such quote.</exception>
+    public static Ticket Create(PeerEntry node, DateTimeOffset now, Expiration expiration, Func<byte[], byte[]> getQuote)
+    {
+        ArgumentNullException.ThrowIfNull(node);
+        ArgumentNullException.ThrowIfNull(getQuote);
+        if (expiration.IsExpired(now))
+            throw new ArgumentOutOfRangeException(nameof(expiration), "The ticket would have expired already.");
+        var binding = new Binding(node.Id, node.NetworkId, node.StartedAt, now, expiration);
+        var bytes = getQuote([.. binding.Digest.AsSpan(), .. new byte[UniqueId.Length]]);
+        if (bytes is not { Length: < MaxBytes - 256 } || !TdxQuote.TryParse(bytes, out var quote) || !binding.IsIn(quote))
+            throw new FormatException("The callback gave no TDX quote of version 4 or 5 with the report data that it was given.");
+        var writer = new PostcardWriter(new byte[MaxBytes]);
+        writer.WriteBytes(bytes);
+        writer.WriteRaw(node.Id.AsSpan());
+        writer.WriteRaw(node.NetworkId.AsSpan());
+        writer.WriteString(Text(binding.StartedAt));
+        writer.WriteString(Text(now));
+        writer.WriteVariant(expiration.Time is null ? 0u : 1u);
+        if (expiration.Time is { } end)
+            writer.WriteString(Text(end));
+        using var compressor = new Compressor(CompressionLevel);
+        return new Ticket(Class, compressor.Wrap(writer.Written));
+    }
+
+    /// <summary>Reads the data of a ticket.</summary>
+    /// <param name="data">From a stranger.</param>
+    /// <param name="ticket">The ticket.</param>
+    /// <returns>False if it is none, is above 64 KiB when unpacked, or has a quote that was made for something else.</returns>
+    public static bool TryParse(ReadOnlySpan<byte> data, [NotNullWhen(true)] out TdxTicket? ticket)
+    {
+        ticket = null;
+        var unpacked = new byte[MaxBytes];
+        int length;
+        try
+        {
+            using var decompressor = new Decompressor();
+            length = decompressor.Unwrap(data, unpacked);
+        }
+        catch (ZstdException)
+        {
+            return false;
+        }
+
+        var reader = new PostcardReader(unpacked.AsSpan(0, length));
+        DateTimeOffset end = default;
+        if (!reader.TryReadBytes(out var bytes) || !TdxQuote.TryParse(bytes, out var quote)
+            || !reader.TryReadRaw(PeerId.Length, out var id) || !PeerId.TryFromRaw(id, out var peer)
+            || !reader.TryReadRaw(UniqueId.Length, out var network)
+            || !reader.TryReadTimestamp(out var started) || !reader.TryReadTimestamp(out var quoted)
+            || !reader.TryReadVariant(2, out var ends) || (ends == 1 && !reader.TryReadTimestamp(out end)))
+            return false;
+
+        // The quote covers whole seconds only, and "never" as the first second of 1970: what it does not tell apart is not taken.
+        if (ends == 1 && end.ToUnixTimeSeconds() == 0)
+            return false;
+        var expiration = ends == 1 ? Expiration.At(Whole(end)) : Expiration.Never;
+        var binding = new Binding(peer, NetworkId.FromRaw(network), Whole(started), Whole(quoted), expiration);
+        ticket = binding.IsIn(quote) ? new TdxTicket(quote, binding) : null;
+        return ticket is not null;
+    }
+
+    private static DateTimeOffset Whole(DateTimeOffset time) => DateTimeOffset.FromUnixTimeSeconds(time.ToUnixTimeSeconds());
+
+    private static string Text(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", CultureInfo.InvariantCulture);
+
+    internal sealed record Binding(PeerId Peer, NetworkId Network, DateTimeOffset StartedAt, DateTimeOffset QuotedAt, Expiration Expiration)
+    {
+        public UniqueId Digest => UniqueId.From("mosaik.tdx.ticket.extra").Derive(Peer.AsSpan()).Derive(Network.AsSpan())
+            .DeriveTime(StartedAt).DeriveTime(QuotedAt).DeriveTime(Expiration.Time);
+
+        public bool IsIn(TdxQuote quote) => quote.ReportData.Span.StartsWith(Digest.AsSpan());
+    }
+}

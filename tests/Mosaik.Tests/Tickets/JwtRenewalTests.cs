@@ -1,0 +1,93 @@
+using Mosaik.Collections;
+using Mosaik.Groups;
+using Mosaik.Networking;
+using Mosaik.Streams;
+using Mosaik.Tests.Protocols;
+using Mosaik.Tickets;
+using static Mosaik.Tests.Protocols.ProtocolWorld;
+
+namespace Mosaik.Tests.Tickets;
+
+/// <summary>Tokens on running nodes.</summary>
+public sealed class JwtRenewalTests
+{
+    [Fact]
+    public void Renewal_keeps_every_kind_of_link_through_failures_and_its_end_ends_them() => Run(async w =>
+    {
+        var (issuer, members) = Make(w);
+        var asked = 0;
+        await using var forServer = await JwtRenewal.StartAsync(w.Server, _ => Task.FromResult(issuer.IssueToken(w.Server.Local.Id)));
+        var renewal = await JwtRenewal.StartAsync(
+            w.Client, _ => ++asked % 4 == 1 ? Task.FromResult(issuer.IssueToken(w.Client.Local.Id)) : throw new IOException("away"));
+        var foreign = new JwtIssuer(JwtKey.Hmac(new byte[32])).Issue(w.Client.Local.Id);
+        w.Client.Discovery.AddTicket(foreign);
+
+        await using var listener = w.Listen(new() { Tickets = [members] });
+        await using var link = await w.DialAsync();
+        await AskAsync(link, "in");
+        await using var producer = w.Server.Streams.Produce("s", new ProducerOptions<int> { Tickets = [members] });
+        await using var consumer = w.Client.Streams.Consume<int>("s");
+        await using var first = w.Server.Groups.Join(GroupKey.FromSecret("key"), new() { Tickets = [members] });
+        await using var second = w.Client.Groups.Join(GroupKey.FromSecret("key"), new() { Tickets = [members] });
+        await w.DelayAsync(10);
+        var (channel, bond) = (Assert.Single(producer.Consumers), Assert.Single(first.Bonds));
+
+        await w.DelayAsync(600);
+        Assert.Same(channel, Assert.Single(producer.Consumers));
+        Assert.False(bond.IsTerminated);
+        Assert.Equal(2, await AskAsync(link, "in"));
+        Assert.InRange(w.Client.Discovery.Me.Entry.Tickets.Count, 2, 3);
+        Assert.Contains(foreign, w.Client.Discovery.Me.Entry.Tickets.Values);
+
+        await renewal.DisposeAsync();
+        await w.DelayAsync(61);
+        Assert.Equal((0, 0), (producer.Consumers.Count, first.Bonds.Count));
+        Assert.Equal(CloseCode.NotAllowed, (await link.Closed).Code);
+        Assert.Contains("has expired at", w.Client.Discovery.Me.Entry.ExplainTickets([members], w.World.Time.GetUtcNow()));
+    });
+
+    [Fact]
+    public void A_peer_whose_clock_is_behind_keeps_the_link_across_a_renewal() => Run(async w =>
+    {
+        var (issuer, members) = Make(w);
+        var early = TimeSpan.Zero;
+        await using var renewal = await JwtRenewal.StartAsync(
+            w.Client, _ => Task.FromResult((issuer with { NotBefore = w.World.Time.GetUtcNow() + early }).IssueToken(w.Client.Local.Id)));
+        early = TimeSpan.FromSeconds(5);
+        await using var listener = w.Listen(new() { Tickets = [members] });
+        await using var link = await w.DialAsync();
+        await AskAsync(link, "in");
+        await w.DelayAsync(200);
+        Assert.Equal(2, await AskAsync(link, "in"));
+    });
+
+    [Fact]
+    public void A_first_token_that_is_none_is_an_error_and_a_late_one_does_not_hang() => Run(async w =>
+    {
+        await Assert.ThrowsAsync<FormatException>(() => JwtRenewal.StartAsync(w.Client, static _ => Task.FromResult("<html>")));
+        await Assert.ThrowsAsync<FormatException>(() => JwtRenewal.StartAsync(w.Client, static _ => Task.FromResult(Tokens.Sign("{'exp':5}"))));
+        await Assert.ThrowsAsync<MosaikTimeoutException>(() => JwtRenewal.StartAsync(w.Client, static _ => new TaskCompletionSource<string>().Task));
+        Assert.Empty(w.Client.Discovery.Me.Entry.Tickets);
+    });
+
+    [Fact]
+    public void A_collection_is_shared_from_the_moment_a_token_comes() => Run(async w =>
+    {
+        var (issuer, members) = Make(w);
+        var options = new CollectionOptions { Tickets = [members] };
+        w.Server.Discovery.AddTicket(issuer.Issue(w.Server.Local.Id));
+        await using var written = w.Server.Collections.Map<string, int>("m", options);
+        await using var read = w.Client.Collections.Map<string, int>("m", options);
+        await written.When.Online();
+        await written.SetAsync("a", 1);
+        await w.DelayAsync(20);
+        Assert.Empty(read);
+        w.Client.Discovery.AddTicket(issuer.Issue(w.Client.Local.Id));
+        await read.When.Online();
+        Assert.Equal(1, read["a"]);
+    });
+
+    private static (JwtIssuer Issuer, JwtValidator Members) Make(ProtocolWorld w) => (
+        new JwtIssuer(Tokens.Key) { Lifetime = TimeSpan.FromMinutes(1), TimeProvider = w.World.Time },
+        new JwtValidator(Tokens.Key) { TimeProvider = w.World.Time });
+}
