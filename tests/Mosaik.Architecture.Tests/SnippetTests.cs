@@ -18,6 +18,7 @@ public sealed partial class SnippetTests
         {
             var root = Repository.Root;
             return [.. Directory.EnumerateFiles(Path.Combine(root, "docs"), "*.md", SearchOption.AllDirectories)
+                .Where(file => Path.GetFileName(Path.GetDirectoryName(file)) != "tutorials") // their files are built and run by a test of processes
                 .Append(Path.Combine(root, "README.md"))
                 .Concat(Directory.EnumerateFiles(Path.Combine(root, "tests", "compat", "snippets"), "*.md"))
                 .Select(file => Path.GetRelativePath(root, file)).Order(StringComparer.Ordinal)];

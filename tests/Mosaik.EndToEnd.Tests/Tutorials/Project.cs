@@ -1,0 +1,79 @@
+using System.Reflection;
+using System.Runtime.InteropServices;
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp;
+
+namespace Mosaik.EndToEnd.Tests.Tutorials;
+
+/// <summary>
+/// What <c>dotnet new</c> makes and <c>dotnet run</c> builds. The compiler runs in this process, against the library beside the tests:
+/// a build for every step would take longer than all else.
+/// </summary>
+internal sealed class Project(string folder, bool isWeb)
+{
+    private static readonly string[] ConsoleUsings =
+        ["System", "System.Collections.Generic", "System.IO", "System.Linq", "System.Net.Http", "System.Threading", "System.Threading.Tasks"];
+
+    private static readonly string[] WebUsings =
+        ["Microsoft.AspNetCore.Builder", "Microsoft.AspNetCore.Http", "Microsoft.Extensions.DependencyInjection", "Microsoft.Extensions.Hosting"];
+
+    private static readonly string Runtime = RuntimeEnvironment.GetRuntimeDirectory();
+    private static readonly Lazy<MetadataReference[]> ConsoleFramework = new(static () => References(Runtime));
+    private static readonly Lazy<MetadataReference[]> WebFramework = new(static () => [.. ConsoleFramework.Value, .. References(WebRuntime())]);
+
+    private readonly Dictionary<string, string> _files = new(StringComparer.Ordinal);
+    private readonly List<string> _libraries = [];
+    private string? _built;
+    private int _builds;
+
+    public void Write(string name, string code) => (_files[name], _built) = (code, null);
+
+    /// <summary>Adds an assembly that lies beside the tests, and those there that it needs.</summary>
+    public void Refer(string assembly)
+    {
+        var path = Path.Combine(AppContext.BaseDirectory, assembly + ".dll");
+        if (!File.Exists(path) || _libraries.Contains(path))
+            return;
+        _libraries.Add(path);
+        foreach (var needed in Assembly.LoadFrom(path).GetReferencedAssemblies())
+            Refer(needed.Name!); // a reference has one
+    }
+
+    /// <summary>Compiles it, without a warning, unless nothing has changed.</summary>
+    /// <returns>The path of the program.</returns>
+    public string Build()
+    {
+        if (_built is not null)
+            return _built;
+        var output = Directory.CreateDirectory(Path.Combine(folder, $"build-{++_builds}")).FullName;
+        var framework = (isWeb ? WebFramework : ConsoleFramework).Value;
+        var own = _libraries.FindAll(library => !Array.Exists(framework, f => Path.GetFileName(f.Display) == Path.GetFileName(library)));
+        var usings = string.Concat(ConsoleUsings.Concat(isWeb ? WebUsings : []).Select(static name => $"global using {name};"));
+        var compilation = CSharpCompilation.Create(
+            "program",
+            [CSharpSyntaxTree.ParseText(usings), .. _files.Select(static file => CSharpSyntaxTree.ParseText(file.Value, path: file.Key))],
+            [.. framework, .. own.Select(static library => MetadataReference.CreateFromFile(library))],
+            new CSharpCompilationOptions(OutputKind.ConsoleApplication, nullableContextOptions: NullableContextOptions.Enable));
+        var program = Path.Combine(output, "program.dll");
+        var problems = compilation.Emit(program).Diagnostics.Where(static d => d.Severity >= DiagnosticSeverity.Warning).ToArray();
+        Assert.True(problems.Length == 0, string.Join<Diagnostic>('\n', problems));
+        foreach (var library in own)
+            File.Copy(library, Path.Combine(output, Path.GetFileName(library)));
+        File.WriteAllText(
+            Path.Combine(output, "program.runtimeconfig.json"),
+            $$"""{ "runtimeOptions": { "framework": { "name": "Microsoft.{{(isWeb ? "AspNetCore" : "NETCore")}}.App", "version": "{{Environment.Version.Major}}.0.0" } } }""");
+        return _built = program;
+    }
+
+    private static string WebRuntime() =>
+        Directory.GetDirectories(Path.Combine(Runtime, "..", "..", "Microsoft.AspNetCore.App"), $"{Environment.Version.Major}.*").Order(StringComparer.Ordinal).Last();
+
+    private static MetadataReference[] References(string directory) =>
+        [.. Directory.GetFiles(directory, "*.dll").Where(IsManaged).Select(static file => MetadataReference.CreateFromFile(file))];
+
+    private static bool IsManaged(string file)
+    {
+        using var reader = new System.Reflection.PortableExecutable.PEReader(File.OpenRead(file));
+        return reader.HasMetadata;
+    }
+}

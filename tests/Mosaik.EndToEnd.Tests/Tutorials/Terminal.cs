@@ -1,0 +1,83 @@
+using System.Diagnostics;
+using System.Text.RegularExpressions;
+using System.Threading.Channels;
+
+namespace Mosaik.EndToEnd.Tests.Tutorials;
+
+/// <summary>A program as its user sees it: one screen for stdout and stderr, and a keyboard.</summary>
+internal sealed class Terminal : IAsyncDisposable
+{
+    private readonly Process _process;
+    private readonly Channel<string> _unread = Channel.CreateUnbounded<string>();
+    private readonly List<string> _read = [];
+    private readonly Task _screen;
+
+    public Terminal(string[] command, IEnumerable<KeyValuePair<string, string>> environment)
+    {
+        var start = new ProcessStartInfo(command[0], command[1..])
+        {
+            RedirectStandardInput = true,
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
+        foreach (var (name, value) in environment)
+            start.Environment[name] = value;
+        _process = Process.Start(start) ?? throw new InvalidOperationException($"cannot start {command[0]}");
+        _screen = ShowAsync(_process.StandardOutput, _process.StandardError);
+    }
+
+    public int Id => _process.Id;
+
+    /// <summary>Reads on until a line matches.</summary>
+    public async Task<Match> ExpectAsync(Regex line)
+    {
+        using var patience = new CancellationTokenSource(BusyMachine.Patience);
+        try
+        {
+            await foreach (var text in _unread.Reader.ReadAllAsync(patience.Token))
+            {
+                _read.Add(text);
+                if (line.Match(text) is { Success: true } match)
+                    return match;
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // Told below, like the end of the program.
+        }
+
+        throw new InvalidOperationException($"No line is {line}. The screen has:\n{string.Join('\n', _read.TakeLast(30))}");
+    }
+
+    public async Task TypeAsync(string line)
+    {
+        await _process.StandardInput.WriteAsync(line + "\n");
+        await _process.StandardInput.FlushAsync();
+    }
+
+    /// <summary>Waits until the program has ended by itself, and well.</summary>
+    public async Task EndedAsync()
+    {
+        await _process.WaitForExitAsync().WaitAsync(BusyMachine.Patience);
+        Assert.Equal(0, _process.ExitCode);
+    }
+
+    /// <summary>Kills it, unless it has ended.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        _process.Kill();
+        await _process.WaitForExitAsync();
+        await _screen;
+        _process.Dispose();
+    }
+
+    private async Task ShowAsync(params StreamReader[] outputs)
+    {
+        await Task.WhenAll(outputs.Select(async output =>
+        {
+            while (await output.ReadLineAsync() is { } line)
+                _unread.Writer.TryWrite(line);
+        }));
+        _unread.Writer.Complete();
+    }
+}
