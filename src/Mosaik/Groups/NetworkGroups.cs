@@ -213,7 +213,7 @@ public sealed class NetworkGroups
                 $"is {sync?.GetType().Name ?? "null"}; groups catch up by {nameof(LogReplaySync)} or {nameof(SnapshotSync)}");
         _names.Resolve(machine.GetType());
         var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
-        var id = GroupIdentity.IdOf(key, options.Consensus, signature, sync.Signature, options.Tickets, options.Safety);
+        var id = GroupIdentity.IdOf(key, options.Consensus, signature, TransferStore.SignatureOf(machine, sync), options.Tickets, options.Safety);
         lock (_lock)
         {
             if (_stopped)
@@ -284,7 +284,7 @@ public sealed class NetworkGroups
     {
         (adapter.GroupId, adapter.NetworkId) = (id, Context.NetworkId);
         var scheme = sync is SnapshotSync snapshots
-            ? new StateScheme(adapter.CreateStore(Context.Logger))
+            ? new StateScheme(TransferStore.Of(machine, adapter, Context))
             {
                 TailEntries = snapshots.RetainedCommands,
                 TailBytes = snapshots.RetainedBytes,

@@ -9,7 +9,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// <para><b>Compare</b>: the leader says whether it has the last committed entry of this node and everything behind it. Then the
 /// entries behind it are <b>fetched</b> from the leader, one request at a time; what is the same is kept, because the leader may
 /// count on it. Otherwise a member is <b>asked</b> for its state, preferably not the leader; the leader <b>confirms</b> the
-/// entry that state stands on, the pieces are <b>received</b> and loaded, and the entries behind it are fetched.</para>
+/// entry that state stands on, the pieces are <b>received</b> and loaded, and the entries behind it are fetched. A machine that
+/// moves its state by itself gets it for those pieces, which is <b>awaited</b> before loading.</para>
 /// <para>Whatever is not answered in time starts again at the comparison, with another member where there is one.</para>
 /// </remarks>
 internal sealed class StateCatchUp : ISyncCatchUp
@@ -21,6 +22,7 @@ internal sealed class StateCatchUp : ISyncCatchUp
     // For all of an answer, on a slow link too. Who is gone is noticed by the end of the bond.
     private static readonly TimeSpan AnswerTime = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly ISyncHost _host;
     private readonly IStateStore _store;
@@ -36,6 +38,7 @@ internal sealed class StateCatchUp : ISyncCatchUp
     private int _largest;
     private PeerId _source;
     private StateMessage.Offer? _offer;
+    private IStateFetch? _fetch;
     private bool _isMalformed;
 
     // The last entry that the leader's log can share with the own one, if the leader has said that not all of it is there.
@@ -57,6 +60,7 @@ internal sealed class StateCatchUp : ISyncCatchUp
         Asking,
         Confirming,
         Receiving,
+        Awaiting,
         Done,
     }
 
@@ -84,7 +88,9 @@ internal sealed class StateCatchUp : ISyncCatchUp
     {
         if (_phase == Phase.Done || now < _deadline)
             return;
-        if (_phase is Phase.Asking or Phase.Receiving)
+        if (_phase == Phase.Awaiting && TryAwait(now))
+            return;
+        if (_phase is Phase.Asking or Phase.Receiving or Phase.Awaiting)
             _refused.Add(_source);
         Compare();
     }
@@ -199,8 +205,29 @@ internal sealed class StateCatchUp : ISyncCatchUp
             return;
         }
 
+        if (_store is IFetchingStore fetching)
+            (_fetch, _phase, _deadline) = (fetching.Fetch(_source, _pieces), Phase.Awaiting, _host.Now + LookInterval);
+        else
+            Load(_pieces);
+    }
+
+    /// <summary>False when the machine has not got the state, and will not.</summary>
+    private bool TryAwait(TimeSpan now)
+    {
+        var progress = _fetch!.Look(out var pieces); // the phase follows a fetch
+        if (progress == FetchProgress.Done)
+            Load(pieces);
+        else
+            _deadline = now + LookInterval;
+
+        // Only a message can end a bond: the leader's next answer does, if what it had sent may not stand in the log.
+        return progress != FetchProgress.Failed && !_isMalformed;
+    }
+
+    private void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+    {
         var offer = _offer!; // the phase follows an offer
-        _store.Load(_pieces);
+        _store.Load(pieces);
         _pieces.Clear();
         _host.Install(_leader, offer.Anchor, offer.Lineage, offer.Roster, _shared);
         Fetch(offer.Anchor.Index.Value + 1);

@@ -108,7 +108,8 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
             return;
         }
 
-        _transfers.Add(sender.Peer, new Transfer(id, store.Save()) { Until = host.Now + LongestPause });
+        var state = store is IFetchingStore fetching ? fetching.Offer() : store.Save();
+        _transfers.Add(sender.Peer, new Transfer(id, state) { Until = host.Now + LongestPause });
         Send(sender, new StateMessage.Offer(id, host.Committed, host.CommittedRosterEntry, host.LineageToSend));
     }
 

@@ -1,0 +1,152 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver;
+
+/// <summary>Gives other members the offer of a user's machine in place of its pieces, and has the machine fetch theirs.</summary>
+/// <param name="machine">It stays the same one: only groups that keep their history rebuild theirs.</param>
+/// <param name="withCalls">Puts what the group itself saves in front of a machine's pieces.</param>
+/// <param name="whole">Saves and loads the state itself.</param>
+/// <param name="node">Clock, scheduler, and the end of all fetches.</param>
+/// <param name="logger">Hears of what fails.</param>
+/// <param name="group">For the log.</param>
+internal sealed partial class TransferStore(
+    IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withCalls, IStateStore whole, LinkContext node, ILogger logger, GroupId group)
+    : IFetchingStore
+{
+    /// <summary>A catch-up ends without a word, when its leader changes or its group is left: then nobody looks any more.</summary>
+    private static readonly TimeSpan Unwatched = TimeSpan.FromSeconds(10);
+
+    private StateFetch? _last;
+
+    /// <summary>The store of a machine with snapshots, whichever way its state travels.</summary>
+    public static IStateStore Of<TCommand, TQuery, TResult>(object machine, GroupMachine<TCommand, TQuery, TResult> adapter, GroupsContext context)
+    {
+        var whole = adapter.CreateStore(context.Logger);
+        return machine is not IStateTransfer fetcher ? whole : new TransferStore(
+            fetcher,
+            pieces => adapter.Once?.With(pieces) ?? pieces,
+            whole,
+            context.Discovery.Driver.Node.Links,
+            context.Logger,
+            adapter.GroupId);
+    }
+
+    /// <summary>What a machine's way of catching up gives to the id of its group.</summary>
+    /// <exception cref="MosaikConfigurationException">The machine would never be asked to fetch.</exception>
+    public static UniqueId SignatureOf(object machine, IStateSync sync) =>
+        machine is not IStateTransfer ? sync.Signature
+        : sync is SnapshotSync ? sync.Signature.Derive("state transfer")
+        : throw new MosaikConfigurationException(
+            "StateSync", $"has to be {nameof(SnapshotSync)}, because {machine.GetType().Name} is {nameof(IStateTransfer)}");
+
+    /// <inheritdoc/>
+    public ISavedState Save() => whole.Save();
+
+    /// <inheritdoc/>
+    public ISavedState Offer() => new MachineStore(() => withCalls(new Offered(machine)), logger, group).Save();
+
+    /// <inheritdoc/>
+    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => whole.Load(pieces);
+
+    /// <inheritdoc/>
+    public IStateFetch Fetch(PeerId source, IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+    {
+        _last?.Abandon();
+        var fetch = new StateFetch(node);
+        ReadOnlyMemory<byte>[] offer = [.. pieces];
+        node.Scheduler.Post(() => RunAsync(fetch, source, offer));
+        return _last = fetch;
+    }
+
+    [LoggerMessage(4090, LogLevel.Warning, "Group {Group:S}: the machine has not fetched the state that {Peer:S} had offered; another member is asked.")]
+    private static partial void NotFetched(ILogger logger, Exception error, GroupId group, PeerId peer);
+
+    private async Task RunAsync(StateFetch fetch, PeerId source, ReadOnlyMemory<byte>[] pieces)
+    {
+        IReadOnlyList<ReadOnlyMemory<byte>>? state = null;
+        using var unwanted = CancellationTokenSource.CreateLinkedTokenSource(node.Termination);
+        var watch = fetch.WatchAsync(unwanted);
+        try
+        {
+            if (pieces.Length == 0)
+                throw new MosaikDecodeException("a state without an offer", 0);
+            var fetched = await Deadline.RunAsync<IReadOnlyList<ReadOnlyMemory<byte>>>(
+                node.TimeProvider,
+                machine.FetchTimeout,
+                "Fetching a state",
+                source,
+                token => new(machine.FetchAsync(source, pieces[^1], token).WaitAsync(token)),
+                unwanted.Token).ConfigureAwait(false);
+            state = [.. pieces[..^1], .. fetched];
+        }
+        catch (Exception error)
+        {
+            if (!unwanted.IsCancellationRequested)
+                NotFetched(logger, error, group, source);
+        }
+
+        fetch.End(state);
+        try
+        {
+            await watch.ConfigureAwait(false);
+        }
+        catch (AggregateException error)
+        {
+            NotFetched(logger, error, group, source); // a callback of the token has thrown
+        }
+    }
+
+    private sealed class Offered(IStateTransfer machine) : ISnapshotable
+    {
+        public IEnumerable<ReadOnlyMemory<byte>> Save() => [machine.Offer()];
+
+        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => machine.Load(pieces);
+    }
+
+    private sealed class StateFetch(LinkContext node) : IStateFetch
+    {
+        private readonly Signal _looked = new(node.Scheduler, node.TimeProvider);
+        private volatile IReadOnlyList<ReadOnlyMemory<byte>>? _state;
+        private volatile bool _hasEnded, _isAbandoned;
+
+        public FetchProgress Look(out IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+        {
+            _looked.Set();
+            pieces = [];
+            if (!_hasEnded)
+                return FetchProgress.Running;
+            var state = _state;
+            Abandon();
+            if (state is null)
+                return FetchProgress.Failed;
+            pieces = state;
+            return FetchProgress.Done;
+        }
+
+        public void End(IReadOnlyList<ReadOnlyMemory<byte>>? state)
+        {
+            _state = state;
+            _hasEnded = true;
+        }
+
+        public void Abandon()
+        {
+            _isAbandoned = true;
+            _looked.Set();
+        }
+
+        /// <summary>Cancels the fetch when it is not wanted any more, and lets go of a state that was not taken.</summary>
+        public async Task WatchAsync(CancellationTokenSource unwanted)
+        {
+            while (!_isAbandoned && await _looked.WaitAsync(Unwatched).ConfigureAwait(false))
+                continue;
+            _state = null;
+            unwanted.Cancel();
+        }
+    }
+}
