@@ -43,6 +43,8 @@ public sealed class JwtRenewalTests
         await w.DelayAsync(61);
         Assert.Equal((0, 0), (producer.Consumers.Count, first.Bonds.Count));
         Assert.Equal(CloseCode.NotAllowed, (await link.Closed).Code);
+        foreach (var id in new[] { 1302, 3030 })
+            Assert.Contains(w.Log.Lines, line => line.Id == id && line.Text.Contains("has expired at"));
         Assert.Contains("has expired at", w.Client.Discovery.Me.Entry.ExplainTickets([members], w.World.Time.GetUtcNow()));
     });
 
@@ -82,6 +84,7 @@ public sealed class JwtRenewalTests
         await written.SetAsync("a", 1);
         await w.DelayAsync(20);
         Assert.Empty(read);
+        Assert.Contains(w.Log.Lines, static line => line.Id == 4091 && line.Text.EndsWith("there is no ticket for JwtValidator.", StringComparison.Ordinal));
         w.Client.Discovery.AddTicket(issuer.Issue(w.Client.Local.Id));
         await read.When.Online();
         Assert.Equal(1, read["a"]);

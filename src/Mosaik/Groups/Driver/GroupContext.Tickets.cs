@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Networking.Driver;
 using Mosaik.Waiting;
@@ -18,7 +19,18 @@ internal sealed partial class GroupContext
             return true;
         try
         {
-            return entry.ValidateTickets(Options.Tickets, TimeProvider.GetUtcNow(), out expires);
+            var now = TimeProvider.GetUtcNow();
+            if (entry.ValidateTickets(Options.Tickets, now, out expires))
+                return true;
+            var isOwn = entry.Id == LocalId;
+            if (Logger.IsEnabled(LogLevel.Information) && LogLimiter.TryPass(isOwn ? "own tickets" : "tickets of a peer", out _)
+                && entry.ExplainTickets(Options.Tickets, now) is { } reason)
+            {
+                var who = isOwn ? "this node" : entry.Id.ToString("S", null);
+                GroupsLog.TicketRefused(Logger, GroupId, who, reason);
+            }
+
+            return false;
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

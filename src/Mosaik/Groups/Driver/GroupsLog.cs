@@ -50,6 +50,9 @@ internal static partial class GroupsLog
         "messages suppressed).")]
     public static partial void InvalidEntries(ILogger logger, GroupId group, PeerId peer, int count, int suppressed);
 
+    [LoggerMessage(4091, LogLevel.Information, "Group {Group:S}: {Who} is refused: {Reason}.")]
+    public static partial void TicketRefused(ILogger logger, GroupId group, string who, string reason);
+
     [LoggerMessage(4019, LogLevel.Warning, "Group {Group:S}: the ticket validators failed for {Peer:S}, which counts as no.")]
     public static partial void ValidatorFailed(ILogger logger, Exception error, GroupId group, PeerId peer);
 

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 
 namespace Mosaik.Streams.Driver;
@@ -44,8 +45,7 @@ internal sealed class PeerRules
         var allowed = false;
         try
         {
-            allowed = _predicate?.Invoke(peer) != false
-                && entry.ValidateTickets(_tickets, _context.TimeProvider.GetUtcNow(), out expiration);
+            allowed = _predicate?.Invoke(peer) != false && HasTickets(entry, out expiration);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
@@ -54,5 +54,16 @@ internal sealed class PeerRules
         }
 
         return new PeerVerdict(allowed, peer.RttWasRead, allowed ? expiration : Expiration.Never);
+    }
+
+    private bool HasTickets(PeerEntry entry, out Expiration expiration)
+    {
+        var now = _context.TimeProvider.GetUtcNow();
+        if (entry.ValidateTickets(_tickets, now, out expiration))
+            return true;
+        if (_context.Logger.IsEnabled(LogLevel.Information) && _context.LogLimiter.TryPass(nameof(HasTickets), out _)
+            && entry.ExplainTickets(_tickets, now) is { } reason)
+            StreamsLog.TicketRefused(_context.Logger, _stream, entry.Id, reason);
+        return false;
     }
 }

@@ -21,6 +21,9 @@ internal static partial class StreamsLog
     public static partial void ConsumerRefused(
         ILogger logger, string stream, PeerId peer, CloseCode reason, int suppressed);
 
+    [LoggerMessage(3030, LogLevel.Information, "Stream {Stream}: {Peer:S} is refused: {Reason}.")]
+    public static partial void TicketRefused(ILogger logger, string stream, PeerId peer, string reason);
+
     [LoggerMessage(3005, LogLevel.Warning, "Stream {Stream}: the predicate failed for {Peer:S}, which counts as no.")]
     public static partial void PredicateFailed(ILogger logger, string stream, PeerId peer, Exception error);
 
