@@ -35,4 +35,12 @@ public sealed record GroupFigures
 
     /// <summary>How many items the collection has on this node; null for other groups.</summary>
     public long? Items { get; init; }
+
+    /// <summary>
+    /// Why too few voters are there to elect a leader, as a clause for people. Null when there are enough, or the node does not tell.
+    /// </summary>
+    public string? MissingVoters { get; init; }
+
+    /// <summary>Null where it has neither voters nor a folder, or the node does not tell.</summary>
+    internal KeepingFigures? Keeping { get; init; }
 }

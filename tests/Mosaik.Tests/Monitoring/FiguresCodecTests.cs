@@ -55,6 +55,22 @@ public sealed class FiguresCodecTests
     }
 
     [Fact]
+    public void Voters_and_disks_follow_what_earlier_versions_read_and_damaged_ones_stay_harmless()
+    {
+        GroupFigures[] groups =
+        [
+            Example.Groups[0] with { Keeping = new KeepingFigures([Peer], new DiskTotals(4096, 3, TimeSpan.FromMicroseconds(900))) },
+            Example.Groups[1] with { MissingVoters = "2 of 3 voters have lost their memory, so the group cannot go on by itself" },
+        ];
+        var bytes = FiguresCodec.Encode(Example with { Groups = groups });
+        Assert.True(bytes.AsSpan().StartsWith(FiguresCodec.Encode(Example)));
+        Assert.True(FiguresCodec.TryDecode(bytes, Peer, out var read));
+        Assert.Equal(groups, read.Groups);
+        foreach (var damaged in Mutator.Mutate(bytes, 20_000, seed: 7))
+            Assert.True(!FiguresCodec.TryDecode(damaged, Peer, out read) || read.Groups.All(g => g.MissingVoters?.Any(char.IsControl) != true));
+    }
+
+    [Fact]
     public void A_later_version_may_add_to_it()
     {
         Assert.True(FiguresCodec.TryDecode([.. FiguresCodec.Encode(Example), 1, 2, 3], Peer, out var read));

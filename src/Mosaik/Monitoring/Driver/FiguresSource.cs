@@ -2,6 +2,7 @@ using System.Reflection;
 using Mosaik.Collections;
 using Mosaik.Discovery;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.Telling;
 using Mosaik.Primitives;
 using Mosaik.Streams;
 
@@ -62,6 +63,10 @@ internal sealed class FiguresSource(
             Bonds = group.Bonds.Count,
             Store = collection?.Store,
             Items = collection?.Items,
+            MissingVoters = AttendanceText.Of(status.Core),
+            Keeping = status.Voters.Count > 0 || group.Disk is not null
+                ? new KeepingFigures([.. status.Voters.Select(static voter => voter.PeerId)], group.Disk)
+                : null,
         };
     }
 

@@ -43,6 +43,7 @@ internal static class FiguresCodec
             writer.WriteUInt32((uint)(figures.Omitted
                 + Math.Max(0, figures.Streams.Count - MaxListed) + Math.Max(0, figures.Groups.Count - MaxListed)));
             BondsCodec.Write(ref writer, figures);
+            KeepingCodec.Write(ref writer, figures);
             return writer.Written.ToArray();
         }
         finally
@@ -75,7 +76,8 @@ internal static class FiguresCodec
                 return false;
         }
 
-        if (!reader.TryReadUInt32(out var omitted) || !BondsCodec.TryRead(ref reader, groups, out var bonds))
+        if (!reader.TryReadUInt32(out var omitted) || !BondsCodec.TryRead(ref reader, groups, out var bonds)
+            || !KeepingCodec.TryRead(ref reader, groups))
             return false;
         figures = new NodeFigures
         {
@@ -188,10 +190,13 @@ internal static class FiguresCodec
         return isRead;
     }
 
-    private static bool TryReadName(ref PostcardReader reader, out string name)
+    private static bool TryReadName(ref PostcardReader reader, out string name) => TryReadText(ref reader, MaxName, out name);
+
+    /// <summary>A text that can be shown as it is.</summary>
+    public static bool TryReadText(ref PostcardReader reader, int longest, out string name)
     {
         name = "";
-        if (!reader.TryReadString(out var text) || text.Length > MaxName)
+        if (!reader.TryReadString(out var text) || text.Length > longest)
             return false;
         name = string.Create(text.Length, text, static (span, text) =>
         {
