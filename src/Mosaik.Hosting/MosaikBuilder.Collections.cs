@@ -66,18 +66,25 @@ public sealed partial class MosaikBuilder
             starter => open(starter.Network.Collections, StoreId.From(name), OptionsOf(starter, name, configure)),
             static (part, find) => part with
             {
-                Obstacle = provider => find(provider).When.Online().IsMet ? null : "is catching up, or has no leader",
+                Obstacle = provider => find(provider) switch
+                {
+                    { Completion: { IsCompleted: true } end } => ObstacleText.OfEnded(end),
+                    var collection when collection.When.Online().IsMet => null,
+                    var collection => ObstacleText.OfMissing(collection.MissingVoters) ?? "is catching up, or has no leader",
+                },
             });
 
     private static CollectionOptions OptionsOf(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
     {
         var section = starter.Section.Section("Collections").Section(name);
-        section.Expect("Secret", "Safety");
+        section.Expect("Secret", "Safety", "Stored", "MayFound");
         var options = new CollectionOptions();
         options = options with
         {
             Secret = section.Value("Secret", static text => (UniqueId?)UniqueId.From(SettingText.Read(text)), null),
             Safety = section.Value("Safety", SafetyText.Parse, options.Safety),
+            IsStored = IsStored(starter, section),
+            MayFound = section.Value("MayFound", SwitchText.Parse, options.MayFound),
         };
         return configure?.Invoke(options) ?? options;
     }

@@ -9,7 +9,8 @@ public sealed partial class MosaikBuilder
 {
     /// <summary>
     /// Adds a replica of a state machine, injected as <see cref="Group{TCommand, TQuery, TResult}"/>. Its key and how safe it is are
-    /// the settings <c>Mosaik:Groups:NAME:Key</c> and <c>Safety</c> (<c>Available</c>, <c>Majority:3</c>).
+    /// the settings <c>Mosaik:Groups:NAME:Key</c> and <c>Safety</c> (<c>Available</c>, <c>Majority:3</c>); with <c>Mosaik:DataDirectory</c> it is
+    /// kept on disk.
     /// </summary>
     /// <param name="name">Names the group in this program and its settings; other nodes do not see it.</param>
     /// <param name="machine">Makes the machine in its initial state; called again when the state is rebuilt.</param>
@@ -61,9 +62,9 @@ public sealed partial class MosaikBuilder
         {
             Obstacle = provider => find(provider) is not { IsOnline: false } group ? null : group.State switch
             {
-                GroupState.Terminated => "has ended on this node",
+                GroupState.Terminated => ObstacleText.OfEnded(group.Completion),
                 GroupState.Diverged => "has a state that cannot be rebuilt after a partition",
-                _ => group.Leader is null ? "has no leader" : "is catching up",
+                _ => ObstacleText.OfMissing(group.MissingVoters) ?? (group.Leader is null ? "has no leader" : "is catching up"),
             },
             Lead = provider => new GroupLead(find(provider).When, find(provider).StepDownAsync),
         };
@@ -75,15 +76,28 @@ public sealed partial class MosaikBuilder
 
     private static GroupOptions OptionsOf(NodeStarter starter, string name, Func<GroupOptions, GroupOptions>? configure)
     {
-        var options = new GroupOptions();
-        options = options with { Safety = SectionOf(starter, name).Value("Safety", SafetyText.Parse, options.Safety) };
+        var (section, options) = (SectionOf(starter, name), new GroupOptions());
+        options = options with
+        {
+            Safety = section.Value("Safety", SafetyText.Parse, options.Safety),
+            IsStored = IsStored(starter, section),
+            MayFound = section.Value("MayFound", SwitchText.Parse, options.MayFound),
+        };
         return configure?.Invoke(options) ?? options;
+    }
+
+    private static bool? IsStored(NodeStarter starter, SettingsSection section)
+    {
+        var isStored = section.Value("Stored", static text => (bool?)SwitchText.Parse(text), null);
+        return isStored == true && starter.Options is { DataDirectory: null }
+            ? throw section.Wrong("Stored", $"is true, so {RootSection}:DataDirectory has to be set")
+            : isStored;
     }
 
     private static SettingsSection SectionOf(NodeStarter starter, string name)
     {
         var section = starter.Section.Section("Groups").Section(name);
-        section.Expect("Key", "Safety");
+        section.Expect("Key", "Safety", "Stored", "MayFound");
         return section;
     }
 }

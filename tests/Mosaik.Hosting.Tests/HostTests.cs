@@ -61,7 +61,7 @@ public sealed class HostTests
         await host.StartAsync(TestContext.Current.CancellationToken);
         var lonely = await Hosts.CheckAsync(host, "ready");
         Assert.Equal(HealthStatus.Unhealthy, lonely.Status);
-        Assert.Equal("The group \"counter\" has no leader.", lonely.Entries["mosaik-ready"].Description);
+        Assert.StartsWith("The group \"counter\" has no leader", lonely.Entries["mosaik-ready"].Description, StringComparison.Ordinal);
         Assert.Equal(HealthStatus.Healthy, (await Hosts.CheckAsync(host, "live")).Status);
 
         using var other = Hosts.Build(

@@ -27,6 +27,11 @@ public sealed class SettingsTests
     [InlineData("Network:Name=x", "Mosaik:Network is a list or an object")]
     [InlineData("Groups:counter:Safety=Majority", "Mosaik:Groups:counter:Safety cannot be read: \"Majority\" is neither Available nor Majority:N")]
     [InlineData("Groups:counter:Safety=Majority:0", "Mosaik:Groups:counter:Safety cannot be read: \"Majority:0\" is neither Available nor Majority:N")]
+    [InlineData("Groups:counter:Safety=Majority:3:2", "Mosaik:Groups:counter:Safety cannot be read: \"Majority:3:2\" has fewer members than voters")]
+    [InlineData("Groups:counter:Safety=Strict:", "Mosaik:Groups:counter:Safety cannot be read: \"Strict:\" is neither")]
+    [InlineData("Groups:counter:Safety=Strict:shop-1", "Mosaik:Groups:counter:Safety cannot be read: voter 1 of Strict is no peer id")]
+    [InlineData("Groups:counter:Stored=true", "Mosaik:Groups:counter:Stored is true, so Mosaik:DataDirectory has to be set")]
+    [InlineData("DataDirectory=\"/data\"", "Mosaik:DataDirectory cannot be read: The path is enclosed in quotation marks")]
     [InlineData("Groups:counter:Size=3", "Mosaik:Groups:counter:Size is not a setting; here are Key, Safety")]
     public async Task A_wrong_setting_ends_the_start_and_is_named(string setting, string problem)
     {

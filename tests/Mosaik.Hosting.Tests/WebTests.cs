@@ -55,7 +55,7 @@ public sealed class WebTests
         using var ready = await app.GetTestClient().GetAsync("/ready");
 
         Assert.Equal(HttpStatusCode.ServiceUnavailable, ready.StatusCode);
-        Assert.Equal("Unhealthy: The group \"counter\" has no leader.", await ready.Content.ReadAsStringAsync());
+        Assert.StartsWith("Unhealthy: The group \"counter\" has no leader", await ready.Content.ReadAsStringAsync(), StringComparison.Ordinal);
         Assert.Equal("Healthy", await app.GetTestClient().GetStringAsync("/live"));
         Assert.DoesNotContain(_lines.Alarms, static line => line.Contains("Health check", StringComparison.Ordinal));
     }

@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
@@ -78,6 +79,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
         var options = new NetworkOptions
         {
             SecretKey = settings.Secret,
+            DataDirectory = DataDirectoryOf(settings),
             BindAddresses = settings.Listen,
             Peers = settings.Peers,
             OnlineTimeout = TimeSpan.Zero, // the host waits for no relay: the health checks say what is missing
@@ -97,6 +99,19 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
         };
         Options = plan.Configure(options);
         return await Network.StartAsync(name, Options, _end.Token).ConfigureAwait(false);
+    }
+
+    /// <summary>Further nodes lie inside the host's directory, unless they name their own. The current directory of a service is anywhere.</summary>
+    private string? DataDirectoryOf(NodeSettings settings)
+    {
+        var path = settings.DataDirectory;
+        if (path is null && plan.Key is { } key && new SettingsSection(provider.GetService<IConfiguration>(), MosaikBuilder.RootSection)
+            .Value<string?>(nameof(settings.DataDirectory), PathText.Read, null) is { } shared)
+        {
+            path = Path.Combine(shared, "networks", Uri.EscapeDataString(key));
+        }
+
+        return path is null ? null : Path.Combine(provider.GetService<IHostEnvironment>()?.ContentRootPath ?? "", path);
     }
 
     /// <summary>

@@ -8,7 +8,7 @@ namespace Mosaik.Hosting.Settings;
 /// <summary>What the configuration says about a node.</summary>
 internal sealed record NodeSettings
 {
-    private const string Names = "Network, Secret, Listen, Peers, Mdns, DhtNodes, Relays, RelayToken, RelayOnly, Tags, ShutdownTimeout, MaxDatagramSize, Groups, Collections, Networks";
+    private const string Names = "Network, Secret, Listen, Peers, Mdns, DhtNodes, Relays, RelayToken, RelayOnly, Tags, ShutdownTimeout, MaxDatagramSize, DataDirectory, Groups, Collections, Networks";
 
     /// <summary>The network's name; null = not set.</summary>
     public string? Network { get; init; }
@@ -46,6 +46,9 @@ internal sealed record NodeSettings
     /// <summary>Bytes of the largest datagram; null = the default.</summary>
     public int? MaxDatagramSize { get; init; }
 
+    /// <summary>Where identity, groups and collections are kept; null = in memory.</summary>
+    public string? DataDirectory { get; init; }
+
     /// <summary>Reads and checks the section.</summary>
     /// <exception cref="MosaikConfigurationException">Names the key and what is wrong with it.</exception>
     public static NodeSettings Read(SettingsSection section)
@@ -65,6 +68,7 @@ internal sealed record NodeSettings
             RelayOnly = section.Value(nameof(RelayOnly), SwitchText.Parse, false),
             Tags = section.List(nameof(Tags), static text => Tag.From(SettingText.Read(text))),
             ShutdownTimeout = section.Value(nameof(ShutdownTimeout), static text => (TimeSpan?)DurationText.Parse(text), null),
+            DataDirectory = section.Value<string?>(nameof(DataDirectory), PathText.Read, null),
             MaxDatagramSize = section.Value(nameof(MaxDatagramSize), static text => (int?)int.Parse(text, CultureInfo.InvariantCulture), null),
         };
     }

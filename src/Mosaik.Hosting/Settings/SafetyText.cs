@@ -1,23 +1,34 @@
 using System.Globalization;
 using Mosaik.Groups;
+using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Settings;
 
 /// <summary>How safe a group or collection is, as settings and the command line say it.</summary>
 internal static class SafetyText
 {
-    /// <summary>Reads <c>Available</c> or <c>Majority:3</c>.</summary>
+    /// <summary>Reads <c>Available</c>, <c>Majority:3</c>, <c>Majority:3:10</c> or <c>Strict:ID,ID</c>.</summary>
     public static Safety Parse(string text)
     {
         var parts = text.Split(':', StringSplitOptions.TrimEntries);
-        if (parts is [var single] && single.Equals("available", StringComparison.OrdinalIgnoreCase))
-            return Safety.Available;
-        if (parts is [var name, var size] && name.Equals("majority", StringComparison.OrdinalIgnoreCase)
-            && int.TryParse(size, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0)
+        return (parts[0].ToLowerInvariant(), parts[1..]) switch
         {
-            return Safety.Majority(count);
-        }
-
-        throw new FormatException($"\"{text}\" is neither Available nor Majority:N, where N is the number of replicas");
+            ("available", []) => Safety.Available,
+            ("majority", [var size]) when CountOf(size) is { } voters => Safety.Majority(voters),
+            ("majority", [var size, var all]) when CountOf(size) is { } voters && CountOf(all) is { } members => members >= voters
+                ? Safety.Majority(voters, members)
+                : throw new FormatException($"\"{text}\" has fewer members than voters; write Majority:VOTERS:MEMBERS"),
+            ("strict", [var ids]) when ListText.Split(ids).Any() => Safety.Strict(ListText.Split(ids).Select(VoterOf)),
+            _ => throw new FormatException(
+                $"\"{text}\" is neither Available nor Majority:N, where N is the number of voters, Majority:N:MEMBERS or Strict:ID,ID"),
+        };
     }
+
+    private static int? CountOf(string text) =>
+        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0 ? count : null;
+
+    // The text is not shown: it may be the secret instead of its id.
+    private static PeerId VoterOf(string text, int index) => PeerId.TryParse(text, provider: null, out var voter)
+        ? voter
+        : throw new FormatException($"voter {index + 1} of Strict is no peer id; 'mosaik id --secret TEXT' prints that of a secret");
 }

@@ -1,0 +1,15 @@
+namespace Mosaik.Hosting.Settings;
+
+/// <summary>A directory, as settings and the command line say it.</summary>
+internal static class PathText
+{
+    /// <exception cref="FormatException">It cannot be meant: data would be kept where nobody looks for it.</exception>
+    public static string Read(string text) => text switch
+    {
+        _ when string.IsNullOrWhiteSpace(text) => throw new FormatException("The path is empty."),
+        ['"', .., '"'] or ['\'', .., '\''] => throw new FormatException("The path is enclosed in quotation marks, which would be a part of it."),
+        ['~'] or ['~', '/' or '\\', ..] => throw new FormatException("Only a shell knows what ~ is: write the whole path."),
+        _ when text.Any(char.IsControl) => throw new FormatException("The path has a control character."),
+        _ => text,
+    };
+}

@@ -1,0 +1,88 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Mosaik.Collections;
+using Mosaik.Groups;
+using Mosaik.Primitives;
+
+namespace Mosaik.Hosting.Tests;
+
+public sealed class DataTests : IDisposable
+{
+    private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("mosaik-hosting-");
+
+    public void Dispose() => _data.Delete(recursive: true);
+
+    [Fact]
+    public async Task A_group_outlives_its_host_and_readiness_says_when_its_folder_cannot_be_used()
+    {
+        for (var run = 1; run <= 2; run++)
+        {
+            var host = Build();
+            await host.StartAsync();
+            var group = host.Services.GetRequiredService<Group<int, Unit, int, int>>();
+            await group.When.Online();
+            Assert.Equal(run * 5, (await group.ExecuteAsync(5)).Reply);
+            await Hosts.EndAsync(host);
+        }
+
+        var folders = Directory.GetDirectories(Path.Combine(_data.FullName, "groups"));
+        Assert.Equal(2, folders.Length);
+        foreach (var folder in folders)
+            await File.WriteAllTextAsync(Path.Combine(folder, "group"), "format: 2\n");
+        using var older = Build();
+        await older.StartAsync();
+        await Assert.ThrowsAsync<GroupTerminatedException>(() => older.Services.GetRequiredService<Group<int, Unit, int, int>>().Completion);
+        await Assert.ThrowsAsync<GroupTerminatedException>(() => older.Services.GetRequiredService<Map<string, int>>().Completion);
+        Assert.Equal(
+            "The group \"counter\" has ended on this node: a later version has written its folder. "
+            + "The map \"stock\" has ended on this node: a later version has written its folder.",
+            (await Hosts.CheckAsync(older, "ready")).Entries["mosaik-ready"].Description);
+
+        IHost Build() => Hosts.Build(
+            static s => s.AddMosaik("shop", Hosts.Curt).AddGroup("counter", static _ => new Counter(), Hosts.Alone).AddMap<string, int>("stock"),
+            "DataDirectory=" + _data.FullName, "Groups:counter:Key=" + Hosts.GroupKey, "Groups:counter:Safety=Majority:1");
+    }
+
+    [Fact]
+    public async Task Readiness_says_which_voters_are_missing()
+    {
+        using var host = Hosts.Build(
+            static s => s.AddMosaik("shop", Hosts.Curt).AddGroup("jobs", key: GroupKey.Generate()).AddMap<string, int>("stock"),
+            "Groups:jobs:Safety=Majority:3:10", "Collections:stock:Safety=Majority:3", "Collections:stock:MayFound=no");
+        await host.StartAsync();
+        var (jobs, stock) = (host.Services.GetRequiredService<Group<Unit, Unit, Unit>>(), host.Services.GetRequiredService<Map<string, int>>());
+        using var patience = new CancellationTokenSource(BusyMachine.Patience);
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
+        while (jobs.MissingVoters is null || stock.MissingVoters is null)
+            await timer.WaitForNextTickAsync(patience.Token);
+
+        Assert.StartsWith(
+            "The group \"jobs\" has no leader: 1 of the 6 voters are there that the group needs to begin. "
+            + "The map \"stock\" has no leader: this member has nothing of the group",
+            (await Hosts.CheckAsync(host, "ready")).Entries["mosaik-ready"].Description,
+            StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Settings_say_what_is_kept_and_where()
+    {
+        var (one, two) = (SecretKey.FromText("one").PeerId, SecretKey.FromText("two").PeerId);
+        (GroupOptions? group, CollectionOptions? collection) = (null, null);
+        var host = Hosts.Build(
+            s =>
+            {
+                s.AddMosaik("shop", Hosts.Curt).AddGroup("jobs", o => group = o, GroupKey.Generate()).AddMap<string, int>("stock", o => collection = o);
+                s.AddKeyedMosaik("groups", configure: Hosts.Curt);
+                s.AddKeyedMosaik("apart", configure: Hosts.Curt);
+            },
+            "DataDirectory=" + _data.FullName, "Networks:apart:DataDirectory=" + Path.Combine(_data.FullName, "elsewhere"),
+            "Networks:groups:Listen=127.0.0.1:0", "Networks:apart:Listen=127.0.0.1:0",
+            $"Groups:jobs:Safety=strict: {one}, {two}", "Groups:jobs:Stored=yes", "Groups:jobs:MayFound=false", "Collections:stock:Stored=false");
+        await host.StartAsync();
+        await Hosts.EndAsync(host);
+
+        Assert.Equal((Safety.Strict(one, two), true, false), (group!.Safety, group.IsStored, group.MayFound));
+        Assert.Equal((false, true), (collection!.IsStored, collection.MayFound));
+        Assert.All((string[])["node", "networks/groups/node", "elsewhere/node"], name => Assert.True(File.Exists(Path.Combine(_data.FullName, name)), name));
+    }
+}
