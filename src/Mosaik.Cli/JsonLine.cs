@@ -25,6 +25,12 @@ internal static class JsonLine
                     case long number:
                         writer.WriteNumber(name, number);
                         break;
+                    case ulong number:
+                        writer.WriteNumber(name, number);
+                        break;
+                    case bool truth:
+                        writer.WriteBoolean(name, truth);
+                        break;
                     case double number:
                         writer.WriteNumber(name, number);
                         break;

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
 using Mosaik.Cli.Commands;
+using Mosaik.Networking;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
@@ -11,6 +12,8 @@ namespace Mosaik.Cli;
 /// </summary>
 internal sealed class Node
 {
+    private const string DataProperty = "NetworkOptions.DataDirectory";
+
     /// <summary>How long a command may take to end when it is told to.</summary>
     private static readonly TimeSpan LongestEnd = TimeSpan.FromSeconds(5);
 
@@ -54,6 +57,7 @@ internal sealed class Node
             var options = new NetworkOptions
             {
                 SecretKey = settings.Secret is { } secret ? SecretKey.FromText(secret) : null,
+                DataDirectory = settings.DataDirectory,
                 BindAddresses = settings.Listen,
                 Peers = settings.BootstrapPeers,
                 OnlineTimeout = TimeSpan.Zero, // a relay that is not there holds up no peer that is
@@ -75,6 +79,12 @@ internal sealed class Node
         {
             // Ctrl+C or SIGTERM: the node has left gracefully. A script has to know whether the work was done.
             return settings.Goal is { } goal ? throw new ToolException($"interrupted before {goal}") : ExitCode.Success;
+        }
+        catch (MosaikConfigurationException error) when (error.Message.Contains(DataProperty, StringComparison.Ordinal))
+        {
+            throw new ToolException(error.Message
+                .Replace(DataProperty, NodeOptions.Data.Name, StringComparison.Ordinal)
+                .Replace("NetworkOptions.SecretKey", NodeOptions.Secret.Text.Name, StringComparison.Ordinal));
         }
         catch (ChannelClosedException error) when (error.InnerException is MosaikException cause)
         {

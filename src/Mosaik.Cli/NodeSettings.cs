@@ -17,6 +17,9 @@ internal sealed record NodeSettings
     /// <summary>The identity as text; null = a new key.</summary>
     public string? Secret { get; init; }
 
+    /// <summary>Where it keeps its identity and its collections; null = nowhere.</summary>
+    public string? DataDirectory { get; init; }
+
     /// <summary>Addresses to bind.</summary>
     public IReadOnlyList<IPEndPoint> Listen { get; init; } = [];
 
@@ -64,6 +67,7 @@ internal sealed record NodeSettings
     {
         Network = NetworkId.From(parsed.GetRequiredValue(NodeOptions.Network)),
         Secret = NodeOptions.Secret.ValueOf(parsed),
+        DataDirectory = parsed.GetValue(NodeOptions.Data),
         Listen = parsed.GetValue(NodeOptions.Listen) ?? [],
         BootstrapPeers = parsed.GetValue(NodeOptions.Peers) ?? [],
         Discovery = DiscoveryOf(parsed) with { Tags = [.. (parsed.GetValue(NodeOptions.Tags) ?? []).Select(Tag.From)] },

@@ -3,6 +3,7 @@ using System.CommandLine.Help;
 using System.Runtime.InteropServices;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Commands;
+using Mosaik.Cli.Groups;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 
@@ -96,6 +97,7 @@ internal static class Program
             PeersCommand.Create(),
             TopCommand.Create(),
             UiCommand.Create(),
+            GroupCommands.Create(),
             DhtCommand.Create(),
             BenchStreamsCommand.Create(),
             CompletionCommand.Create(),

@@ -28,8 +28,8 @@ internal static class CollectionCommands
 
     private static readonly Option<Safety?> HowSafe = new("--safety")
     {
-        HelpName = "available|majority:N",
-        Description = "What the collection promises, as its members have it; N is the number of replicas. Default: available.",
+        HelpName = "available|majority:N[:MEMBERS]|strict:ID,ID",
+        Description = "What the collection promises, as its members have it; N is the number of voters. Default: available.",
         CustomParser = ParseSafety,
     };
 

@@ -48,11 +48,16 @@ internal static class BootstrapCommand
         var command = new Command(
             Name, "Runs a node for others to contact first. Every option can also be set as MOSAIK_BOOTSTRAP_<OPTION>.")
         {
-            Network, Peers, Tags, NodeOptions.Listen, NoRelay,
+            Network, Peers, Tags, NodeOptions.Listen, NodeOptions.Data, NoRelay,
         };
         NodeOptions.Secret.AddTo(command);
         Verbosity.AddTo(command);
         NodeOptions.AddDiscoveryTo(command);
+        command.Validators.Add(static result =>
+        {
+            if (result.GetResult(NodeOptions.Data) is not null && result.GetResult(Network) is null)
+                result.AddError("--data needs a --network-id: a directory belongs to one network");
+        });
         command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, Settings(parsed), StayAsync, cancellation));
         return command;
     }
@@ -63,6 +68,7 @@ internal static class BootstrapCommand
             ? NetworkId.From(network)
             : (NetworkId)UniqueId.Random(RandomSource.Cryptographic),
         Secret = NodeOptions.Secret.ValueOf(parsed),
+        DataDirectory = parsed.GetValue(NodeOptions.Data),
         Listen = parsed.GetValue(NodeOptions.Listen) ?? [],
         BootstrapPeers = parsed.GetValue(Peers) ?? [],
         Mdns = parsed.GetValue(NodeOptions.Mdns),
@@ -85,7 +91,7 @@ internal static class BootstrapCommand
     {
         var (network, parsed, logger) = (node.Network, node.Parsed, node.Logging.CreateLogger("Mosaik.Bootstrap"));
         await node.AddressTold.WaitAsync(cancellation).ConfigureAwait(false);
-        if (node.Settings.Secret is null)
+        if (node.Settings is { Secret: null, DataDirectory: null })
             BootstrapLog.RandomKey(logger);
         if (parsed.GetValue(Network) is null)
             BootstrapLog.RandomNetwork(logger);

@@ -53,8 +53,15 @@ internal static class NodeOptions
         "--secret",
         "MOSAIK_SECRET",
         SettingText.Read,
-        "The node's identity: 64 hexadecimal digits are the key, any other text is hashed into one. Default: a new key.",
+        "The node's identity: 64 hexadecimal digits are the key, any other text is hashed into one. Default: that of --data, or a new key.",
         "-s");
+
+    public static readonly Option<string?> Data = new("--data")
+    {
+        HelpName = "DIR",
+        Description = "A directory in which the node keeps its identity and its collections. Default: none, all is gone with the process.",
+        CustomParser = static result => Read(result, result.Tokens[0].Value, PathText.Read), // one is required
+    };
 
     public static readonly Option<bool> Mdns = new("--mdns")
     {
@@ -124,10 +131,14 @@ internal static class NodeOptions
     };
 
     /// <summary>Adds the options of a node to a command, but for <see cref="Network"/>, which comes first.</summary>
-    public static void AddTo(Command command)
+    /// <param name="command">The command.</param>
+    /// <param name="keepsData">False where <c>--data</c> would be taken for the directory of another node.</param>
+    public static void AddTo(Command command, bool keepsData = true)
     {
         foreach (var option in (Option[])[Peers, Listen, Tags, Json, Verbose])
             command.Options.Add(option);
+        if (keepsData)
+            command.Options.Add(Data);
         Secret.AddTo(command);
         AddDiscoveryTo(command);
     }

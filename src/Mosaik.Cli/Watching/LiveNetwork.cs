@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Mosaik.Monitoring;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Watching;
@@ -27,6 +28,9 @@ internal sealed class LiveNetwork(Network network, TimeSpan interval, Painter pa
         network.Discovery.Catalog.Peers,
         id => _watched.GetValueOrDefault(id)?.Samples,
         DateTimeOffset.UtcNow);
+
+    /// <summary>What a node has told last; null = nothing.</summary>
+    public NodeFigures? FiguresOf(PeerId node) => _watched.GetValueOrDefault(node)?.Samples.Newest;
 
     public void Start() => _loop = FollowAsync();
 

@@ -72,7 +72,12 @@ internal sealed class Painter(IEnumerable<string> names)
             furthest?.Figures.Committed.Value,
             any?.Node.Samples.RateOf(f => (long?)FiguresOf(f, id)?.Committed.Value),
             any?.Figures.Items,
-            [.. members.Select(m => ViewOf(m, FiguresOf(m.Figures, id), leader?.Node, id))]);
+            [.. members.Select(m => ViewOf(m, FiguresOf(m.Figures, id), leader?.Node, id))])
+        {
+            // Who has come back empty does not know that there were voters.
+            MissingVoters = leader is not null ? null
+                : told.OrderByDescending(static m => m.Figures.LogEnd).Select(static m => m.Figures.MissingVoters).FirstOrDefault(static m => m is not null),
+        };
     }
 
     private static MemberView ViewOf(Seen node, GroupFigures? figures, Seen? leader, GroupId group)

@@ -38,7 +38,11 @@ internal sealed record StreamView(
 /// <param name="Items">Of a collection; null for other groups.</param>
 /// <param name="Members">All that are known.</param>
 internal sealed record GroupView(
-    GroupId Id, string Name, PeerId? Leader, ulong? Committed, double? Rate, long? Items, IReadOnlyList<MemberView> Members);
+    GroupId Id, string Name, PeerId? Leader, ulong? Committed, double? Rate, long? Items, IReadOnlyList<MemberView> Members)
+{
+    /// <summary>Why too few voters are there to elect a leader; null = there are enough, or nobody has said.</summary>
+    public string? MissingVoters { get; init; }
+}
 
 /// <summary>A member of a group.</summary>
 /// <param name="Node">Where.</param>

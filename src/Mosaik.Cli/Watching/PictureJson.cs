@@ -71,6 +71,7 @@ internal static class PictureJson
         Write(writer, "leader", group.Leader?.ToString());
         if (group.Committed is { } committed)
             writer.WriteNumber("committed", committed);
+        Write(writer, "cannotWrite", group.MissingVoters);
         Write(writer, "commandsPerSecond", group.Rate);
         WriteAll(writer, "members", group.Members, Write);
     }

@@ -16,6 +16,7 @@ internal static class Screen
     {
         (string Title, TextTable Table)[] sections =
         [
+            ("CANNOT WRITE", Stuck(picture)),
             ("NODES", Nodes(picture)),
             ("STREAMS", Streams(picture)),
             ("GROUPS", Groups(picture)),
@@ -44,6 +45,18 @@ internal static class Screen
         for (var excess = rows.Sum(static r => (long)r + frame) - height; excess > 0 && rows.Length > 0 && rows.Max() > 1; excess--)
             rows[Array.IndexOf(rows, rows.Max())]--;
         return rows;
+    }
+
+    private static TextTable Stuck(Picture picture)
+    {
+        var table = new TextTable(("ID", 0), ("NAME", 1), ("WHY", 0));
+        foreach (var group in picture.Groups)
+        {
+            if (group.MissingVoters is { } why)
+                table.Add(group.Id.ToString("S", null), group.Name, why);
+        }
+
+        return table;
     }
 
     private static TextTable Nodes(Picture picture)

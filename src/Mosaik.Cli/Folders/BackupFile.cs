@@ -1,0 +1,168 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+using System.Text;
+using Mosaik.Primitives;
+using Mosaik.Storage;
+using Mosaik.Storage.Driver;
+
+namespace Mosaik.Cli.Folders;
+
+/// <summary>The files of one group in one file (docs/protocol/backup.md). It has no key.</summary>
+/// <param name="Group">The group.</param>
+/// <param name="Network">Where it lived.</param>
+/// <param name="NeedsSecret">Whether its node was given its identity, and had none in its directory.</param>
+/// <param name="Files">Checked against the sums of the backup.</param>
+internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSecret, FrozenFolder Files) : IDisposable
+{
+    private const uint Format = 1;
+    private const int HeadBytes = 96, HeadSumAt = 88, NameBytes = 24, FileHeadBytes = NameBytes + sizeof(long), SumBytes = sizeof(ulong);
+
+    private static ReadOnlySpan<byte> Magic => "MOSKBAK1"u8;
+
+    /// <summary>Writes a new file, which has its name only when all of it is on the disk.</summary>
+    /// <returns>Its size.</returns>
+    public static long Write(
+        string path, NodeFolder node, GroupId group, IEnumerable<(string Name, FrozenFile File)> files, CancellationToken cancellation)
+    {
+        path = Path.GetFullPath(path);
+        if (Path.Exists(path))
+            throw new ToolException($"'{path}' exists: a backup replaces nothing, give it another name");
+        if (Path.GetDirectoryName(path) is not { } parent || !Directory.Exists(parent))
+            throw new ToolException($"there is no directory for '{path}'");
+        var (disk, unfinished) = (new SystemDisk(parent), $"{Path.GetFileName(path)}.{Guid.NewGuid():N}.tmp");
+        try
+        {
+            long length;
+            using (var target = disk.CreateFile(unfinished))
+            {
+                length = files.Aggregate((long)HeadBytes, (at, file) => Append(target, at, file.Name, file.File, cancellation));
+                target.Write(0, HeadOf(node, group, length));
+                target.Flush();
+            }
+
+            disk.Rename(unfinished, Path.GetFileName(path));
+            disk.FlushNames();
+            return length;
+        }
+        finally
+        {
+            disk.Delete(unfinished);
+        }
+    }
+
+    /// <summary>Opens one, and checks it to the last byte.</summary>
+    /// <exception cref="ToolException">It is none, cut, damaged, or of a later version.</exception>
+    public static BackupFile Open(string path, CancellationToken cancellation)
+    {
+        if (!File.Exists(path))
+            throw new ToolException($"there is no file '{path}'");
+        SystemFile source;
+        try
+        {
+            source = new SystemFile(path, FileAccess.Read);
+        }
+        catch (NotSupportedException)
+        {
+            throw NoFile(path);
+        }
+
+        try
+        {
+            var head = ReadHead(source, path);
+            return new BackupFile(
+                GroupId.FromRaw(head.AsSpan(16, UniqueId.Length)),
+                NetworkId.FromRaw(head.AsSpan(48, UniqueId.Length)),
+                head[12] != 0,
+                new FrozenFolder(path, ReadFiles(source, path, cancellation), [source]));
+        }
+        catch (Exception error)
+        {
+            source.Dispose();
+            if (error is NotSupportedException)
+                throw NoFile(path);
+            throw;
+        }
+    }
+
+    public void Dispose() => Files.Dispose();
+
+    private static byte[] HeadOf(NodeFolder node, GroupId group, long length)
+    {
+        var head = new byte[HeadBytes];
+        Magic.CopyTo(head);
+        BinaryPrimitives.WriteUInt32LittleEndian(head.AsSpan(8), Format);
+        head[12] = node.HasKey ? (byte)0 : (byte)1;
+        group.CopyTo(head.AsSpan(16));
+        node.Network.CopyTo(head.AsSpan(48));
+        BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(80), length);
+        BinaryPrimitives.WriteUInt64LittleEndian(head.AsSpan(HeadSumAt), XxHash3.HashToUInt64(head.AsSpan(0, HeadSumAt)));
+        return head;
+    }
+
+    private static long Append(IDiskFile target, long at, string name, FrozenFile file, CancellationToken cancellation)
+    {
+        var (head, sum) = (new byte[FileHeadBytes], new XxHash3());
+        Encoding.ASCII.GetBytes(name, head);
+        BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(NameBytes), file.Length);
+        sum.Append(head);
+        target.Write(at, head);
+        at += head.Length;
+        foreach (var (offset, piece) in file.Pieces(cancellation))
+        {
+            sum.Append(piece.Span);
+            target.Write(at + offset, piece.Span);
+        }
+
+        BinaryPrimitives.WriteUInt64LittleEndian(head, sum.GetCurrentHashAsUInt64());
+        target.Write(at + file.Length, head.AsSpan(0, SumBytes));
+        return at + file.Length + SumBytes;
+    }
+
+    private static byte[] ReadHead(SystemFile source, string path)
+    {
+        var head = new byte[HeadBytes];
+        source.Read(0, head);
+        if (!head.AsSpan().StartsWith(Magic))
+            throw new ToolException($"'{path}' is not a file that 'mosaik group backup' has written");
+        if (source.Length < HeadBytes)
+            throw new ToolException($"'{path}' is cut short: it has only {source.Length} bytes. Copy it again, or take another backup");
+        if (BinaryPrimitives.ReadUInt64LittleEndian(head.AsSpan(HeadSumAt)) != XxHash3.HashToUInt64(head.AsSpan(0, HeadSumAt)))
+            throw Damaged(path, "at its beginning");
+        if (BinaryPrimitives.ReadUInt32LittleEndian(head.AsSpan(8)) is not Format and var format)
+            throw new ToolException($"'{path}' has format {format}, which a later version of mosaik has written: restore it with that one");
+        var length = BinaryPrimitives.ReadInt64LittleEndian(head.AsSpan(80));
+        if (source.Length < length)
+            throw new ToolException($"'{path}' is cut short: it has {source.Length} of {length} bytes. Copy it again, or take another backup");
+        return source.Length == length ? head : throw Damaged(path, "with bytes behind its end");
+    }
+
+    private static Dictionary<string, FrozenFile> ReadFiles(SystemFile source, string path, CancellationToken cancellation)
+    {
+        var files = new Dictionary<string, FrozenFile>(StringComparer.Ordinal);
+        var head = new byte[FileHeadBytes];
+        for (long at = HeadBytes; at < source.Length;)
+        {
+            source.Read(at, head);
+            var name = Encoding.ASCII.GetString(head, 0, NameBytes).TrimEnd('\0');
+            var length = BinaryPrimitives.ReadInt64LittleEndian(head.AsSpan(NameBytes));
+
+            // The name becomes part of a path.
+            if (!(name == StoredGroup.AboutName || FrozenFolder.IsOfJournal(name)) || length < 0 || length > source.Length - at - FileHeadBytes - SumBytes)
+                throw Damaged(path, $"at byte {at}");
+            var (file, sum) = (new FrozenFile(source, at + FileHeadBytes, length), new XxHash3());
+            sum.Append(head);
+            foreach (var (_, piece) in file.Pieces(cancellation))
+                sum.Append(piece.Span);
+            source.Read(at += FileHeadBytes + length, head.AsSpan(0, SumBytes));
+            if (BinaryPrimitives.ReadUInt64LittleEndian(head) != sum.GetCurrentHashAsUInt64() || !files.TryAdd(name, file))
+                throw Damaged(path, $"in its copy of '{name}'");
+            at += SumBytes;
+        }
+
+        return files;
+    }
+
+    private static ToolException NoFile(string path) => new($"'{path}' is a pipe, and a backup is read twice: put it into a file first");
+
+    private static ToolException Damaged(string path, string where) => new($"'{path}' is damaged, {where}. Copy it again, or take another backup");
+}

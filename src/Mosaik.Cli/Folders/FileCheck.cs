@@ -1,0 +1,55 @@
+using Mosaik.Groups.Protocol.Journal;
+
+namespace Mosaik.Cli.Folders;
+
+/// <summary>What the sums of one file say.</summary>
+/// <param name="Name">The file.</param>
+/// <param name="Bytes">Its size.</param>
+/// <param name="IsWhole">Whether all are right.</param>
+/// <param name="Content">What it has, or what is wrong with it.</param>
+internal sealed record FileCheck(string Name, long Bytes, bool IsWhole, string Content)
+{
+    /// <summary>All states and segments, also those that a start would read only if the newest state were damaged.</summary>
+    public static IEnumerable<FileCheck> Of(FrozenFolder folder)
+    {
+        foreach (var name in folder.List(FrozenFolder.StateEnding))
+            yield return Check(folder, name, () => OfState(folder, name));
+        var segments = folder.List(FrozenFolder.SegmentEnding);
+        for (var i = 0; i < segments.Length; i++)
+        {
+            var (name, next) = (segments[i], segments.ElementAtOrDefault(i + 1));
+            yield return Check(folder, name, () => OfSegment(folder[name], next is null ? null : folder[next]));
+        }
+    }
+
+    private static FileCheck Check(FrozenFolder folder, string name, Func<(bool IsWhole, string Content)> read)
+    {
+        try
+        {
+            var (isWhole, content) = read();
+            return new FileCheck(name, folder[name].Length, isWhole, content);
+        }
+        catch (IOException error)
+        {
+            return new FileCheck(name, folder[name].Length, false, StoredGroup.ProblemOf(error));
+        }
+    }
+
+    private static (bool, string) OfState(FrozenFolder folder, string name) => StoredState.Read(folder, name) is { } state
+        ? (true, $"the state at entry {state.Header.Cursor.Index}")
+        : (false, "damaged: a sum is wrong, or its end is missing");
+
+    private static (bool, string) OfSegment(FrozenFile file, FrozenFile? next)
+    {
+        if (SegmentScan.Of(file.ReadAll()) is not { } scan)
+            return (false, "damaged: its first block");
+        var block = new byte[JournalBlock.Size];
+        next?.Read(0, block);
+
+        // Only the next segment tells whether the last batch of this one is missing.
+        var isShort = SegmentHeader.TryRead(block, out var following) && following.Number == scan.Header.Number + 1 && following.FirstBatch != scan.NextBatch;
+        return scan.HasGap || isShort ? (false, $"damaged: batch {scan.NextBatch}, at byte {scan.End}")
+            : scan.NextBatch == scan.Header.FirstBatch ? (true, "no batch yet")
+            : (true, $"batches {scan.Header.FirstBatch} to {scan.NextBatch - 1}");
+    }
+}

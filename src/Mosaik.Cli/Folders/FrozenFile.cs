@@ -1,0 +1,66 @@
+using Mosaik.Storage;
+
+namespace Mosaik.Cli.Folders;
+
+/// <summary>A file of a <see cref="FrozenFolder"/>: bytes in memory, or a part of a file that somebody else closes.</summary>
+internal sealed class FrozenFile : IDiskFile
+{
+    private const int PieceBytes = 1 << 20;
+
+    private readonly IDiskFile? _source;
+    private readonly long _start;
+    private readonly ReadOnlyMemory<byte> _bytes;
+
+    public FrozenFile(IDiskFile source, long start, long length) => (_source, _start, Length) = (source, start, length);
+
+    public FrozenFile(ReadOnlyMemory<byte> bytes) => (_bytes, Length) = (bytes, bytes.Length);
+
+    public long Length { get; }
+
+    public void Read(long at, Span<byte> into)
+    {
+        var count = (int)Math.Clamp(Length - at, 0, into.Length);
+        into[count..].Clear();
+        if (count == 0)
+            return;
+        if (_source is null)
+            _bytes.Span.Slice((int)at, count).CopyTo(into);
+        else
+            _source.Read(_start + at, into[..count]);
+    }
+
+    public byte[] ReadAll()
+    {
+        var bytes = new byte[Length <= Array.MaxLength ? Length : throw new IOException($"A file has {Length} bytes, more than any that Mosaik writes.")];
+        Read(0, bytes);
+        return bytes;
+    }
+
+    /// <summary>All of it, in pieces of which each is valid until the next is asked for.</summary>
+    public IEnumerable<(long At, ReadOnlyMemory<byte> Bytes)> Pieces(CancellationToken cancellation)
+    {
+        var buffer = new byte[Math.Min(Length, PieceBytes)];
+        for (long at = 0; at < Length; at += buffer.Length)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            var piece = buffer.AsMemory(0, (int)Math.Min(buffer.Length, Length - at));
+            Read(at, piece.Span);
+            yield return (at, piece);
+        }
+    }
+
+    public void Write(long at, ReadOnlySpan<byte> bytes)
+    {
+        // A start writes the last batch once more, as it is.
+    }
+
+    public void Flush()
+    {
+        // Nothing was written.
+    }
+
+    public void Dispose()
+    {
+        // It is opened again and again.
+    }
+}

@@ -1,0 +1,138 @@
+using Mosaik.Storage;
+using Mosaik.Storage.Driver;
+
+namespace Mosaik.Cli.Folders;
+
+/// <summary>
+/// The files of a group as they were at one moment: in the folder of a node that may be running, or in a backup. They can be read as a
+/// start reads them, and what a start would change is dropped.
+/// </summary>
+/// <param name="path">Where they are, for messages.</param>
+/// <param name="files">By their names.</param>
+/// <param name="sources">What is closed with this.</param>
+internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, FrozenFile> files, IReadOnlyList<IDisposable> sources)
+    : IDisk, IDisposable
+{
+    public const string SegmentEnding = ".log", StateEnding = ".state";
+
+    private const int MostAttempts = 100, MostTextBytes = 64 * 1024;
+
+    public string Path => path;
+
+    /// <summary>Opens all files at once: a node that deletes one afterwards takes away its name only.</summary>
+    public static FrozenFolder Of(string path)
+    {
+        for (var attempt = 0; attempt < MostAttempts; attempt++)
+        {
+            List<IDisposable> opened = [];
+            FrozenFolder? frozen = null;
+            try
+            {
+                if ((frozen = TryFreeze(path, opened)) is not null)
+                    return frozen;
+            }
+            catch (FileNotFoundException) when (attempt + 1 < MostAttempts)
+            {
+                // The node has deleted it since it was listed.
+            }
+            finally
+            {
+                if (frozen is null)
+                    opened.ForEach(static file => file.Dispose());
+            }
+        }
+
+        throw new IOException($"the files in '{path}' change faster than they can be opened: try again");
+    }
+
+    /// <summary>One of the small files, if it is there. It is not held open: Windows would not let the node replace it.</summary>
+    public static FrozenFolder OfText(string path, string name) =>
+        new(path, ReadText(path, name) is { } file ? new Dictionary<string, FrozenFile>(StringComparer.Ordinal) { [name] = file } : [], []);
+
+    /// <summary>Whether a name is that of a segment or of a state.</summary>
+    public static bool IsOfJournal(string name) =>
+        name.Length > 16 && name[16..] is SegmentEnding or StateEnding && name[..16].All(char.IsAsciiHexDigitLower);
+
+    public IReadOnlyList<string> List() => [.. files.Keys.Order(StringComparer.Ordinal)];
+
+    /// <summary>The names with an ending, the oldest first.</summary>
+    public string[] List(string ending) => [.. List().Where(name => name.EndsWith(ending, StringComparison.Ordinal))];
+
+    public FrozenFile this[string name] => files.GetValueOrDefault(name) ?? throw new FileNotFoundException($"'{path}' has no file '{name}'.");
+
+    public IDiskFile OpenFile(string name) => this[name];
+
+    public IReadOnlyList<string> ListFolders() => [];
+
+    public bool IsFull(IOException error) => false;
+
+    public void Delete(string name)
+    {
+        // A start tidies up; a look does not.
+    }
+
+    public void FlushNames()
+    {
+        // Nothing has changed.
+    }
+
+    public IDisposable? TryLock() => throw new NotSupportedException();
+
+    public IDisk Open(string folder) => throw new NotSupportedException();
+
+    public IDiskFile CreateFile(string name) => throw new NotSupportedException();
+
+    public void Rename(string from, string to) => throw new NotSupportedException();
+
+    public void Dispose()
+    {
+        foreach (var source in sources)
+            source.Dispose();
+    }
+
+    private static FrozenFolder? TryFreeze(string path, List<IDisposable> opened)
+    {
+        // First: it is written when the first segment is there.
+        var about = ReadText(path, StoredGroup.AboutName);
+        var names = NamesIn(path);
+        var files = new Dictionary<string, FrozenFile>(StringComparer.Ordinal);
+        foreach (var name in names)
+        {
+            var file = new SystemFile(System.IO.Path.Combine(path, name), FileAccess.Read);
+            opened.Add(file);
+            files[name] = new FrozenFile(file, 0, file.Length);
+        }
+
+        // A listing is not of one moment.
+        if (!names.SequenceEqual(NamesIn(path), StringComparer.Ordinal))
+            return null;
+        if (Array.FindLast(names, static name => name.EndsWith(SegmentEnding, StringComparison.Ordinal)) is { } last)
+            files[last] = Settle(files[last]);
+        if (about is not null)
+            files[StoredGroup.AboutName] = about;
+        return new FrozenFolder(path, files, opened);
+    }
+
+    /// <summary>
+    /// The segment that is being written. A reader that the writer overtakes finds a gap with batches behind it, as damage leaves one. But
+    /// this gap is filled at a second look, and the segment ended there when the first look passed it.
+    /// </summary>
+    internal static FrozenFile Settle(FrozenFile segment)
+    {
+        var bytes = segment.ReadAll();
+        return SegmentScan.Of(bytes) is { HasGap: true } first && SegmentScan.Of(segment.ReadAll())?.End > first.End
+            ? new FrozenFile(bytes.AsMemory(0, (int)first.End))
+            : new FrozenFile(bytes);
+    }
+
+    private static string[] NamesIn(string path) =>
+        [.. Directory.EnumerateFiles(path).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsOfJournal).Order(StringComparer.Ordinal)];
+
+    private static FrozenFile? ReadText(string path, string name)
+    {
+        if (!File.Exists(path = System.IO.Path.Combine(path, name)))
+            return null;
+        using var file = new SystemFile(path, FileAccess.Read);
+        return new FrozenFile(new FrozenFile(file, 0, Math.Min(file.Length, MostTextBytes)).ReadAll());
+    }
+}

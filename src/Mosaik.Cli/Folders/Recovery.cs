@@ -1,0 +1,90 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+using Mosaik.Storage;
+using Mosaik.Storage.Driver;
+
+namespace Mosaik.Cli.Folders;
+
+/// <summary>The two changes that the tool makes to a data directory. The caller has its lock.</summary>
+internal static class Recovery
+{
+    // Beside the folders of groups, where no node looks.
+    private const string Unfinished = "restoring.tmp";
+
+    /// <summary>Says why a peer cannot go on alone with what is there.</summary>
+    public static void Check(StoredGroup group, PeerId peer)
+    {
+        if (group.Log.Last.Index.IsZero)
+            throw new ToolException("this member has no entry of the group: take another one");
+        if (!group.Safety.Admits(peer))
+            throw new ToolException($"node {peer} is none of the voters of {group.About.Safety}: it has to be one of them");
+    }
+
+    /// <summary>Makes a member the only voter.</summary>
+    public static void GoOnAlone(NodeFolder node, StoredGroup group) => GoOnAlone(new SystemDisk(node.PathOf(group.Id)), group, group.About, node.Peer);
+
+    /// <summary>Puts a backup into a folder that is not there, or empty. It appears at once, with all that it has.</summary>
+    public static void Restore(NodeFolder node, BackupFile backup, StoredGroup group, CancellationToken cancellation)
+    {
+        var (root, target) = (new SystemDisk(node.Path), node.PathOf(group.Id));
+        if (Directory.Exists(target) && Directory.EnumerateFileSystemEntries(target).Any())
+            throw new ToolException($"'{target}' is not empty, and a backup replaces nothing: move that folder away, or restore into another directory");
+        var staging = Path.Combine(root.Path, Unfinished);
+        Remove(staging);
+        try
+        {
+            var folder = root.Open(Unfinished);
+
+            // Another memory than that of the backup, which may have promised more since.
+            var incarnation = Incarnation.Random(RandomSource.Cryptographic);
+            foreach (var name in backup.Files.List().Where(FrozenFolder.IsOfJournal))
+                Copy(backup.Files[name], folder, name, incarnation, cancellation);
+            var about = group.About with { Condition = FolderCondition.Whole };
+            about.Write(folder);
+            if (group.HasRoster)
+                GoOnAlone(folder, group, about, node.Peer);
+            var groups = root.Open(DataFolder.GroupsName);
+            Remove(target);
+            Directory.Move(staging, target);
+            groups.FlushNames();
+            root.FlushNames();
+        }
+        finally
+        {
+            Remove(staging);
+        }
+    }
+
+    private static void GoOnAlone(IDisk folder, StoredGroup group, GroupFile about, PeerId peer)
+    {
+        var journal = new GroupFolder(folder, group.Id, about, group.Safety.RosterSize)
+            .Open(new InMemoryLogStore(), mayRenew: false, RandomSource.Cryptographic, new SegmentSizes());
+        using (journal.Files)
+            GroupFolder.Recover(journal, peer);
+    }
+
+    private static void Copy(FrozenFile source, IDisk folder, string name, Incarnation incarnation, CancellationToken cancellation)
+    {
+        using var file = folder.CreateFile(name);
+        foreach (var (at, piece) in source.Pieces(cancellation))
+            file.Write(at, piece.Span);
+        var block = new byte[JournalBlock.Size];
+        source.Read(0, block);
+        if (SegmentHeader.TryRead(block, out var header))
+        {
+            (header with { Incarnation = incarnation }).Write(block);
+            file.Write(0, block);
+        }
+
+        file.Flush();
+    }
+
+    private static void Remove(string folder)
+    {
+        if (Directory.Exists(folder))
+            Directory.Delete(folder, recursive: true);
+    }
+}

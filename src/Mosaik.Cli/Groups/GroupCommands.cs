@@ -1,0 +1,94 @@
+using System.CommandLine;
+using System.Text.RegularExpressions;
+using Mosaik.Cli.Commands;
+using Mosaik.Cli.Folders;
+using Mosaik.Hosting.Settings;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+
+namespace Mosaik.Cli.Groups;
+
+/// <summary><c>mosaik group …</c>: looks after groups and collections that are kept on disk.</summary>
+internal static partial class GroupCommands
+{
+    public const string GroupForms = "Its id or the first 6 digits or more, the name of a collection, or the type of a machine.";
+
+    public static readonly Option<string> Data = new("--data")
+    {
+        HelpName = "DIR",
+        Description = "The data directory of a node.",
+        Required = true,
+        CustomParser = static result => NodeOptions.Read(result, result.Tokens[0].Value, PathText.Read), // one is required
+    };
+
+    public static readonly Argument<string> Group = Word("GROUP", GroupForms);
+
+    public static Command Create() => new("group", "Shows, checks, backs up and recovers groups and collections.")
+    {
+        ListCommand.Create(), InspectCommand.Create(), StatusCommand.Create(), BackupCommand.Create(), RestoreCommand.Create(),
+        RecoverCommand.Create(),
+    };
+
+    /// <summary>An argument that is not empty.</summary>
+    public static Argument<string> Word(string name, string description) => new(name)
+    {
+        Description = description,
+        Validators =
+        {
+            result =>
+            {
+                if (result.Tokens is [var token] && string.IsNullOrWhiteSpace(token.Value))
+                    result.AddError($"{name} must not be empty");
+            },
+        },
+    };
+
+    /// <summary>The directory and the group that the command line names.</summary>
+    public static (NodeFolder Node, GroupId Id) Chosen(ParseResult parsed)
+    {
+        var node = NodeFolder.Open(parsed.GetRequiredValue(Data));
+        return (node, node.Choose(parsed.GetRequiredValue(Group)));
+    }
+
+    /// <summary>Reads a group that has to be whole.</summary>
+    public static StoredGroup Read(FrozenFolder folder, GroupId id)
+    {
+        try
+        {
+            return StoredGroup.Read(folder, id);
+        }
+        catch (IOException error)
+        {
+            throw new ToolException($"'{folder.Path}' cannot be used ({StoredGroup.ProblemOf(error)}): take another member, or another backup");
+        }
+    }
+
+    /// <summary>A text of a file for a terminal, with ids as short as in other tables.</summary>
+    public static string Shown(string text) => ForeignText.LineOf(LongId().Replace(text, static id => UniqueId.From(id.Value).ToString("S", null)));
+
+    /// <summary>A size for people.</summary>
+    public static string SizeOf(long bytes) => bytes switch
+    {
+        < 1 << 10 => $"{bytes} B",
+        < 1 << 20 => $"{bytes / 1024.0:0.#} KiB",
+        < 1 << 30 => $"{bytes / 1048576.0:0.#} MiB",
+        _ => $"{bytes / 1073741824.0:0.#} GiB",
+    };
+
+    /// <summary>Runs what takes a while, and leaves nothing behind when it is interrupted.</summary>
+    public static async Task<int> RunAsync(string goal, Func<Task> work)
+    {
+        try
+        {
+            await work();
+            return ExitCode.Success;
+        }
+        catch (OperationCanceledException)
+        {
+            throw new ToolException($"interrupted before {goal}");
+        }
+    }
+
+    [GeneratedRegex("[0-9a-f]{64}", RegexOptions.None, matchTimeoutMilliseconds: 10_000)]
+    private static partial Regex LongId();
+}

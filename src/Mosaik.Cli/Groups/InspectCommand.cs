@@ -1,0 +1,100 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using System.Globalization;
+using Mosaik.Cli.Folders;
+using Mosaik.Cli.Watching;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft;
+
+namespace Mosaik.Cli.Groups;
+
+/// <summary><c>mosaik group inspect</c>: checks every sum of a folder, and shows entries.</summary>
+internal static class InspectCommand
+{
+    private const int ShownBytes = 32;
+
+    private static readonly Option<LogRange?> Entries = new("--entries")
+    {
+        HelpName = "A..B",
+        Description = "Shows these entries too; either end may be left out.",
+        CustomParser = ParseRange,
+    };
+
+    public static Command Create()
+    {
+        var command = new Command("inspect", "Reads all files of a group and checks every sum; fails if one is damaged. Changes nothing; the node may be running.")
+        {
+            GroupCommands.Group, GroupCommands.Data, Entries,
+        };
+        command.SetAction(Run);
+        return command;
+    }
+
+    private static int Run(ParseResult parsed)
+    {
+        var ((node, id), output) = (GroupCommands.Chosen(parsed), parsed.InvocationConfiguration.Output);
+        using var folder = FrozenFolder.Of(node.PathOf(id));
+        var checks = FileCheck.Of(folder).ToList();
+        var table = new TextTable(("FILE", 0), ("BYTES", 0), ("CONTENT", 0));
+        foreach (var check in checks)
+            table.Add(check.Name, check.Bytes.ToString(), GroupCommands.Shown(check.Content));
+        foreach (var line in table.Lines(int.MaxValue, table.Count))
+            output.WriteLine(line);
+
+        var group = GroupCommands.Read(folder, id);
+        output.WriteLine();
+        output.WriteLine($"group:      {id}");
+        output.WriteLine($"label:      {GroupCommands.Shown(group.About.Label)}");
+        output.WriteLine($"safety:     {GroupCommands.Shown(group.About.Safety)}");
+        output.WriteLine($"condition:  {ListCommand.ConditionOf(group)}");
+        output.WriteLine($"term:       {group.Restored.Term}, voted for {group.Restored.Vote?.ToString() ?? "nobody"}");
+        output.WriteLine($"last entry: {group.Log.Last.Index}, of term {group.Log.Last.Term}");
+        output.WriteLine($"committed:  {group.Committed} at least");
+        if (parsed.GetValue(Entries) is { } range)
+            Show(group, range, output);
+        return checks.Find(static check => !check.IsWhole) is { } damaged
+            ? throw new ToolException($"'{damaged.Name}' is damaged. A start does not need it, so nothing is lost; but look after the disk")
+            : ExitCode.Success;
+    }
+
+    private static void Show(StoredGroup group, LogRange wanted, TextWriter output)
+    {
+        var there = group.Log.Available;
+        var (first, last) = (Math.Max(Math.Max(wanted.Start.Value, there.Start.Value), 1), Math.Min(wanted.End.Value, there.End.Value));
+        output.WriteLine();
+        if (group.Restored.State is { Header: { IsEntries: false } state } && wanted.Start <= state.Cursor.Index)
+            output.WriteLine($"entries up to {state.Cursor.Index} are in the state");
+        for (var index = first; index <= last; index++)
+        {
+            if (group.Log.TryGet(new LogIndex(index), out var entry))
+                output.WriteLine($"{index}  term {entry.Term}  {TextOf(entry.Bytes.Span, group)}");
+        }
+    }
+
+    private static string TextOf(ReadOnlySpan<byte> entry, StoredGroup group)
+    {
+        if (group.HasRoster)
+        {
+            if (RosterEntry.TryRead(entry, group.Safety.RosterSize, out var change) && change is not null)
+                return $"voters: {string.Join(", ", change.Roster.Members)}";
+            if (entry.SequenceEqual(RosterEntry.NoOp.Span))
+                return "a new leader";
+            entry = entry[Math.Min(entry.Length, 1)..];
+        }
+
+        return $"command of {entry.Length} bytes: {Convert.ToHexStringLower(entry[..Math.Min(entry.Length, ShownBytes)])}{(entry.Length > ShownBytes ? "..." : "")}";
+    }
+
+    private static LogRange? ParseRange(ArgumentResult result)
+    {
+        var text = result.Tokens[0].Value; // one is required
+        var ends = text.Split("..", StringSplitOptions.TrimEntries);
+        if (text.Trim().Length > 0 && ends.Length <= 2 && EndOf(ends[0], 0) is { } first && EndOf(ends[^1], ulong.MaxValue) is { } last && first <= last)
+            return LogRange.Of(first, last);
+        result.AddError($"--entries takes positions like 10..20, 10.. or 10, not '{text}'");
+        return null;
+
+        static ulong? EndOf(string digits, ulong open) =>
+            digits.Length == 0 ? open : ulong.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var index) ? index : null;
+    }
+}

@@ -1,0 +1,73 @@
+using System.CommandLine;
+using Mosaik.Cli.Commands;
+using Mosaik.Cli.Folders;
+using Mosaik.Cli.Watching;
+using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli.Groups;
+
+/// <summary><c>mosaik group list</c>: what a data directory has.</summary>
+internal static class ListCommand
+{
+    public static Command Create()
+    {
+        var command = new Command("list", "Lists the groups and collections of a data directory. Changes nothing; the node may be running.")
+        {
+            GroupCommands.Data, NodeOptions.Json,
+        };
+        command.SetAction(Run);
+        return command;
+    }
+
+    /// <summary>What has become of a folder that can be read.</summary>
+    public static string ConditionOf(StoredGroup group) => group.About.Condition == FolderCondition.OldCopy ? "old copy" : "whole";
+
+    private static int Run(ParseResult parsed)
+    {
+        var (node, output) = (NodeFolder.Open(parsed.GetRequiredValue(GroupCommands.Data)), parsed.InvocationConfiguration.Output);
+        var (isRunning, isJson) = (node.IsInUse, parsed.GetValue(NodeOptions.Json));
+        var table = new TextTable(("ID", 0), ("LABEL", 0), ("SAFETY", 0), ("SIZE", 0), ("TERM", 0), ("LAST", 0), ("COMMITTED", 0), ("CONDITION", 0));
+        foreach (var id in node.Groups)
+        {
+            var (group, bytes, condition) = Look(node, id);
+            var label = group?.About.Label ?? node.LabelOf(id);
+            if (isJson)
+            {
+                output.WriteLine(JsonLine.Of(
+                    ("id", id), ("label", label), ("safety", group?.About.Safety), ("bytes", bytes), ("term", group?.Log.Last.Term.Value),
+                    ("last", group?.Log.Last.Index.Value), ("committed", group?.Committed), ("condition", condition), ("running", isRunning)));
+            }
+
+            table.Add(
+                id.ToString("S", null), GroupCommands.Shown(label ?? "-"), GroupCommands.Shown(group?.About.Safety ?? "-"), GroupCommands.SizeOf(bytes),
+                group?.Log.Last.Term.ToString() ?? "-", group?.Log.Last.Index.ToString() ?? "-", group?.Committed.ToString() ?? "-",
+                GroupCommands.Shown(condition));
+        }
+
+        if (isJson)
+            return ExitCode.Success;
+        output.WriteLine($"node {node.Peer:S} of network {node.Network:S}, {(isRunning ? "running" : "not running")}");
+        output.WriteLine(table.Count == 0 ? "no groups" : string.Join(output.NewLine, table.Lines(int.MaxValue, table.Count)));
+        return ExitCode.Success;
+    }
+
+    /// <summary>One group that cannot be read does not hide the others.</summary>
+    private static (StoredGroup? Group, long Bytes, string Condition) Look(NodeFolder node, GroupId id)
+    {
+        long bytes = 0;
+        try
+        {
+            using var folder = FrozenFolder.Of(node.PathOf(id));
+            bytes = folder.List().Sum(name => folder[name].Length);
+            if (folder.List().Count == 0)
+                return (null, 0, "empty");
+            var group = StoredGroup.Read(folder, id);
+            return (group, bytes, ConditionOf(group));
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return (null, bytes, StoredGroup.ProblemOf(error));
+        }
+    }
+}

@@ -1,0 +1,56 @@
+using System.CommandLine;
+using Mosaik.Cli.Commands;
+using Mosaik.Cli.Folders;
+using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+
+namespace Mosaik.Cli.Groups;
+
+/// <summary><c>mosaik group restore</c>: a backup becomes the first member of its group again.</summary>
+internal static class RestoreCommand
+{
+    private static readonly Argument<string> Source = GroupCommands.Word("FILE", "What 'mosaik group backup' has written.");
+
+    public static Command Create()
+    {
+        var command = new Command("restore", "Puts a backup into the directory of one member, which must not have the group. All other members have to begin empty.")
+        {
+            Source, GroupCommands.Data,
+        };
+        NodeOptions.Secret.AddTo(command);
+        command.SetAction(static (parsed, cancellation) => GroupCommands.RunAsync("the group was restored", () => RunAsync(parsed, cancellation)));
+        return command;
+    }
+
+    private static async Task RunAsync(ParseResult parsed, CancellationToken cancellation)
+    {
+        var given = NodeOptions.Secret.ValueOf(parsed) is { } secret ? SecretKey.FromText(secret) : null;
+        var path = parsed.GetRequiredValue(GroupCommands.Data);
+        using var backup = BackupFile.Open(parsed.GetRequiredValue(Source), cancellation);
+        var group = GroupCommands.Read(backup.Files, backup.Group);
+        var node = NodeFolder.Find(path) ?? Begin(path, backup, group, given);
+        if (given is not null && given.PeerId != node.Peer)
+            throw new ToolException($"'{path}' belongs to node {node.Peer}, and the secret is that of {given.PeerId}: restore into another directory");
+        if (node.Network != backup.Network)
+            throw new ToolException($"'{path}' belongs to network {node.Network}, and the backup to {backup.Network}: restore into another directory");
+        Recovery.Check(group, node.Peer);
+        using (node.Lock())
+            Recovery.Restore(node, backup, group, cancellation);
+        await parsed.InvocationConfiguration.Output.WriteLineAsync(
+            $"group {group.Id:S} is restored to entry {group.Log.Last.Index}, for node {node.Peer}");
+        await parsed.InvocationConfiguration.Error.WriteLineAsync(RecoverCommand.NextSteps);
+    }
+
+    /// <summary>Gives a directory its identity, as the first start of a node does.</summary>
+    private static NodeFolder Begin(string path, BackupFile backup, StoredGroup group, SecretKey? given)
+    {
+        // A new key would make a directory that such a program refuses.
+        if (given is null && (backup.NeedsSecret || group.Safety is Mosaik.Groups.Safety.StrictProfile))
+            throw new ToolException($"the members of this group have identities that are settled: give that of the node that is to run on '{path}', with --secret-file or --secret");
+        if (given is not null)
+            Recovery.Check(group, given.PeerId);
+        DataFolder.Open(path, new DiskSetup(), backup.Network, given, RandomSource.Cryptographic, TaskScheduler.Default)?.Dispose();
+        return NodeFolder.Open(path);
+    }
+}

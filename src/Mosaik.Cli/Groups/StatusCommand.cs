@@ -1,0 +1,108 @@
+using System.CommandLine;
+using Mosaik.Cli.Commands;
+using Mosaik.Cli.Folders;
+using Mosaik.Cli.Watching;
+using Mosaik.Hosting.Settings;
+using Mosaik.Monitoring;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli.Groups;
+
+/// <summary><c>mosaik group status</c>: whether running groups can write, who votes, and what their disks do.</summary>
+internal static class StatusCommand
+{
+    private const string Unknown = "-";
+
+    private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5), Interval = TimeSpan.FromMilliseconds(200);
+
+    private static readonly Argument<string?> Group = new("GROUP")
+    {
+        Description = $"{GroupCommands.GroupForms} Default: all.",
+        Arity = ArgumentArity.ZeroOrOne,
+    };
+
+    private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
+        "--wait", "How long to look for nodes; ends earlier when all have answered. Default: 5s.");
+
+    public static Command Create()
+    {
+        var command = new Command("status", "Asks the members of running groups: leader, voters, disks. Fails if a group cannot write, and says why.")
+        {
+            Group, NodeOptions.Network, Wait,
+        };
+        NodeOptions.AddTo(command, keepsData: false);
+        command.SetAction(static (parsed, cancellation) => Node.RunAsync(
+            parsed, NodeSettings.Of(parsed) with { ShowsAddress = false, Goal = "the members had answered" }, RunAsync, cancellation));
+        return command;
+    }
+
+    private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
+    {
+        var (word, wait) = (node.Parsed.GetValue(Group) is { Length: > 0 } given ? given : null, node.Parsed.GetValue(Wait) ?? DefaultWait);
+        await using var live = new LiveNetwork(node.Network, Interval, new Painter(word is null ? [] : [word]));
+        live.Start();
+        if (!await live.SettleAsync(wait, cancellation))
+            throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation);
+        var groups = live.Picture.Groups.Where(group => word is null || GroupWord.Begins(group.Id, word) || group.Name == word
+            || group.Name.StartsWith($"{word}: ", StringComparison.Ordinal)).ToList();
+        if (groups.Count == 0)
+            throw new ToolException(word is null ? "no node that was found has a group" : $"no node that was found has a group '{word}': leave it out to see all");
+        foreach (var group in groups)
+        {
+            var members = MembersOf(group, live);
+            foreach (var line in node.Json ? JsonOf(group, members) : TextOf(group, members, isFirst: group == groups[0]))
+                await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(line);
+        }
+
+        return groups.Find(static group => ObstacleOf(group) is not null) is { } stuck
+            ? throw new ToolException($"group {stuck.Id:S} cannot write: {ObstacleOf(stuck)}")
+            : ExitCode.Success;
+    }
+
+    /// <summary>Null also where nothing is known.</summary>
+    private static string? ObstacleOf(GroupView group) =>
+        group.MissingVoters ?? (group is { Leader: null, Committed: not null } ? "it has no leader" : null);
+
+    /// <summary>Those that were found, then the voters that were not.</summary>
+    private static List<Member> MembersOf(GroupView group, LiveNetwork live)
+    {
+        var members = group.Members
+            .Select(m => new Member(m.Node, m.Role, live.FiguresOf(m.Node)?.Groups.FirstOrDefault(g => g.Id == group.Id))).ToList();
+        var voters = members.MaxBy(static m => m.Figures?.Committed.Value)?.Keeping?.Voters ?? [];
+        return [.. members, .. voters.Except(members.Select(static m => m.Node)).Select(static voter => new Member(voter, "absent", null))];
+    }
+
+    private static IEnumerable<string> JsonOf(GroupView group, List<Member> members) => members.Select(m => JsonLine.Of(
+        ("group", group.Id), ("name", group.Name), ("leader", group.Leader), ("cannotWrite", ObstacleOf(group)), ("node", m.Node), ("role", m.Role),
+        ("voter", m.IsVoter), ("committed", m.Figures?.Committed.Value), ("last", m.Figures?.LogEnd.Value), ("diskBytes", m.Keeping?.Disk?.Bytes),
+        ("flushes", m.Keeping?.Disk?.Flushes), ("flushMs", m.MeanFlush?.TotalMilliseconds)));
+
+    private static IEnumerable<string> TextOf(GroupView group, List<Member> members, bool isFirst)
+    {
+        var table = new TextTable(("MEMBER", 0), ("ROLE", 0), ("VOTER", 0), ("COMMITTED", 0), ("LAST", 0), ("DISK", 0), ("FLUSHES", 0), ("FLUSH", 0));
+        foreach (var member in members)
+        {
+            var disk = member.Keeping?.Disk;
+            table.Add(
+                member.Node.ToString("S"), member.Role, member.IsVoter switch { true => "yes", false => "no", null => Unknown },
+                member.Figures?.Committed.ToString() ?? Unknown, member.Figures?.LogEnd.ToString() ?? Unknown,
+                disk is null ? Unknown : GroupCommands.SizeOf(disk.Bytes), disk?.Flushes.ToString() ?? Unknown,
+                member.MeanFlush is { } mean ? DurationText.Of(mean) : Unknown);
+        }
+
+        var state = ObstacleOf(group) is { } obstacle ? $"cannot write: {obstacle}"
+            : group.Leader is { } leader ? $"is led by {leader:S}"
+            : "has no member that tells figures";
+        var title = $"group {group.Id:S} {(group.Name.Length > 0 ? $"({group.Name}) " : "")}{state}";
+        return [.. isFirst ? (string[])[] : [""], title, .. table.Lines(int.MaxValue, table.Count)];
+    }
+
+    private sealed record Member(PeerId Node, string Role, GroupFigures? Figures)
+    {
+        public KeepingFigures? Keeping => Figures?.Keeping;
+
+        public bool? IsVoter => Role == "absent" ? true : Figures is null ? null : Figures.Role == Mosaik.Groups.GroupRole.Voter;
+
+        public TimeSpan? MeanFlush => Keeping?.Disk is { Flushes: > 0 } disk ? disk.FlushTime / disk.Flushes : null;
+    }
+}
