@@ -7,6 +7,7 @@ internal static class ChildProcess
 {
     // Not an argument: those can be seen by every user of the machine.
     private const string SecretVariable = "ORDER_BOOK_GROUP_SECRET";
+    private const string DataVariable = "ORDER_BOOK_DATA";
 
     /// <summary>Starts one and waits for its end. Its input is closed when all are done.</summary>
     public static async Task RunAsync(
@@ -20,6 +21,7 @@ internal static class ChildProcess
         if (exchange.Contact is { } contact)
             start.ArgumentList.Add(contact);
         start.Environment[SecretVariable] = exchange.GroupSecret;
+        start.Environment[DataVariable] = exchange.Data;
         using var process = Process.Start(start) ?? throw new InvalidOperationException("cannot start a process");
         await using var closing = allAreDone.Register(process.StandardInput.Close);
         try
@@ -50,7 +52,8 @@ internal static class ChildProcess
             Console.In.ReadToEnd(); // its end is all there is to it
             allAreDone.Cancel();
         });
-        await Node.RunAsync(name, new Exchange(network, secret, contact), Console.WriteLine, allAreDone.Token, deadline.Token);
+        var data = Environment.GetEnvironmentVariable(DataVariable) is { Length: > 0 } path ? path : null;
+        await Node.RunAsync(name, new Exchange(network, secret, contact) { Data = data }, Console.WriteLine, allAreDone.Token, deadline.Token);
         await input;
         return 0;
     }

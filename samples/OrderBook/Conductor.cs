@@ -10,7 +10,8 @@ internal static class Conductor
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
 
     /// <param name="run">Runs one participant: here, or as a process of its own.</param>
-    public static async Task<int> RunAsync(Func<string, Exchange, Action<string>, CancellationToken, CancellationToken, Task> run)
+    /// <param name="data">Where the matchers keep the book; null = in memory.</param>
+    public static async Task<int> RunAsync(Func<string, Exchange, Action<string>, CancellationToken, CancellationToken, Task> run, string? data)
     {
         using var deadline = new CancellationTokenSource(Patience);
         using var allAreDone = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token);
@@ -18,7 +19,7 @@ internal static class Conductor
         Console.WriteLine(
             "Six nodes on this machine, over encrypted UDP: three matchers hold one order book by consensus, two traders\n"
             + "stream orders to them, an observer sees what is filled. They are told one address and find each other.\n");
-        var exchange = Exchange.New();
+        var exchange = data is null ? Exchange.New() : Exchange.KeptIn(data);
         var gateway = Start(Scenario.Gateway);
         List<Participant> all = [gateway];
         try

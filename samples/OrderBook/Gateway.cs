@@ -14,6 +14,8 @@ internal static class Gateway
         say("waiting for the matching engine to come online...");
         await group.When.RosterComplete().WaitAsync(cancellation);
         say($"matching engine online, leader: {group.Leader}");
+        if (await group.AskLeaderAsync(new BookQuery.OrderCount(), cancellation) is BookAnswer.OrderCount { Count: > 0 and var kept })
+            say($"the book has {kept} resting orders from an earlier run; it takes none of them twice");
         await using var orders = network.Streams.Consume<Order>();
         await orders.When.Subscribed().AtLeast(Scenario.Traders.Length).WaitAsync(cancellation);
         say("subscribed to the orders of both traders");

@@ -21,8 +21,10 @@ internal static class Node
     public static async Task RunAsync(
         string name, Exchange exchange, Action<string> say, CancellationToken allAreDone, CancellationToken cancellation)
     {
+        var isMatcher = name == Scenario.Gateway || Scenario.Replicas.Contains(name);
         var options = new NetworkOptions
         {
+            DataDirectory = isMatcher && exchange.Data is { } data ? Path.Combine(data, name.Replace(' ', '-')) : null,
             BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)],
 
             // One node to begin with; the others are found, and producers, consumers and members find each other.

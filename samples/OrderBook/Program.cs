@@ -3,12 +3,16 @@
 //
 //   dotnet run -c Release --project samples/OrderBook                  # all nodes in one process
 //   dotnet run -c Release --project samples/OrderBook -- --processes   # each node a process of its own
+//   dotnet run -c Release --project samples/OrderBook -- --data DIR    # the matchers keep the book on disk
 using OrderBook;
 
 return args switch
 {
-    [] => await Conductor.RunAsync(Node.RunAsync),
-    ["--processes"] => await Conductor.RunAsync(ChildProcess.RunAsync),
+    [] => await Conductor.RunAsync(Node.RunAsync, null),
+    ["--processes"] => await Conductor.RunAsync(ChildProcess.RunAsync, null),
+    ["--data", [not '-', ..] data] => await Conductor.RunAsync(Node.RunAsync, data),
+    ["--processes", "--data", [not '-', ..] data] => await Conductor.RunAsync(ChildProcess.RunAsync, data),
+    ["--data", [not '-', ..] data, "--processes"] => await Conductor.RunAsync(ChildProcess.RunAsync, data),
     ["node", var name, var network] => await ChildProcess.BeAsync(name, network, null),
     ["node", var name, var network, var contact] => await ChildProcess.BeAsync(name, network, contact),
     _ => Usage(),
@@ -16,6 +20,6 @@ return args switch
 
 static int Usage()
 {
-    Console.Error.WriteLine("usage: OrderBook [--processes]");
+    Console.Error.WriteLine("usage: OrderBook [--processes] [--data DIR]");
     return 2;
 }

@@ -5,11 +5,11 @@ namespace StockService;
 /// <summary>What a deployment has in its configuration, for three replicas on one machine.</summary>
 internal static class Local
 {
-    public static Dictionary<string, string?> SettingsOf(int replica, IConfiguration configuration)
+    public static Dictionary<string, string?> SettingsOf(int replica, IConfiguration configuration, string[] args)
     {
         var http = configuration.GetValue("HttpPort", 5000);
         var udp = configuration.GetValue("UdpPort", 7000);
-        return new Dictionary<string, string?>
+        var settings = new Dictionary<string, string?>
         {
             ["Urls"] = $"http://127.0.0.1:{http + replica}",
             ["Mosaik:Secret"] = SecretOf(replica),
@@ -20,6 +20,9 @@ internal static class Local
             ["Mosaik:Groups:stock:Key"] = "a real service has a key that cannot be guessed",
             ["Mosaik:Groups:stock:Safety"] = "Majority:3",
         };
+        if (new ConfigurationBuilder().AddCommandLine(args).Build()["data"] is { } data)
+            settings["Mosaik:DataDirectory"] = Path.GetFullPath(Path.Combine(data, $"replica-{replica}"));
+        return settings;
 
         string PeerOf(int other) => $"{SecretKey.FromText(SecretOf(other)).PeerId}@127.0.0.1:{udp + other}";
     }

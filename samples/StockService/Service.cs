@@ -10,7 +10,7 @@ public static class Service
     public static WebApplication Build(int replica, string[] args)
     {
         var builder = WebApplication.CreateBuilder(args);
-        builder.Configuration.AddInMemoryCollection(Local.SettingsOf(replica, builder.Configuration));
+        builder.Configuration.AddInMemoryCollection(Local.SettingsOf(replica, builder.Configuration, args));
         builder.Services.AddValidation();
         builder.Services.AddMosaik("stock-service")
             .AddGroup("stock", static _ => new Stock())

@@ -23,4 +23,23 @@ public sealed class OrderBookTests
         Assert.Contains("matcher 2: sees 1 fills (consistent with the leader)", lines);
         Assert.Contains("order book example complete", lines);
     }
+
+    [Fact]
+    public async Task With_a_directory_the_second_run_finds_the_book_of_the_first()
+    {
+        var data = Directory.CreateTempSubdirectory("mosaik-book-");
+        try
+        {
+            foreach (var isSecond in (bool[])[false, true])
+            {
+                await using var sample = ToolProcess.Sample("OrderBook", ["--data", data.FullName]);
+                Assert.True(await sample.ExitAsync() == 0, sample.Errors + sample.Output);
+                Assert.Equal(isSecond, sample.Output.Contains("the book has 3 resting orders from an earlier run", StringComparison.Ordinal));
+            }
+        }
+        finally
+        {
+            data.Delete(recursive: true);
+        }
+    }
 }

@@ -2,6 +2,7 @@
 //
 //   dotnet run
 //   dotnet run -- ADDRESS
+//   dotnet run -- --data DIR ADDRESS    keeps identity and map in a directory, one for each node
 using System.Runtime.InteropServices;
 using Mosaik;
 using Mosaik.Primitives;
@@ -12,11 +13,12 @@ using var stop = new CancellationTokenSource();
 using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Leave);
 using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Leave);
 
-await using var network = await Network.StartAsync("MosaikNode1");
+var (data, members) = args is ["--data", var directory, .. var rest] ? (directory, rest) : (null, args);
+await using var network = await Network.StartAsync("MosaikNode1", new NetworkOptions { DataDirectory = data });
 Console.WriteLine($"join with: {network.Local.Address}");
 try
 {
-    foreach (var member in args)
+    foreach (var member in members)
         await network.SyncWithAsync(EndpointAddress.Parse(member), stop.Token);
 
     await using var visits = network.Collections.Map<PeerId, Visit>("visits");

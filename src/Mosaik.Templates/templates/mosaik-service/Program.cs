@@ -1,6 +1,9 @@
 using Mosaik.Collections;
 
 var builder = WebApplication.CreateBuilder(args);
+
+// With "--data DIR" the replica keeps its identity and the map on disk.
+builder.Configuration.AddCommandLine(args, new Dictionary<string, string> { ["--data"] = "Mosaik:DataDirectory" });
 builder.Services.AddMosaik("MosaikService1").AddMap<string, int>("stock"); // settings: "Mosaik" in appsettings.json
 var app = builder.Build();
 
