@@ -5,6 +5,7 @@
 #   bench/peers.sh status
 #   bench/peers.sh stop [nats|redis|etcd]…    ends what was started here, by process id
 # etcd is a cluster of three: etcd1, etcd2 and etcd3 name one member. A member that was killed starts again with its data.
+# etcd-disk is another one, etcd4 to etcd6, with its data on the disk of MOSAIK_BENCH_DISK (/var/tmp); it is started only by its name.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 dir=artifacts/peers
@@ -13,7 +14,7 @@ nats_packages="nats-server"
 redis_packages="redis-server redis-tools libjemalloc2 liblua5.1-0 liblzf1 lua-bitop lua-cjson libhiredis0.14"
 
 etcd_packages="etcd-server"
-etcd_data=/dev/shm/mosaik-bench-etcd
+data_of() { if [ "$1" -le 3 ]; then echo "/dev/shm/mosaik-bench-etcd/n$1"; else echo "${MOSAIK_BENCH_DISK:-/var/tmp}/mosaik-bench-etcd-n$1"; fi; }
 
 say() { echo "peers: $*" >&2; }
 
@@ -41,13 +42,14 @@ fetch() {
     [ -x "$program" ] || { say "$peer: $program was not in the packages; it will be skipped"; return 1; }
 }
 
-# Time-outs from 300 to 600 ms, as on all sides. This version cannot be told not to sync: its data lies on tmpfs.
+# Time-outs from 300 to 600 ms, as on all sides. This version cannot be told not to sync: where it shall not, its data lies on tmpfs.
 etcd_options() {
-    local i=$1
-    echo --name "n$i" --data-dir "$etcd_data/n$i" --initial-cluster-token bench --log-level error \
+    local i=$1 a=$(($1 <= 3 ? 1 : 4))
+    local b=$((a + 1)) c=$((a + 2))
+    echo --name "n$i" --data-dir "$(data_of "$i")" --initial-cluster-token bench --log-level error \
         --listen-client-urls "http://127.0.0.1:710$i" --advertise-client-urls "http://127.0.0.1:710$i" \
         --listen-peer-urls "http://127.0.0.1:711$i" --initial-advertise-peer-urls "http://127.0.0.1:711$i" \
-        --initial-cluster n1=http://127.0.0.1:7111,n2=http://127.0.0.1:7112,n3=http://127.0.0.1:7113 \
+        --initial-cluster "n$a=http://127.0.0.1:711$a,n$b=http://127.0.0.1:711$b,n$c=http://127.0.0.1:711$c" \
         --heartbeat-interval 50 --election-timeout 300
 }
 
@@ -73,7 +75,7 @@ stop() {
     is_running "$peer" || { rm -f "$dir/$peer.pid"; return 0; }
     kill "$(cat "$dir/$peer.pid")"
     rm -f "$dir/$peer.pid"
-    case $peer in etcd?) rm -rf "$etcd_data/n${peer#etcd}" ;; esac
+    case $peer in etcd?) rm -rf "$(data_of "${peer#etcd}")" ;; esac
     say "$peer stopped"
 }
 
@@ -84,10 +86,10 @@ shift || true
 [ $# -gt 0 ] || set -- nats redis etcd
 names=()
 for peer in "$@"; do
-    if [ "$peer" = etcd ]; then names+=(etcd1 etcd2 etcd3); else names+=("$peer"); fi
+    case $peer in etcd) names+=(etcd1 etcd2 etcd3) ;; etcd-disk) names+=(etcd4 etcd5 etcd6) ;; *) names+=("$peer") ;; esac
 done
 set -- "${names[@]}"
 case $command in
     fetch | start | stop | status) for peer in "$@"; do "$command" "$peer" || true; done ;;
-    *) sed -n '2,7p' "$0"; exit 64 ;;
+    *) sed -n '2,8p' "$0"; exit 64 ;;
 esac

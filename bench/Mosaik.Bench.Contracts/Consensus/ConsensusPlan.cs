@@ -11,6 +11,9 @@ namespace Mosaik.Bench.Contracts.Consensus;
 /// <param name="HasLog">DotNext: whether it has its write-ahead log.</param>
 public sealed record ConsensusPlan(int Members, int InFlight, int Size, bool IsFeed, bool IsAvailable, bool HasLog)
 {
+    /// <summary>Whether every member flushes to a real disk.</summary>
+    public bool IsOnDisk { get; init; }
+
     public static ConsensusPlan Parse(string variant)
     {
         ArgumentNullException.ThrowIfNull(variant);
@@ -24,6 +27,7 @@ public sealed record ConsensusPlan(int Members, int InFlight, int Size, bool IsF
                 ["size", var n] => plan with { Size = Number(n) },
                 ["feed"] => plan with { IsFeed = true },
                 ["available"] => plan with { IsAvailable = true },
+                ["disk"] => plan with { IsOnDisk = true },
                 ["log"] => plan with { HasLog = true },
                 _ => throw new ArgumentOutOfRangeException(nameof(variant), part, "unknown part of a variant"),
             };

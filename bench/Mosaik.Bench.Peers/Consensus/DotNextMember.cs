@@ -5,12 +5,13 @@ using DotNext.Net;
 using DotNext.Net.Cluster.Consensus.Raft;
 using DotNext.Net.Cluster.Consensus.Raft.Membership;
 using DotNext.Net.Cluster.Consensus.Raft.StateMachine;
+using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Contracts.Consensus;
 
 namespace Mosaik.Bench.Peers.Consensus;
 
 /// <summary>
-/// A member of DotNext's Raft over TCP: in memory, where it keeps no payload, or with its write-ahead log on tmpfs.
+/// A member of DotNext's Raft over TCP: in memory, where it keeps no payload, or with its write-ahead log on tmpfs or on a disk.
 /// </summary>
 public sealed class DotNextMember : ConsensusMember
 {
@@ -70,7 +71,7 @@ public sealed class DotNextMember : ConsensusMember
     private WriteAheadLog CreateLog()
     {
         var memory = Directory.Exists("/dev/shm") ? "/dev/shm" : Path.GetTempPath();
-        _folder = Directory.CreateDirectory(Path.Combine(memory, $"mosaik-bench-dotnext-{Guid.NewGuid():N}"));
+        _folder = Directory.CreateDirectory(Plan.IsOnDisk ? new DiskFolder().Path : Path.Combine(memory, $"mosaik-bench-dotnext-{Guid.NewGuid():N}"));
         return new WriteAheadLog(
             new WriteAheadLog.Options { Location = _folder.CreateSubdirectory("log").FullName, ChunkSize = ChunkBytes },
             new CountingState(_folder.CreateSubdirectory("state")));

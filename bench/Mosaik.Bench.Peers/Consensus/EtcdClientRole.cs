@@ -24,7 +24,8 @@ public sealed class EtcdClientRole : ConsensusMember
 
     protected override double OtherCpuSeconds() => Brokers.CpuSeconds("etcd");
 
-    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all) => _client = await ConnectToLeaderAsync();
+    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all) =>
+        _client = await ConnectToLeaderAsync(Plan.IsOnDisk ? Brokers.EtcdDiskPorts : null);
 
     protected override Task WaitForLeadershipAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
@@ -62,11 +63,11 @@ public sealed class EtcdClientRole : ConsensusMember
     }
 
     /// <summary>Only a client of the leader saves the way from a follower to it.</summary>
-    internal static async Task<EtcdClient> ConnectToLeaderAsync()
+    internal static async Task<EtcdClient> ConnectToLeaderAsync(IReadOnlyList<int>? ports = null)
     {
         while (true)
         {
-            foreach (var port in Brokers.EtcdPorts)
+            foreach (var port in ports ?? Brokers.EtcdPorts)
             {
                 if (await IsLeaderAsync(port) == true)
                     return Connect(port);

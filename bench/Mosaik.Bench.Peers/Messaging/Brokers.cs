@@ -14,6 +14,9 @@ public static class Brokers
     /// <summary>Where the three members of etcd take clients.</summary>
     public static IReadOnlyList<int> EtcdPorts { get; } = [7101, 7102, 7103];
 
+    /// <summary>The same of the cluster whose data lies on a disk.</summary>
+    public static IReadOnlyList<int> EtcdDiskPorts { get; } = [7104, 7105, 7106];
+
     // The unit of /proc, USER_HZ, is 100 on every Linux.
     private const double TicksPerSecond = 100;
 
@@ -23,6 +26,7 @@ public static class Brokers
         "nats" => IsOpen(NatsPort) ? null : "nats-server is not running (bench/peers.sh start nats)",
         "redis" => IsOpen(RedisPort) ? null : "redis-server is not running (bench/peers.sh start redis)",
         "etcd" => EtcdPorts.All(IsOpen) ? null : "etcd is not running (bench/peers.sh start etcd)",
+        "etcd-disk" => EtcdDiskPorts.All(IsOpen) ? null : "etcd is not running on the disk (bench/peers.sh start etcd-disk)",
         _ => null,
     };
 

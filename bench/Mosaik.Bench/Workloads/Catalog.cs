@@ -2,6 +2,7 @@ using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Floors;
 using Mosaik.Bench.Peers;
 using Mosaik.Bench.Workloads.Collections;
+using Mosaik.Bench.Workloads.Disks;
 using Mosaik.Bench.Workloads.Groups;
 using Mosaik.Bench.Workloads.Micro;
 using Mosaik.Bench.Workloads.Streams;
@@ -16,7 +17,8 @@ internal static class Catalog
     private const long GibiByte = 1L << 30;
     private const string Encrypted = "datapath-x10";
 
-    public static IReadOnlyList<Workload> All { get; } = [X1(), Q1(), Q2(), Q3(), Q4(), Q5(), .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All];
+    public static IReadOnlyList<Workload> All { get; } =
+        [X1(), Q1(), Q2(), Q3(), Q4(), Q5(), .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All, .. DiskWorkloads.All];
 
     /// <summary>What <c>micro</c> runs, by the names it takes.</summary>
     public static IReadOnlyDictionary<string, Workload> Micro { get; } =
@@ -145,7 +147,7 @@ internal static class Catalog
         "ssl-sinks" => new SslSinks(),
         "ssl-sources" => new SslSources(),
         _ => StreamWorkloads.CreateRole(name) ?? GroupWorkloads.CreateRole(name) ?? CollectionWorkloads.CreateRole(name) ?? PeerList.CreateRole(name)
-            ?? throw new ArgumentOutOfRangeException(nameof(name), name, "unknown role"),
+            ?? DiskWorkloads.CreateRole(name) ?? throw new ArgumentOutOfRangeException(nameof(name), name, "unknown role"),
     };
 
     private static TwoNodeSide Requests(string name, string serverRole, string clientRole, string variant) => new(

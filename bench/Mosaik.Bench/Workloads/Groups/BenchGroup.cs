@@ -1,4 +1,5 @@
 using System.Net;
+using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Contracts.Consensus;
 using Mosaik.Groups;
 using Mosaik.Networking;
@@ -12,8 +13,9 @@ internal sealed class BenchGroup : IAsyncDisposable
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(50);
 
     private readonly Network _network;
+    private readonly DiskFolder? _folder;
 
-    private BenchGroup(Network network, Group<byte[], Unit, long> group) => (_network, Group) = (network, group);
+    private BenchGroup(Network network, Group<byte[], Unit, long> group, DiskFolder? folder) => (_network, Group, _folder) = (network, group, folder);
 
     public Group<byte[], Unit, long> Group { get; }
 
@@ -23,9 +25,11 @@ internal sealed class BenchGroup : IAsyncDisposable
     /// <param name="plan">The settings.</param>
     public static async Task<BenchGroup> StartAsync(IPEndPoint own, IPEndPoint[] all, ConsensusPlan plan)
     {
+        var folder = plan.IsOnDisk ? new DiskFolder() : null;
         var network = await Network.StartAsync("bench", new NetworkOptions
         {
             SecretKey = KeyOf(own),
+            DataDirectory = folder?.Path,
             BindAddresses = [own],
             Relay = RelayMode.Disabled,
         });
@@ -45,7 +49,7 @@ internal sealed class BenchGroup : IAsyncDisposable
                 BootstrapDelay = TimeSpan.FromSeconds(1),
             },
         });
-        var started = new BenchGroup(network, group);
+        var started = new BenchGroup(network, group, folder);
         try
         {
             await started.MeetAsync(own, all).WaitAsync(Patience);
@@ -64,6 +68,7 @@ internal sealed class BenchGroup : IAsyncDisposable
     {
         await Group.DisposeAsync();
         await _network.DisposeAsync();
+        _folder?.Dispose();
     }
 
     private static SecretKey KeyOf(IPEndPoint address) => SecretKey.FromText($"bench {address}");

@@ -1,0 +1,46 @@
+using System.Globalization;
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Contracts.Consensus;
+using Mosaik.Bench.Peers.Messaging;
+using Mosaik.Bench.Workloads.Groups;
+
+namespace Mosaik.Bench.Workloads.Disks;
+
+/// <summary>D1 to D3: groups and collections with a data directory on a real disk.</summary>
+internal static class DiskWorkloads
+{
+    private const string Etcd = "etcd-disk";
+
+    public static IReadOnlyList<Workload> All { get; } = [D1(), D2(), D3()];
+
+    public static INodeRole? CreateRole(string name) => name == StoredMapNode.Role ? new StoredMapNode() : null;
+
+    private static Workload D1() => new(
+        "D1", "groups, execute on the leader, every member flushes", "rate", ["n=3,inflight=1", "n=3,inflight=128", "n=3,inflight=1024"], 2,
+        [Placement.Free])
+    {
+        Ours = static variant => new ClusterSide("mosaik", "group-member", variant + ",disk", 3, "1/s", Catalog.CreateRole) { IsEncrypted = true },
+        Peers = static variant =>
+        [
+            () => new ClusterSide(Etcd, "etcd-client", variant + ",disk", 1, "1/s", Catalog.CreateRole) { Missing = Brokers.WhyMissing(Etcd) },
+            () => new ClusterSide("dotnext-disk", "dotnext-member", variant + ",log,disk", 3, "1/s", Catalog.CreateRole),
+        ],
+        Targets = static (variant, peer) => (variant, peer) is ("n=3,inflight=128", Etcd) ? new Target(3, null) : null,
+    };
+
+    private static Workload D2() => new("D2", "the time of one flush of a group", "mean", ["size=64"], 1, [Placement.Free])
+    {
+        Ours = static _ => new GroupFlushSide(),
+        Peers = static _ => [static () => new BareFlushSide()],
+        Targets = static (_, _) => null,
+    };
+
+    private static Workload D3() => new(
+        "D3", "a new process opens a map of 100-byte values from its disk", "time", ["entries=1000000", "entries=10000"], 2, [Placement.Free])
+    {
+        QuickVariants = ["entries=1000000"],
+        Ours = static variant => new StoredMapSide(int.Parse(variant.Split('=')[1], CultureInfo.InvariantCulture)),
+        Peers = static _ => [static () => new FixedLimit("open-limit", 2000, "ms")],
+        Targets = static (variant, _) => variant == "entries=1000000" ? new Target(1, null) : null,
+    };
+}

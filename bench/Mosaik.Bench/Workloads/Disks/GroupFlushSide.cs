@@ -1,0 +1,64 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+using System.Net;
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Contracts.Consensus;
+using Mosaik.Bench.Workloads.Groups;
+
+namespace Mosaik.Bench.Workloads.Disks;
+
+/// <summary>Our side of D2: a group of one executes one command at a time, and its own metrics say what its flushes take.</summary>
+internal sealed class GroupFlushSide : IWorkloadSide
+{
+    private const string Flushes = "mosaik.groups.disk.flushes", Time = "mosaik.groups.disk.flush.time";
+
+    private BenchGroup? _member;
+
+    public string Name => "mosaik";
+
+    public bool IsEncrypted => false;
+
+    public async ValueTask StartAsync(RunPlan plan)
+    {
+        var own = IPEndPoint.Parse(ClusterSide.FreeAddresses(1)[0]);
+        _member = await BenchGroup.StartAsync(own, [own], ConsensusPlan.Parse("n=1,disk"));
+    }
+
+    public async ValueTask<Sample> RunAsync(RunPlan plan)
+    {
+        await ExecuteAsync(plan.WarmUp);
+        long flushes = 0, microseconds = 0;
+        using var listener = new MeterListener
+        {
+            InstrumentPublished = static (instrument, listener) =>
+            {
+                if (instrument.Name is Flushes or Time)
+                    listener.EnableMeasurementEvents(instrument);
+            },
+        };
+        listener.SetMeasurementEventCallback<long>(
+            (instrument, value, _, _) => Interlocked.Add(ref instrument.Name == Flushes ? ref flushes : ref microseconds, value));
+        listener.Start();
+        var (commands, time) = await ExecuteAsync(plan.Window);
+        if (flushes == 0)
+            throw new InvalidDataException("no flush was counted");
+        return new Sample((double)microseconds / flushes, "us", IsHigherBetter: false, flushes, time.TotalSeconds)
+        {
+            Figures = new Dictionary<string, double>(StringComparer.Ordinal)
+            {
+                ["usPerCommand"] = time.TotalMicroseconds / commands,
+                ["flushesPerCommand"] = (double)flushes / commands,
+            },
+        };
+    }
+
+    public ValueTask StopAsync() => _member?.DisposeAsync() ?? ValueTask.CompletedTask;
+
+    private async Task<(long Commands, TimeSpan Time)> ExecuteAsync(TimeSpan duration)
+    {
+        var (command, start, count) = (new byte[63], Stopwatch.GetTimestamp(), 0L); // 64 with its length
+        for (; Stopwatch.GetElapsedTime(start) < duration; count++)
+            await _member!.Group.ExecuteAsync(command); // it was started
+        return (count, Stopwatch.GetElapsedTime(start));
+    }
+}

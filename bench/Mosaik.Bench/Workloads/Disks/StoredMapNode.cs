@@ -1,0 +1,58 @@
+using System.Diagnostics;
+using System.Net;
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Workloads.Collections;
+using Mosaik.Collections;
+using Mosaik.Groups;
+
+namespace Mosaik.Bench.Workloads.Disks;
+
+/// <summary>The only member of a map on disk. Its address is its directory, its concurrency the number of entries.</summary>
+internal sealed class StoredMapNode : INodeRole
+{
+    public const string Role = "stored-map", Fill = "fill";
+
+    private const int ValueBytes = 100;
+
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(50);
+
+    private NodeStart _start = new("", "", 0, 0);
+
+    public Task<NodeReady> StartAsync(NodeStart start) => Task.FromResult(new NodeReady((_start = start).Address, ""));
+
+    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    {
+        var (entries, heap, meter, began) = (_start.Concurrency, GC.GetTotalMemory(forceFullCollection: true), new ResourceMeter(), Stopwatch.GetTimestamp());
+        await using var network = await Network.StartAsync(
+            "bench", new NetworkOptions { DataDirectory = _start.Address, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
+        var map = network.Collections.Map<ulong, byte[]>("bench", new CollectionOptions { Safety = Safety.Majority(1) });
+        if (_start.Variant == Fill)
+        {
+            await FillAsync(map, entries);
+            return NodeMeasured.Nothing;
+        }
+
+        using var patience = new CancellationTokenSource(Patience);
+        for (var updated = map.When.Updated(); map.Count < entries; updated = map.When.Updated())
+            await updated.WaitAsync(patience.Token);
+        var (readable, resources) = (Stopwatch.GetElapsedTime(began), meter.Stop());
+        await map.When.Online().WaitAsync(patience.Token);
+        return new NodeMeasured(entries, readable.TotalSeconds, resources, null)
+        {
+            Figures = new Dictionary<string, double>(StringComparer.Ordinal)
+            {
+                ["msUntilWritable"] = Stopwatch.GetElapsedTime(began).TotalMilliseconds,
+                ["heapBytesPerEntry"] = (double)(GC.GetTotalMemory(forceFullCollection: true) - heap) / entries,
+            },
+        };
+    }
+
+    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
+
+    private static async Task FillAsync(Map<ulong, byte[]> map, int entries)
+    {
+        await map.When.Online().WaitAsync().AsTask().WaitAsync(Patience);
+        foreach (var indexes in Enumerable.Range(0, entries).Chunk(Keys.AtOnce))
+            await map.SetManyAsync(indexes.Select(static index => KeyValuePair.Create(Keys.At((ulong)index), new byte[ValueBytes])));
+    }
+}
