@@ -74,7 +74,7 @@ public sealed record JwtIssuer
         var header = Part([("alg", Text(_key.Algorithm)), ("typ", Text("JWT")), ("kid", Text(_key.Id))]);
         var claims = Part(
         [
-            ("iss", Text(Issuer)), ("sub", Text(Subject ?? node.ToString())), ("aud", Text(Audience)), ("exp", Time(now + Lifetime)),
+            ("iss", Text(Issuer)), ("sub", Text(Subject ?? node.ToString(null, CultureInfo.InvariantCulture))), ("aud", Text(Audience)), ("exp", Time(now + Lifetime)),
             ("nbf", Time(NotBefore)), ("iat", Time(now)), ("jti", Text(TokenId)), .. _claims,
         ]);
         var signed = $"{header}.{claims}";

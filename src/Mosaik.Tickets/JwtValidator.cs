@@ -133,7 +133,7 @@ public sealed record JwtValidator : ITicketValidator
         expiration = default;
         if (!SignedToken.TryRead(ticket, out var token))
             return "is no signed JSON Web Token";
-        return CheckSignature(token) ?? CheckNames(token, peer.Id.ToString()) ?? CheckTimes(token, out expiration) ?? CheckClaims(token);
+        return CheckSignature(token) ?? CheckNames(token, peer.Id.ToString(null, CultureInfo.InvariantCulture)) ?? CheckTimes(token, out expiration) ?? CheckClaims(token);
     }
 
     private string? CheckSignature(SignedToken token)
