@@ -97,7 +97,7 @@ public sealed class StreamTellingTests : IDisposable
         _ = node.Streams.Produce<int>("");
         node.Discovery.AddTags("");
         Assert.Equal([3025, 2050], _log.Lines.Select(static l => l.Id).Where(static id => id is 3025 or 2050));
-        Assert.Contains("Codec = DatumCodec.Postcard<Half>", Assert.Throws<NotSupportedException>(() => node.Streams.Consume<Half>(Name)).Message, StringComparison.Ordinal);
+        Assert.Contains("Codec = DatumCodec.Postcard<T>", Assert.Throws<NotSupportedException>(() => node.Streams.Consume<Half>(Name)).Message, StringComparison.Ordinal);
     });
 
     [Fact]

@@ -71,13 +71,25 @@ internal sealed partial class GroupDriver
     private void End(Exception? cause)
     {
         _loop.Enter();
-        var error = Terminated(cause);
-        Calls.Close(outcome => Terminated(cause, outcome));
-        _loop.Close();
-        _bonds.Close();
+        try
+        {
+            Calls.Close(outcome => Terminated(cause, outcome));
+            _loop.Close();
+            _bonds.Close();
 
-        // A machine may fail while it is built up again: what was taken back before is told all the same.
-        _teller.Tell(_batches.Filling.Divergences);
+            // A machine may fail while it is built up again: what was taken back before is told all the same.
+            _teller.Tell(_batches.Filling.Divergences);
+        }
+        finally
+        {
+            EndWaits(cause);
+        }
+    }
+
+    /// <summary>Nobody goes on waiting for a group that has ended.</summary>
+    private void EndWaits(Exception? cause)
+    {
+        var error = Terminated(cause);
         _batches.Filling.Clear();
         _calls.Fail(outcome => Terminated(cause, outcome));
         _context.ApplyWatch.Dispose();

@@ -46,7 +46,7 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
         catch (NotSupportedException error) when (error.Message.Contains(nameof(PostcardConverter), StringComparison.Ordinal))
         {
             throw new NotSupportedException(
-                $"{error.Message} A stream takes converters in its options: Codec = DatumCodec.Postcard<{typeof(T).Name}>(converter).", error);
+                $"{error.Message} A stream takes converters in its options: Codec = DatumCodec.Postcard<T>(converter).", error);
         }
     }
 

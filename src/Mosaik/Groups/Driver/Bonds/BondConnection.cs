@@ -193,13 +193,20 @@ internal sealed partial class BondConnection
 
         Close(CloseCode.Cancelled); // of no effect if somebody has closed before
         var info = await _link.Connection.WaitClosedAsync().ConfigureAwait(false);
-        await _heartbeat.EndAsync().ConfigureAwait(false);
-        await watch.ConfigureAwait(false);
-        await writer.ConfigureAwait(false);
-        await _link.DisposeAsync().ConfigureAwait(false);
-        EndCode = info.RemoteCode ?? _link.Receiver.State.ClosedWith ?? CloseCode.None;
-        _flushed.TrySetResult();
-        if (!await _owner.OnEndedAsync(this).ConfigureAwait(false))
-            Ended.TrySetResult(EndCode);
+        try
+        {
+            await _heartbeat.EndAsync().ConfigureAwait(false);
+            await watch.ConfigureAwait(false);
+            await writer.ConfigureAwait(false);
+            await _link.DisposeAsync().ConfigureAwait(false);
+        }
+        finally
+        {
+            // Whatever has failed: the group cannot be left before each bond has told of its end.
+            EndCode = info.RemoteCode ?? _link.Receiver.State.ClosedWith ?? CloseCode.None;
+            _flushed.TrySetResult();
+            if (!await _owner.OnEndedAsync(this).ConfigureAwait(false))
+                Ended.TrySetResult(EndCode);
+        }
     }
 }

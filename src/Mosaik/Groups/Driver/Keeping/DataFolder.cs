@@ -128,14 +128,19 @@ internal sealed class DataFolder : IDisposable
 
     private void Release(GroupId group, Completion released)
     {
-        lock (_lock)
+        try
         {
-            if (_users.GetValueOrDefault(group) == released)
-                _users.Remove(group);
-            CloseIfUnused();
+            lock (_lock)
+            {
+                if (_users.GetValueOrDefault(group) == released)
+                    _users.Remove(group);
+                CloseIfUnused();
+            }
         }
-
-        released.TrySetResult();
+        finally
+        {
+            released.TrySetResult();
+        }
     }
 
     private void CloseIfUnused()
