@@ -176,6 +176,9 @@ internal sealed class ProducerNode : IDisposable
         }
     }
 
+    /// <summary>Judges its subscriptions.</summary>
+    public SubscriptionWatch Subscriptions => field ??= new SubscriptionWatch(_world, this);
+
     /// <summary>A datum was accepted by one of the handles: what no consumer was sent yet is bounded (ST-7).</summary>
     public void OnAccepted(in Datum datum)
     {
@@ -186,6 +189,7 @@ internal sealed class ProducerNode : IDisposable
         Accepted++;
         foreach (var channel in first.Consumers)
         {
+            Subscriptions.Note(channel);
             if (!_world.Wants(_world.ConsumerOf(channel).Index, datum.Topic))
                 continue;
             (var given, var bytes) = _given.GetValueOrDefault(channel);

@@ -148,7 +148,7 @@ internal sealed class StreamsWorld : NodeWorld
     private async Task WatchAsync()
     {
         ProgressWatch[] progress = [.. Producers.Select(producer => new ProgressWatch(this, producer))];
-        SubscriptionWatch[] subscriptions = [.. Producers.Select(producer => new SubscriptionWatch(this, producer))];
+        SubscriptionWatch[] subscriptions = [.. Producers.Select(static producer => producer.Subscriptions)];
         while (!IsStopping || Producers.Any(static producer => producer.Writers > 0))
         {
             await DelayAsync(LookInterval);

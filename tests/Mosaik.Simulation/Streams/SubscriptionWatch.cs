@@ -27,11 +27,14 @@ internal sealed class SubscriptionWatch(StreamsWorld world, ProducerNode owner)
     /// </summary>
     private static readonly TimeSpan TriggerLimit = TimeSpan.FromSeconds(0.25 + 6 + 1);
 
-    private readonly HashSet<ChannelInfo> _channels = [];
+    private readonly Dictionary<ChannelInfo, TimeSpan> _channels = []; // since when each is connected
     private readonly Dictionary<ChannelInfo, TimeSpan> _notAllowedSince = [];
     private readonly Dictionary<ConsumerNode, TimeSpan> _outdatedSince = [];
     private readonly Dictionary<ConsumerNode, TimeSpan> _waitingSince = [];
     private readonly Dictionary<ConsumerNode, TimeSpan> _welcomeSince = [];
+
+    /// <summary>A channel that may end before the next look.</summary>
+    public void Note(ChannelInfo channel) => _channels.TryAdd(channel, world.Now - (channel.Uptime ?? TimeSpan.Zero));
 
     /// <summary>Called a few times per second.</summary>
     public void Look()
@@ -57,7 +60,7 @@ internal sealed class SubscriptionWatch(StreamsWorld world, ProducerNode owner)
             world.Fail("ST-5", $"p{owner.Index} has {channels.Count} consumers, more than {world.Plan.MaxConsumers}");
         foreach (var channel in channels)
         {
-            _channels.Add(channel);
+            Note(channel);
             Time(
                 _notAllowedSince, channel, IsWelcome(node, channel.ConsumerId) == false, RevocationLimit, "ST-5",
                 $"p{owner.Index} goes on with c{world.ConsumerOf(channel).Index}, which it does not accept any more");
@@ -78,17 +81,25 @@ internal sealed class SubscriptionWatch(StreamsWorld world, ProducerNode owner)
 
     private void CheckEnds()
     {
-        foreach (var channel in _channels)
+        foreach (var (channel, since) in _channels)
         {
             if (channel.CloseReason == CloseCode.TooSlow && world.Plan.Policy == LagPolicy.Skip)
             {
                 world.Fail(
                     "ST-7", $"p{owner.Index} has ended {channel} as too slow, where those who lag miss datums instead");
             }
-        }
 
-        _channels.RemoveWhere(static channel => channel.State == ChannelState.Terminated);
+            // Two datums wait for who lags, however large they are, and a third finds no room.
+            if (channel.CloseReason == CloseCode.TooSlow && channel.Datums + channel.Dropped < 3 && !MayHaveStalled(channel, since))
+                world.Fail("ST-7", $"p{owner.Index} has ended {channel} as too slow after {channel.Datums + channel.Dropped} datums");
+            if (channel.State == ChannelState.Terminated)
+                _channels.Remove(channel);
+        }
     }
+
+    /// <summary>Who wants everything ends a wait of the senders by coming, so a stall of it begins later.</summary>
+    private bool MayHaveStalled(ChannelInfo channel, TimeSpan since) => world.Plan.StallTimeout != Timeout.InfiniteTimeSpan
+        && (!channel.Criteria.MatchesAll || world.Plan.Policy != LagPolicy.Disconnect || world.Now - since > world.Plan.StallTimeout * 0.9);
 
     /// <summary>
     /// Whether a consumer is not subscribed and has noticed. Only where it is known what keeps it from it: a refusal,
