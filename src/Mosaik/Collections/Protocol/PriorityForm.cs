@@ -11,7 +11,7 @@ internal abstract class PriorityForm
     {
         null => 0,
         byte[] bytes => bytes.AsSpan().SequenceCompareTo((byte[])other!), // of the same form
-        _ => ((IComparable)one).CompareTo(other),
+        _ => ((ComparedPlace)one).CompareTo((ComparedPlace)other!), // as above
     };
 
     /// <summary>Where a priority is in the order.</summary>
@@ -35,8 +35,17 @@ internal sealed class ComparedPriorityForm<T> : PriorityForm
         return new Place(ValueForm<T>.Instance.Decode(priority));
     }
 
-    private sealed record Place(T Value) : IComparable
+    private sealed class Place(T value) : ComparedPlace
     {
-        int IComparable.CompareTo(object? obj) => Comparer<T>.Default.Compare(Value, ((Place)obj!).Value); // of the same form
+        private T Value => value;
+
+        public override int CompareTo(ComparedPlace other) => Comparer<T>.Default.Compare(value, ((Place)other).Value); // of the same form
     }
+}
+
+/// <summary>A priority that is compared by its own comparer.</summary>
+internal abstract class ComparedPlace
+{
+    /// <summary>Compares it with another one of its form.</summary>
+    public abstract int CompareTo(ComparedPlace other);
 }

@@ -30,17 +30,18 @@ internal sealed class SplitsLedger(NodeWorld world)
     public void Unknown(ulong key, ulong? value) => AccountOf(key).Open.Add(value);
 
     /// <summary>A write was under way when its node lost its leader. It is sent again, though the other part may have carried it out.</summary>
-    public void MayBeRepeated(ulong key) => AccountOf(key).MayBeRepeated = true;
+    public void MayBeRepeated(ulong key, ulong? value) => AccountOf(key).Repeated.Add(value);
 
     /// <summary>Whether the last state is what was written.</summary>
     /// <param name="items">The state.</param>
-    /// <param name="areRemovalsFinal">False: a member has merged without its base, so a later one may have brought removed entries back.</param>
-    public void Judge(IEnumerable<Item> items, bool areRemovalsFinal)
+    /// <param name="isSet">Whether an addition, like a removal, cannot be told from an earlier one.</param>
+    /// <param name="wasMergedInPart">Whether a member has merged without its base, so that a later one has merged the same again.</param>
+    public void Judge(IEnumerable<Item> items, bool isSet, bool wasMergedInPart)
     {
         var found = new Dictionary<ulong, ulong?>();
         foreach (var item in items)
         {
-            if (!found.TryAdd(item.Key, item.Value) && !AccountOf(item.Key).MayBeRepeated)
+            if (!found.TryAdd(item.Key, item.Value) && AccountOf(item.Key).Repeated.Count == 0)
                 world.Fail("merged-once", $"{item.Key} is there twice");
             if (!_accounts.ContainsKey(item.Key))
                 world.Fail("merged", $"nobody has written {item.Key}");
@@ -49,7 +50,10 @@ internal sealed class SplitsLedger(NodeWorld world)
         foreach (var (key, account) in _accounts)
         {
             var value = found.GetValueOrDefault(key);
-            if (!account.Last.Contains(value) && !account.Open.Contains(value) && (areRemovalsFinal || account.Last[^1] is not null))
+
+            // Comparing states cannot see a change that leads back to what was there.
+            var isExcused = (isSet || account.Last[^1] is null) && (wasMergedInPart || account.Repeated.Contains(value));
+            if (!account.Last.Contains(value) && !account.Open.Contains(value) && !isExcused)
                 world.Fail("merged", $"{key} has {Text(value)}; its only writer was told that it has {Text(account.Last[^1])}");
         }
 
@@ -64,6 +68,6 @@ internal sealed class SplitsLedger(NodeWorld world)
 
         public List<ulong?> Open { get; } = [];
 
-        public bool MayBeRepeated { get; set; }
+        public List<ulong?> Repeated { get; } = [];
     }
 }

@@ -200,7 +200,7 @@ internal sealed class SplitsWorld : NodeWorld
         {
             await Submit(handle, key, value, random);
             if (offline.IsCompleted)
-                _ledger.MayBeRepeated(key);
+                _ledger.MayBeRepeated(key, value);
             isCrossing |= offline.IsCompleted || OthersMerge();
             Record(node, value is null ? "removed" : "wrote", (long)((key * 10_000) + (value ?? 0)));
             _ledger.Done(key, value, isCrossing && (isRemoval || handle is Set<ulong> or PriorityQueue<ulong, ulong, ulong>));
@@ -255,7 +255,8 @@ internal sealed class SplitsWorld : NodeWorld
         Record(0, "acknowledged", _ledger.Acknowledged);
         _ledger.Judge(
             content.Items.Where(static i => i.Key != ContestedKey).Select(i => HasOneValue ? new Item(0, i.Key) : i),
-            areRemovalsFinal: !_hasMergedInPart || _plan.Splits.Count == 1);
+            _plan.Subject is SetSubject,
+            wasMergedInPart: _hasMergedInPart && (_plan.Splits.Count > 1 || _plan.Splits[0].Late >= 0) && !_plan.IsReaderPlain);
     }
 
     private async Task StopAsync(int node)

@@ -149,7 +149,9 @@ internal sealed class EntryMerge(CollectionCore rules, PeerId self, MergeScope s
             return false;
         var isUntouched = StoredItem.AreSame(now, old);
         var outlivesRemoval = now is null && own is not null;
-        var isOlderOwn = Scope.MayBeBegun && _superseded.Contains(Replay.HashOf(Rules, change.Either, now));
+
+        // Brought by a member that left earlier, or a write that was under way at the split and is in both histories.
+        var isOlderOwn = _superseded.Contains(Replay.HashOf(Rules, change.Either, now));
         if (!StoredItem.AreSame(now, own) && (isUntouched || outlivesRemoval || isOlderOwn))
             return true;
         Tell(own, now);
