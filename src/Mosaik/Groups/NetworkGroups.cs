@@ -40,6 +40,14 @@ public sealed class NetworkGroups
     /// Joins a group with a machine. If a committed entry must be taken back, the machine is rebuilt only if it is
     /// <see cref="IResettable"/>; the other overload takes a factory.
     /// </summary>
+    /// <example>
+    /// <code>
+    /// await using var counter = network.Groups.Join(GroupKey.Parse(secret), new Counter());
+    /// await counter.When.Online();
+    /// await counter.ExecuteAsync(3);                      // applied on every member
+    /// long value = await counter.QueryAsync(default);
+    /// </code>
+    /// </example>
     /// <param name="key">The group's key.</param>
     /// <param name="machine">The machine, in its initial state; belongs to the group after the call.</param>
     /// <param name="options">Settings; null = the defaults.</param>

@@ -26,7 +26,7 @@ internal sealed partial class BondConnection
         {
             var payload = await _link.Receiver.ReceiveAsync(CancellationToken.None).ConfigureAwait(false);
             var delivered = false;
-            _reading.OnWhole();
+            _progress.Reading.OnWhole();
             do
             {
                 _context.Metrics.Bonds.Received(payload.Length);
@@ -69,7 +69,7 @@ internal sealed partial class BondConnection
                 return true;
             case BondMessage.Pong:
                 if (IsExtended && payload.Span.SequenceEqual(BondMessage.Receipt))
-                    OnMoved();
+                    _progress.OnMoved();
                 return true;
             case BondMessage.Departure:
                 HasDeparted = true;
@@ -90,17 +90,11 @@ internal sealed partial class BondConnection
 
     private void OnPartReceived()
     {
-        if (!_reading.OnPart(_context.Now))
+        if (!_progress.Reading.OnPart(_context.Now))
             return;
-        OnMoved();
+        _progress.OnMoved();
         if (IsExtended && IsIdle)
             Send(BondMessage.ReceiptFrame, FrameKind.Message);
-    }
-
-    private void OnMoved()
-    {
-        Volatile.Write(ref _hasMoved, 1);
-        _owner.OnMessage();
     }
 
     private async Task WriteAsync()
@@ -145,12 +139,12 @@ internal sealed partial class BondConnection
             for (var isLong = rest.Length > LongMessageBytes; isLong && rest.Length > 2 * MaxBatchBytes; rest = rest[MaxBatchBytes..])
             {
                 await _link.Sender.SendFramedAsync(rest[..MaxBatchBytes], 0, CancellationToken.None).ConfigureAwait(false);
-                if (_writing.OnPart(_context.Now))
-                    OnMoved();
+                if (_progress.Writing.OnPart(_context.Now))
+                    _progress.OnMoved();
             }
 
             await _link.Sender.SendFramedAsync(rest, batch.Count, CancellationToken.None).ConfigureAwait(false);
-            _writing.OnWhole();
+            _progress.Writing.OnWhole();
             _heartbeat.OnWritten();
             _context.Metrics.Bonds.Sent(batch.Count, batch.PayloadLength);
         }

@@ -35,10 +35,8 @@ internal sealed partial class BondConnection
     private readonly BondHeartbeat _heartbeat;
     private readonly Signal _work;
     private readonly Completion _flushed;
-    private readonly MessageProgress _reading;
-    private readonly MessageProgress _writing;
+    private readonly BondProgress _progress;
     private SignedPeerEntry _peer;
-    private int _hasMoved;
     private bool _isLeaving;
 
     public BondConnection(
@@ -58,8 +56,7 @@ internal sealed partial class BondConnection
         _flushed = new Completion(context.Scheduler);
         Ended = new Completion<CloseCode>(context.Scheduler);
         _heartbeat = new BondHeartbeat(context, this);
-        _reading = new MessageProgress(context.Options.Consensus);
-        _writing = new MessageProgress(context.Options.Consensus);
+        _progress = new BondProgress(context.Options.Consensus, owner);
         link.Receiver.PartReceived = OnPartReceived;
         link.Receiver.State.ViolationCode = CloseCode.ProtocolViolation; // the handshake is over
         link.Receiver.MaxPayload = BondMessage.MaxPayload;
@@ -122,7 +119,7 @@ internal sealed partial class BondConnection
     public bool TryTake([MaybeNullWhen(false)] out InboundMessage message) => _inbox.TryTake(out message);
 
     /// <summary>Whether a long message has moved since the last time, in either direction.</summary>
-    public bool TakeProgress() => Volatile.Read(ref _hasMoved) != 0 && Interlocked.Exchange(ref _hasMoved, 0) != 0;
+    public bool TakeProgress() => _progress.Take();
 
     /// <summary>Queues a frame; the caller keeps its own reference. What cannot be queued is skipped or ends the bond.</summary>
     public void Send(SharedFrame frame, FrameKind kind)
