@@ -8,12 +8,14 @@ using Mosaik.Groups;
 namespace Mosaik.Hosting.Tests;
 
 /// <summary>Leader-only services that fail, or do not stop. The host's clock is the test's; the node keeps the real one.</summary>
-public sealed class LeaderOnlyTests
+public sealed class LeaderOnlyTests : IDisposable
 {
     private readonly Lines _lines = new();
     private readonly FakeTimeProvider _time = new();
     private readonly ConcurrentQueue<string> _steps = new();
     private readonly TaskCompletionSource _hasStarted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public void Dispose() => _lines.Dispose();
 
     [Theory]
     [InlineData("constructor"), InlineData("start"), InlineData("work"), InlineData("time-out")]

@@ -13,9 +13,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Hosting.Tests;
 
 /// <summary>What clients and orchestrators hear of a replica in ASP.NET Core.</summary>
-public sealed class WebTests
+public sealed class WebTests : IDisposable
 {
     private readonly Lines _lines = new();
+
+    public void Dispose() => _lines.Dispose();
 
     [Theory]
     [InlineData("POST", "/refused", true, false)]

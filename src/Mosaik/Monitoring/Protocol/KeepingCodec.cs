@@ -23,7 +23,7 @@ internal static class KeepingCodec
         foreach (var (at, clause, keeping) in items)
         {
             writer.WriteCount(at);
-            writer.WriteString(clause[..Math.Min(clause.Length, MaxClause)]);
+            writer.WriteString(clause.AsSpan(0, Math.Min(clause.Length, MaxClause)));
             var voters = keeping?.Voters is { Count: <= MaxVoters } few ? few : [];
             writer.WriteCount(voters.Count);
             foreach (var voter in voters)
