@@ -138,7 +138,7 @@ internal sealed partial class DisksWorld
         if (way == 0)
             place.Wipe();
         if (way == 1)
-            Flip(place);
+            Damage(place);
         if (way == 2)
             PutBack(place, copy);
         if (way == 3)
@@ -146,10 +146,20 @@ internal sealed partial class DisksWorld
         RestartAll();
     }
 
-    private void Flip(Place place)
+    private void Damage(Place place)
     {
+        if (_script.NextBelow(3) == 0)
+        {
+            Loop.Faults.Count(FaultKind.Loss);
+            string[] files = [.. place.Disk.Root.List().Where(static name => name.EndsWith(".log", StringComparison.Ordinal))];
+            place.Disk.Root.Delete(files[_script.NextBelow(files.Length)]);
+            place.Disk.Root.FlushNames();
+            place.IsDamaged = true;
+            return;
+        }
+
         Loop.Faults.Count(FaultKind.BitFlip);
-        place.IsFlipped = place.Disk.Flip(static (name, _) => name != "group") is not null;
+        place.IsDamaged = place.Disk.Flip(static (name, _) => name != "group") is not null;
     }
 
     /// <summary>Even when all have been started again, somebody knows.</summary>

@@ -95,7 +95,7 @@ internal sealed partial class DisksWorld
     private void Later(int mostMilliseconds, Action action) => Loop.Schedule(Loop.Now + Milliseconds(_script, mostMilliseconds), action);
 
     private OpenedJournal Open(Place place) => new GroupFolder(place.Disk.Root, Group, About, Plan.Voters)
-        .Open(new InMemoryLogStore(), mayRenew: place.IsFlipped, Random, Plan.Limits.Segments);
+        .Open(new InMemoryLogStore(), mayRenew: place.IsDamaged, Random, Plan.Limits.Segments);
 
     private void Start(Place place)
     {
@@ -116,7 +116,7 @@ internal sealed partial class DisksWorld
         Loop.Record(place.Index, opened.Damage is null ? "starts" : "starts anew", process.Core.LogPosition.Index.Value);
         if (Plan.IsMajority && !place.IsCopy)
             _oracle.Started(process);
-        place.IsFlipped = false;
+        place.IsDamaged = false;
         process.Turn();
     }
 

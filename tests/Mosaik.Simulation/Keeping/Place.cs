@@ -26,11 +26,11 @@ internal sealed class Place(int index, RandomSource random)
     /// <summary>Why it may end: its disk is an old copy.</summary>
     public bool IsCopy { get; set; }
 
-    /// <summary>Why it may begin anew: a bit on its disk was flipped.</summary>
-    public bool IsFlipped { get; set; }
+    /// <summary>Why it may begin anew: a bit on its disk was flipped, or a file deleted.</summary>
+    public bool IsDamaged { get; set; }
 
     /// <summary>The disk is gone, and an empty one is there.</summary>
-    public void Wipe() => (Disk, IsCopy, IsFlipped) = (new FakeDisk(random), false, false);
+    public void Wipe() => (Disk, IsCopy, IsDamaged) = (new FakeDisk(random), false, false);
 
     /// <summary>A disk with what this one has now.</summary>
     public FakeDisk Copy()

@@ -31,7 +31,7 @@ internal static partial class CollectionsLog
 
     [LoggerMessage(5005, LogLevel.Warning,
         "{Store:S} is still offline: none of its {Members} members leads. Readers wait for a writer: start one. With "
-        + "Safety.Majority(n) exactly n have to run, and further ones with LeadershipPreference.Observer.")]
+        + "Safety.Majority(n) at least n have to run, and at most 2n - 1 unless their number is given.")]
     public static partial void Leaderless(ILogger logger, StoreId store, int members);
 
     [LoggerMessage(5006, LogLevel.Warning,

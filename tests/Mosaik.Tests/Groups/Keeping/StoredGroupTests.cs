@@ -187,6 +187,17 @@ public sealed class StoredGroupTests : IDisposable
     });
 
     [Fact]
+    public void A_last_segment_that_is_gone_is_missed() => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await ClusterAsync(GroupOptions.Replicas(1), count: 1);
+        await WriteAsync(groups[0], 10);
+        await _stored.StopAsync(hosts[0]);
+        hosts[0].FolderOf(groups[0].Id).Delete("0000000000000002.log");
+        var error = await _stored.FailureAsync((await RestartAsync(hosts, GroupOptions.Replicas(1)))[0]);
+        Assert.Contains("0000000000000002.log is missing", error.Message, StringComparison.Ordinal);
+    });
+
+    [Fact]
     public void Two_lost_disks_of_three_are_named_and_one_member_can_go_on() => _stored.Run(async () =>
     {
         var (hosts, groups) = await ClusterAsync();

@@ -68,6 +68,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
 
     private OpenedJournal Read(GroupFile? found, FolderCondition condition, ILogStore log, RandomSource random, SegmentSizes sizes)
     {
+        JournalFiles.CheckNewest(disk);
         var files = JournalFiles.Open(disk, group, Incarnation.Random(random), random, log, out var restored, sizes);
         try
         {

@@ -163,7 +163,11 @@ internal sealed partial class JournalCore
     private void Begin(Remembered memory, TimeSpan now, Action write)
     {
         (_begun, _writtenAt) = (memory, now);
-        Jobs.Enqueue(_writing = new DiskJob(write));
+        Jobs.Enqueue(_writing = new DiskJob(() =>
+        {
+            write();
+            _files.NameNewest();
+        }));
     }
 
     private void PrepareSegment()

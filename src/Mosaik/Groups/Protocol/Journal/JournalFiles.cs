@@ -91,6 +91,7 @@ internal sealed partial class JournalFiles : IDisposable
             disk.Rename(name, aside);
         }
 
+        DeleteMarks(disk);
         disk.FlushNames();
     }
 
