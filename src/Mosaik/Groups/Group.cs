@@ -176,7 +176,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
             var machine = _instance.Machine;
             var local = new LocalQueryCall<TResult>(
                 () => machine.Query(query),
-                () => new GroupQueryOfflineException<TQuery>(query, OfflineReason.NotYetOnline),
+                () => new GroupQueryOfflineException<TQuery>(query, OfflineReason.NotYetOnline, MissingVoters),
                 Scheduler);
             _driver.Calls.Add(local);
             return local.Result.WaitAsync(cancellationToken);
@@ -264,27 +264,27 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
         new(encoded, bytes, mode, Scheduler);
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private static async ValueTask<LogIndex> FirstAsync(TCommand command, CommandCall call, CancellationToken cancellationToken)
+    private async ValueTask<LogIndex> FirstAsync(TCommand command, CommandCall call, CancellationToken cancellationToken)
     {
         var result = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
         return result is { IsDone: true, Assigned: { } range } ? range.Start : throw Failed([command], result);
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private static async ValueTask<LogRange> ObserveAsync(TCommand[] commands, CommandCall call, CancellationToken cancellationToken) =>
+    private async ValueTask<LogRange> ObserveAsync(TCommand[] commands, CommandCall call, CancellationToken cancellationToken) =>
         ToRange(commands, await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false));
 
-    private static LogRange ToRange(TCommand[] commands, in CommandCompletion result)
+    private LogRange ToRange(TCommand[] commands, in CommandCompletion result)
     {
         if (result is { IsDone: true, Assigned: { } range })
             return range;
         throw Failed(commands, result);
     }
 
-    private protected static GroupOfflineException<TCommand> Failed(TCommand[] commands, in CommandCompletion result)
+    private protected GroupOfflineException<TCommand> Failed(TCommand[] commands, in CommandCompletion result)
     {
         var (outcome, reason) = result.Failure ?? new(OfflineOutcome.Unknown, OfflineReason.ReplyLost); // executed, without a reply
-        return new(commands, outcome, reason, result.Assigned);
+        return new(commands, outcome, reason, result.Assigned, MissingVoters);
     }
 
     private async ValueTask<QueryResultAt<TResult>> AnswerAsync(
@@ -294,7 +294,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
         if (answer.Outcome == QueryOutcome.Failed)
             throw answer.Error ?? new InvalidOperationException("The query failed.");
         if (answer.Outcome != QueryOutcome.Answered)
-            throw new GroupQueryOfflineException<TQuery>(query, Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout);
+            throw new GroupQueryOfflineException<TQuery>(
+                query, Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout, MissingVoters);
         return _instance.Machine.Results.TryDecode(answer.Result.Span, out var result)
             ? new QueryResultAt<TResult>(result, answer.Position)
             : throw new MosaikDecodeException($"the answer is no {typeof(TResult).Name}", 0);

@@ -80,7 +80,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
         mode == SubmitMode.Execute ? new ReplyCall<TReply>(encoded, bytes, Scheduler) : base.CallOf(encoded, bytes, mode);
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private static async ValueTask<ReplyAt<TReply>> FirstReplyAsync(
+    private async ValueTask<ReplyAt<TReply>> FirstReplyAsync(
         TCommand command, ReplyCall<TReply> call, CancellationToken cancellationToken)
     {
         var result = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -89,7 +89,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
             : throw Failed([command], result);
     }
 
-    private static async ValueTask<IReadOnlyList<ReplyAt<TReply>>> RepliesAsync(
+    private async ValueTask<IReadOnlyList<ReplyAt<TReply>>> RepliesAsync(
         TCommand[] commands, ReplyCall<TReply> call, CancellationToken cancellationToken)
     {
         var result = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);

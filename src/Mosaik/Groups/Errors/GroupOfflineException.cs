@@ -8,15 +8,19 @@ namespace Mosaik.Groups;
 /// </summary>
 public abstract class GroupOfflineException : MosaikException
 {
-    private protected GroupOfflineException(OfflineOutcome outcome, OfflineReason reason, LogRange? assigned)
+    private protected GroupOfflineException(OfflineOutcome outcome, OfflineReason reason, LogRange? assigned, string? missingVoters)
         : base(reason == OfflineReason.ReplyLost
             ? $"The group has executed the command ({reason}), but the machine's reply is not known on this node."
-            : $"The group did not execute the command ({reason}): {OfflineText.Of(reason)}. {OfflineText.Of(outcome, reason)}")
+            : $"The group did not execute the command ({reason}): {OfflineText.Of(reason, missingVoters)}. {OfflineText.Of(outcome, reason)}")
     {
         Outcome = outcome;
         Reason = reason;
         Assigned = assigned;
+        MissingVoters = missingVoters;
     }
+
+    /// <summary>Who was missing then, for the messages of those who pass it on.</summary>
+    internal string? MissingVoters { get; }
 
     /// <inheritdoc/>
     public override bool IsTransient => Reason is not (OfflineReason.TooLarge or OfflineReason.Diverged);

@@ -5,8 +5,8 @@ namespace Mosaik.Groups;
 public sealed class GroupOfflineException<TCommand> : GroupOfflineException
 {
     internal GroupOfflineException(
-        IReadOnlyList<TCommand> commands, OfflineOutcome outcome, OfflineReason reason, LogRange? assigned)
-        : base(outcome, reason, assigned) => Commands = commands;
+        IReadOnlyList<TCommand> commands, OfflineOutcome outcome, OfflineReason reason, LogRange? assigned, string? missingVoters = null)
+        : base(outcome, reason, assigned, missingVoters) => Commands = commands;
 
     /// <summary>The commands of the call.</summary>
     public IReadOnlyList<TCommand> Commands { get; }

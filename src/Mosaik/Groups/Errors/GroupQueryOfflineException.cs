@@ -7,8 +7,8 @@ namespace Mosaik.Groups;
 /// <typeparam name="TQuery">The query.</typeparam>
 public sealed class GroupQueryOfflineException<TQuery> : MosaikException
 {
-    internal GroupQueryOfflineException(TQuery query, OfflineReason reason)
-        : base($"The group did not answer the query ({reason}): {OfflineText.Of(reason)}.")
+    internal GroupQueryOfflineException(TQuery query, OfflineReason reason, string? missingVoters)
+        : base($"The group did not answer the query ({reason}): {OfflineText.Of(reason, missingVoters)}.")
     {
         Query = query;
         Reason = reason;

@@ -210,6 +210,8 @@ public sealed class StoredGroupTests : IDisposable
         groups = await RestartAsync(hosts, Three);
         await World.DelayAsync(20);
         Assert.StartsWith("2 of 3 voters have lost their memory", groups[0].MissingVoters, StringComparison.Ordinal);
+        var offline = await Assert.ThrowsAsync<GroupOfflineException<string>>(async () => await groups[0].ExecuteAsync("in vain"));
+        Assert.Contains("2 of 3 voters have lost their memory", offline.Message, StringComparison.Ordinal);
 
         await _stored.StopAsync(hosts[0]);
         var folder = hosts[0].FolderOf(groups[0].Id);

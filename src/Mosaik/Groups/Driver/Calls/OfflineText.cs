@@ -3,6 +3,10 @@ namespace Mosaik.Groups.Driver.Calls;
 /// <summary>Why a call failed and what can be done, in words for the messages of exceptions.</summary>
 internal static class OfflineText
 {
+    /// <summary>The cause, and who is missing if that is why there is no leader.</summary>
+    public static string Of(OfflineReason reason, string? missingVoters) =>
+        missingVoters is null ? Of(reason) : $"{Of(reason)} ({missingVoters})";
+
     /// <summary>The cause, as a clause.</summary>
     public static string Of(OfflineReason reason) => reason switch
     {
