@@ -112,10 +112,10 @@ internal sealed class DataFolder : IDisposable
         if (key is null)
             TextFile.WriteText(disk, KeyName, (key = SecretKey.Random(random)).ToSecretText() + "\n");
         if (node is null)
-            TextFile.Write(disk, NodeName, ("peer", key.PeerId.ToString()), ("network", network.ToString()));
-        else if (node["peer"] != key.PeerId.ToString())
+            TextFile.Write(disk, NodeName, ("peer", $"{key.PeerId}"), ("network", $"{network}"));
+        else if (node["peer"] != $"{key.PeerId}")
             throw Refused(disk, $"belongs to node {node["peer"]}, and this one is {key.PeerId}; use that node's key, or another directory");
-        else if (node["network"] != network.ToString())
+        else if (node["network"] != $"{network}")
             throw Refused(disk, $"belongs to network {node["network"]}, and this one is {network}; give each network a directory of its own");
         return key;
     }

@@ -48,7 +48,7 @@ internal sealed class GroupKeeper
 
     private JournalCore Journal => _journal ?? throw new InvalidOperationException("The folder is not open.");
 
-    private string Path => System.IO.Path.Combine(_data.Groups.Path, _context.GroupId.ToString());
+    private string Path => System.IO.Path.Combine(_data.Groups.Path, $"{_context.GroupId}");
 
     /// <summary>Reads the folder, and makes this node the member that it remembers.</summary>
     /// <param name="settings">Of the core, which has not started.</param>
@@ -161,8 +161,8 @@ internal sealed class GroupKeeper
 
     private OpenedJournal Open(ILogStore log, RaftSettings settings)
     {
-        var name = _context.GroupId.ToString();
-        var about = new GroupFile(_context.Label, _context.Options.Safety.Text, _context.Key.Secret.Hashed().Derive("folder").ToString());
+        var name = $"{_context.GroupId}";
+        var about = new GroupFile(_context.Label, _context.Options.Safety.Text, $"{_context.Key.Secret.Hashed().Derive("folder")}");
         var disk = _data.Groups.Open(name);
         _data.Groups.FlushNames(); // a process that was killed may have made the folder only
         _folder = new GroupFolder(disk, _context.GroupId, about, settings.Voters);

@@ -22,10 +22,10 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     public bool IsVoter { get; } = isVoter;
 
     /// <inheritdoc cref="BondTraits.FoundsAmongMany"/>
-    public bool FoundsAmongMany => (traits & BondTraits.FoundsAmongMany) != 0;
+    public bool FoundsAmongMany => (traits & BondTraits.FoundsAmongMany) != BondTraits.None;
 
     /// <inheritdoc cref="BondTraits.Durable"/>
-    public bool IsDurable => (traits & BondTraits.Durable) != 0;
+    public bool IsDurable => (traits & BondTraits.Durable) != BondTraits.None;
 
     /// <summary>
     /// Majority: whether the peer has said that its log is not empty. It stays so as long as the process lives.
