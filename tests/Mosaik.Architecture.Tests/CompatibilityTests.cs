@@ -5,7 +5,9 @@ namespace Mosaik.Architecture.Tests;
 /// <summary>Programs written against the released library compile and run with this one (docs/compatibility.md).</summary>
 public sealed class CompatibilityTests
 {
-    public static TheoryData<string> Assemblies => ["Mosaik", "Mosaik.Quic", "Mosaik.Postcard", "Mosaik.Waiting", "Mosaik.Testing", "Mosaik.Hosting", "Mosaik.Relay", "Mosaik.Tickets"];
+    public static TheoryData<string> Assemblies =>
+        ["Mosaik", "Mosaik.Quic", "Mosaik.Postcard", "Mosaik.Waiting", "Mosaik.Testing", "Mosaik.Hosting", "Mosaik.Relay", "Mosaik.Tickets",
+        "Mosaik.AspNetCore"];
 
     [Theory, MemberData(nameof(Assemblies))]
     public void What_was_public_is_there_and_unchanged(string assembly)
