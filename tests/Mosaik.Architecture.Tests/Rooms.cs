@@ -58,6 +58,7 @@ internal static class Rooms
         ["Mosaik.Hosting"] =
         [
             "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups", "Mosaik.Collections", "Mosaik",
+            "Mosaik.Quic",  // an option of the node has a type of it
         ],
         ["Mosaik.AspNetCore"] = ["Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Groups", "Mosaik.Collections"],
         ["Mosaik.Tickets"] =

@@ -22,6 +22,7 @@ public sealed class SettingsTests
     [InlineData("DhtNodes:0=nowhere", "NetworkOptions.DhtNodes contains \"nowhere\"")]
     [InlineData("Relays:0=relay.example", "NetworkOptions.Relay contains \"relay.example\"")]
     [InlineData("RelayOnly=true", "NetworkOptions.RelayOnly is set, but Relay names no relay")]
+    [InlineData("CongestionControl=fast", "Mosaik:CongestionControl cannot be read: write Cubic or Bbr")]
     [InlineData("ShutdownTimeout=soon", "Mosaik:ShutdownTimeout cannot be read")]
     [InlineData("Peer=x", "Mosaik:Peer is not a setting; here are Network, Secret, Listen, Peers")]
     [InlineData("Network:Name=x", "Mosaik:Network is a list or an object")]
@@ -76,6 +77,7 @@ public sealed class SettingsTests
             "Tags:1=",
             $"Peers={one}@a:1,b:2, {two}@c:3\r",
             "Mdns=Yes",
+            "CongestionControl=bbr",
             "RelayToken=abc\n",
             "Collections:stock:Secret=\uFEFFsesame\n");
         host.Services.GetRequiredService<Map<string, int>>();
@@ -83,6 +85,7 @@ public sealed class SettingsTests
 
         Assert.NotNull(options);
         Assert.Equal((TimeSpan.FromSeconds(2.5), true, "abc"), (options.ShutdownTimeout, options.Mdns, options.RelayToken));
+        Assert.Equal(Quic.CongestionControl.Bbr, options.CongestionControl);
         Assert.Equal<Tag>(["a", "b", "c,d"], options.Discovery.Tags);
         Assert.Equal([$"{one}@a:1,b:2", $"{two}@c:3"], options.Peers);
         Assert.Equal(UniqueId.From("sesame"), collection?.Secret);

@@ -95,6 +95,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
         {
             Discovery = options.Discovery with { Tags = [.. settings.Tags] },
             ShutdownTimeout = settings.ShutdownTimeout ?? options.ShutdownTimeout,
+            CongestionControl = settings.CongestionControl ?? options.CongestionControl,
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,
         };
         Options = plan.Configure(options);

@@ -2,13 +2,14 @@ using System.Globalization;
 using System.Net;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Quic;
 
 namespace Mosaik.Hosting.Settings;
 
 /// <summary>What the configuration says about a node.</summary>
 internal sealed record NodeSettings
 {
-    private const string Names = "Network, Secret, Listen, Peers, Mdns, DhtNodes, Relays, RelayToken, RelayOnly, Tags, ShutdownTimeout, MaxDatagramSize, DataDirectory, Groups, Collections, Networks";
+    private const string Names = "Network, Secret, Listen, Peers, Mdns, DhtNodes, Relays, RelayToken, RelayOnly, Tags, ShutdownTimeout, MaxDatagramSize, CongestionControl, DataDirectory, Groups, Collections, Networks";
 
     /// <summary>The network's name; null = not set.</summary>
     public string? Network { get; init; }
@@ -46,6 +47,9 @@ internal sealed record NodeSettings
     /// <summary>Bytes of the largest datagram; null = the default.</summary>
     public int? MaxDatagramSize { get; init; }
 
+    /// <summary>How fast the node sends; null = the default.</summary>
+    public CongestionControl? CongestionControl { get; init; }
+
     /// <summary>Where identity, groups and collections are kept; null = in memory.</summary>
     public string? DataDirectory { get; init; }
 
@@ -69,9 +73,17 @@ internal sealed record NodeSettings
             Tags = section.List(nameof(Tags), static text => Tag.From(SettingText.Read(text))),
             ShutdownTimeout = section.Value(nameof(ShutdownTimeout), static text => (TimeSpan?)DurationText.Parse(text), null),
             DataDirectory = section.Value<string?>(nameof(DataDirectory), PathText.Read, null),
+            CongestionControl = section.Value(nameof(CongestionControl), ReadCongestionControl, null),
             MaxDatagramSize = section.Value(nameof(MaxDatagramSize), static text => (int?)int.Parse(text, CultureInfo.InvariantCulture), null),
         };
     }
+
+    private static CongestionControl? ReadCongestionControl(string text) => text.ToUpperInvariant() switch
+    {
+        "CUBIC" => Quic.CongestionControl.Cubic,
+        "BBR" => Quic.CongestionControl.Bbr,
+        _ => throw new FormatException("write Cubic or Bbr"),
+    };
 
     private static string ReadPeer(string text) =>
         EndpointAddress.IsResolvable(text, out var problem) ? text : throw new FormatException(problem);
