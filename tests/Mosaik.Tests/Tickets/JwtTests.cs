@@ -47,7 +47,10 @@ public sealed class JwtTests
         var (tokens, subject) = (Vectors.GetProperty("jwtTokens"), new string('2', 64));
         var issuer = new JwtIssuer(Key)
         {
-            Issuer = "mosaik.test.jwt.issuer", Subject = subject, Lifetime = TimeSpan.FromSeconds(1_900_000_000 - Now), TimeProvider = Clock(),
+            Issuer = "mosaik.test.jwt.issuer",
+            Subject = subject,
+            Lifetime = TimeSpan.FromSeconds(1_900_000_000 - Now),
+            TimeProvider = Clock(),
         };
         Assert.Equal(tokens[0].Text("token"), issuer.IssueToken(Node.Id));
         Assert.Equal(tokens[0].Text("ticketId"), issuer.Issue(Node.Id).Id.ToString());
@@ -134,7 +137,10 @@ public sealed class JwtTests
     {
         var strict = _plain with
         {
-            Issuers = ["a", "b"], Audiences = ["x"], MaxLifetime = TimeSpan.FromHours(1), MaxAge = TimeSpan.FromMinutes(1),
+            Issuers = ["a", "b"],
+            Audiences = ["x"],
+            MaxLifetime = TimeSpan.FromHours(1),
+            MaxAge = TimeSpan.FromMinutes(1),
             Claims = new() { ["r"] = System.Text.Json.Nodes.JsonNode.Parse("""{"a":true,"b":[1,null]}""") },
         };
         AssertReason(reason, strict.Judge(Sign($"{{'sub':'NODE',{claims}}}")));

@@ -11,7 +11,7 @@ internal abstract class PriorityForm
     {
         null => 0,
         byte[] bytes => bytes.AsSpan().SequenceCompareTo((byte[])other!), // of the same form
-        _ => ((ComparedPlace)one).CompareTo((ComparedPlace)other!), // as above
+        _ => ((ComparedPlace)one).Compare((ComparedPlace)other!), // as above
     };
 
     /// <summary>Where a priority is in the order.</summary>
@@ -39,7 +39,7 @@ internal sealed class ComparedPriorityForm<T> : PriorityForm
     {
         private T Value => value;
 
-        public override int CompareTo(ComparedPlace other) => Comparer<T>.Default.Compare(value, ((Place)other).Value); // of the same form
+        public override int Compare(ComparedPlace other) => Comparer<T>.Default.Compare(value, ((Place)other).Value); // of the same form
     }
 }
 
@@ -47,5 +47,5 @@ internal sealed class ComparedPriorityForm<T> : PriorityForm
 internal abstract class ComparedPlace
 {
     /// <summary>Compares it with another one of its form.</summary>
-    public abstract int CompareTo(ComparedPlace other);
+    public abstract int Compare(ComparedPlace other);
 }

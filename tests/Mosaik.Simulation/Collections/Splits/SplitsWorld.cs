@@ -3,7 +3,6 @@ using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Collections.Kinds;
-using Mosaik.Simulation.Groups;
 using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Collections.Splits;
