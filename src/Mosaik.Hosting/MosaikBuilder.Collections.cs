@@ -69,7 +69,7 @@ public sealed partial class MosaikBuilder
                 Obstacle = provider => find(provider) switch
                 {
                     { Completion: { IsCompleted: true } end } => ObstacleText.OfEnded(end),
-                    var collection when collection.When.Online().IsMet => null,
+                    var collection when collection.When.Online().IsMet => collection.HasSettled ? null : ObstacleText.Unsettled,
                     var collection => ObstacleText.OfMissing(collection.MissingVoters) ?? "is catching up, or has no leader",
                 },
             });

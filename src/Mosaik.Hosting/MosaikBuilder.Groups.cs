@@ -60,11 +60,12 @@ public sealed partial class MosaikBuilder
     private static NodePart Describe<TCommand, TQuery, TResult>(
         NodePart part, Func<IServiceProvider, Group<TCommand, TQuery, TResult>> find) => part with
         {
-            Obstacle = provider => find(provider) is not { IsOnline: false } group ? null : group.State switch
+            Obstacle = provider => find(provider) switch
             {
-                GroupState.Terminated => ObstacleText.OfEnded(group.Completion),
-                GroupState.Diverged => "has a state that cannot be rebuilt after a partition",
-                _ => ObstacleText.OfMissing(group.MissingVoters) ?? (group.Leader is null ? "has no leader" : "is catching up"),
+                { IsOnline: true } group => group.HasSettled ? null : ObstacleText.Unsettled,
+                { State: GroupState.Terminated } group => ObstacleText.OfEnded(group.Completion),
+                { State: GroupState.Diverged } => "has a state that cannot be rebuilt after a partition",
+                var group => ObstacleText.OfMissing(group.MissingVoters) ?? (group.Leader is null ? "has no leader" : "is catching up"),
             },
             Lead = provider => new GroupLead(find(provider).When, find(provider).StepDownAsync),
         };

@@ -1,3 +1,7 @@
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp;
+using Microsoft.CodeAnalysis.CSharp.Syntax;
+using Microsoft.CodeAnalysis.Text;
 using Mosaik.Simulation.Mutants;
 
 namespace Mosaik.Architecture.Tests;
@@ -36,6 +40,23 @@ public sealed class PlantedBugTests
         where first.Start < second.Start && second.Start < first.End && first.End < second.End
         select $"{first.Name} and {second.Name}");
 
+    /// <summary>
+    /// An expression is planted in brackets. Around half of one they would change the code while the bug is off: the simulation would fail,
+    /// and other bugs would seem to be caught.
+    /// </summary>
+    [Fact]
+    public void Brackets_around_a_place_change_nothing() => SourceText.AssertNone(
+        from bug in MutationSource.Catalogues(Folder).SelectMany(MutationSource.ReadAll)
+        where !bug.IsStatement
+        group bug by Repository.PathOf(bug.SourcePath) into changed
+        where File.Exists(changed.Key)
+        let text = File.ReadAllText(changed.Key)
+        let root = CSharpSyntaxTree.ParseText(text).GetRoot()
+        from bug in changed
+        from place in bug.FindIn(text)
+        where !IsWhole(root, TextSpan.FromBounds(place.Start, place.End))
+        select $"{bug.Name}: '{bug.Original}' is no whole expression");
+
     [Fact]
     public void No_two_planted_bugs_share_a_name() => SourceText.AssertNone(
         from catalogue in MutationSource.Catalogues(Folder)
@@ -43,4 +64,22 @@ public sealed class PlantedBugTests
         group Path.GetFileName(catalogue) by bug.Name into named
         where named.Count() > 1
         select $"{named.Key}: {string.Join(", ", named)}");
+
+    /// <summary>One expression, or some neighbors in a row of <c>&amp;&amp;</c> or of <c>||</c>.</summary>
+    private static bool IsWhole(SyntaxNode root, TextSpan place)
+    {
+        var node = root.FindNode(place, getInnermostNodeForTie: true);
+        if (node.Span == place)
+            return true;
+        var kind = node.Kind();
+        if (kind is not (SyntaxKind.LogicalAndExpression or SyntaxKind.LogicalOrExpression) || node.Span.End != place.End)
+            return false;
+        for (; node is BinaryExpressionSyntax row && row.IsKind(kind); node = row.Left)
+        {
+            if (row.Right.SpanStart == place.Start)
+                return true;
+        }
+
+        return false;
+    }
 }

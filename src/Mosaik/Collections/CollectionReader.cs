@@ -46,6 +46,9 @@ public abstract class CollectionReader : IAsyncDisposable
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.MissingVoters"/>
     public string? MissingVoters => Instance.Group.MissingVoters;
 
+    /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.HasSettled"/>
+    public bool HasSettled => Instance.Group.HasSettled;
+
     /// <summary>
     /// Completes when the collection has ended on this node. Faults with <see cref="GroupTerminatedException"/> if it ended by a failure, such as
     /// that of its disk.

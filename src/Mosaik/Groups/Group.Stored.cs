@@ -16,4 +16,11 @@ public partial class Group<TCommand, TQuery, TResult>
     /// enough, and with <see cref="Safety.Available"/>.
     /// </summary>
     public string? MissingVoters => AttendanceText.Of(Status.Core);
+
+    /// <summary>
+    /// Whether this process has been online and has found its place: with <see cref="Safety.Majority(int)"/> it is a voter and the one that
+    /// it replaces is none any more, or it is not needed as one. It stays true whatever happens to others, so it suits a readiness check: a
+    /// rolling restart that goes on earlier can cost the majority.
+    /// </summary>
+    public bool HasSettled => Status.HasSettled;
 }

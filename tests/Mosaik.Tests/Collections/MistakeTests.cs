@@ -44,7 +44,8 @@ public sealed class MistakeTests : IDisposable
     public void Types_that_cannot_be_sent_are_refused_as_streams_refuse_them() => _world.Run(async () =>
     {
         var node = await _world.JoinAsync();
-        var reason = Assert.Throws<NotSupportedException>(() => node.Streams.Produce<Unsendable>()).Message;
+        var ofStreams = Assert.Throws<NotSupportedException>(() => node.Streams.Produce<Unsendable>()).Message;
+        var reason = ofStreams[..ofStreams.IndexOf(" A stream takes", StringComparison.Ordinal)]; // a cure that collections do not have
         Assert.Contains(nameof(Unsendable.Callback), reason, StringComparison.Ordinal);
         var collections = node.Collections;
         Func<object>[] kinds =

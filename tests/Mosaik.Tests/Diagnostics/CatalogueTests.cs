@@ -4,6 +4,9 @@ using System.Text.RegularExpressions;
 using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik.Collections;
 using Mosaik.Collections.Driver;
+using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Simulation.Disks;
+using Mosaik.Testing;
 using Mosaik.Tests.Collections;
 using Mosaik.Tests.Groups;
 
@@ -36,7 +39,8 @@ public sealed class CatalogueTests : IDisposable
         listener.SetMeasurementEventCallback<double>((instrument, _, tags, _) => labels[instrument.Name] = LabelsOf(tags));
         listener.Start();
 
-        var node = await _world.Nodes.Discovery.StartAsync(configure: options => options with { MeterFactory = factory });
+        var disk = new DiskSetup { Disk = new FakeDisk(new SimulationRandom(1)).Root, Latency = () => _world.Nodes.DelayAsync(0.002) };
+        var node = await _world.Nodes.Discovery.StartAsync(configure: options => options with { MeterFactory = factory, Disk = disk });
         var other = await _world.Nodes.StartAsync();
         var producer = node.Streams.Produce<string>("words");
         other.Streams.Consume<string>("words");

@@ -35,6 +35,9 @@ internal sealed record GroupStatus(RaftStatus Core)
     /// <summary>The leader known last, also while none is known.</summary>
     public PeerId? LastLeader { get; private init; }
 
+    /// <summary>Whether it has ever been settled.</summary>
+    public bool HasSettled { get; private init; }
+
     /// <summary>How often a leader became known.</summary>
     public long Elections { get; private init; }
 
@@ -65,6 +68,7 @@ internal sealed record GroupStatus(RaftStatus Core)
         return new GroupStatus(now)
         {
             LastLeader = now.Leader ?? LastLeader,
+            HasSettled = HasSettled || now.IsSettled,
             Elections = Elections + (isElected ? 1 : 0),
             LeaderChanges = LeaderChanges + (isElected && now.Leader != LastLeader ? 1 : 0),
             Arrivals = Arrivals + (now.IsOnline && !IsOnline ? 1 : 0),

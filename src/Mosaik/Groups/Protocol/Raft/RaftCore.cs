@@ -134,6 +134,7 @@ internal sealed partial class RaftCore
         IsOnline = Online,
         IsAuthorized = _authorized,
         IsRosterComplete = IsRosterComplete,
+        IsSettled = Online && _electorate.IsSettled,
         IsVoter = IsEffectiveVoter,
         Voters = Voters,
         IsDurable = IsDurable,

@@ -30,6 +30,9 @@ internal readonly record struct RaftStatus
     /// <summary><see cref="RaftCore.IsRosterComplete"/>.</summary>
     public bool IsRosterComplete { get; init; }
 
+    /// <summary>Whether it is online, and <see cref="Electorate.IsSettled"/>.</summary>
+    public bool IsSettled { get; init; }
+
     /// <summary>Whether this process counts.</summary>
     public bool IsVoter { get; init; }
 

@@ -26,6 +26,9 @@ internal abstract class Electorate(IRaftMachine machine)
     /// <summary>Whether all are there that ought to count.</summary>
     public virtual bool IsComplete => true;
 
+    /// <summary>Whether this process has its place among those that count, or none is waiting for it.</summary>
+    public virtual bool IsSettled => true;
+
     /// <summary>Who is there of those that a leader needs.</summary>
     public virtual Attendance Attendance => default;
 

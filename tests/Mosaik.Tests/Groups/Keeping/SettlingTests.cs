@@ -1,0 +1,36 @@
+using Mosaik.Groups;
+
+namespace Mosaik.Tests.Groups.Keeping;
+
+/// <summary>What a readiness check has to wait for before a rolling restart goes on.</summary>
+public sealed class SettlingTests : IDisposable
+{
+    private readonly StoredWorld _world = new();
+
+    public void Dispose() => _world.Dispose();
+
+    [Fact]
+    public void Each_member_may_lose_its_memory_as_soon_as_the_one_before_has_settled() => _world.Run(async () =>
+    {
+        var options = new GroupOptions { Safety = Safety.Majority(3) };
+        var hosts = await _world.StartAsync(3);
+        var groups = await _world.JoinAsync(hosts, options);
+        await _world.CompleteAsync(groups);
+        await groups[0].ExecuteAsync("kept");
+
+        _world.Latency = 0.2; // each change of the roster takes its time
+        for (var i = 0; i < hosts.Length; i++)
+        {
+            await _world.CutAsync(hosts[i]);
+            hosts[i].Disk = _world.NewDisk();
+            await _world.StartAsync(hosts[i]);
+            var group = groups[i] = (await _world.JoinAsync([hosts[i]], options))[0];
+            await _world.World.UntilAsync(() => group.IsOnline, 60, "the new process is online");
+            Assert.False(group.HasSettled);
+            Assert.Equal(2, groups.Count(static g => g.HasSettled));
+            await _world.World.UntilAsync(() => group.HasSettled, 60, "it has taken the place of the old one");
+        }
+
+        await _world.HasAsync(["kept"], groups);
+    });
+}
