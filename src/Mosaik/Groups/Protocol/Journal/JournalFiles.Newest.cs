@@ -18,13 +18,14 @@ internal sealed partial class JournalFiles
             throw new JournalDamagedException($"{NameOf(newest, SegmentEnding)} is missing");
     }
 
-    /// <summary>After a batch. It needs no flush: the segment's name is on the disk, and an older mark is true as well.</summary>
+    /// <summary>After a batch, before anything is promised by it. An older mark that a power cut brings back is true as well.</summary>
     public void NameNewest()
     {
         if (_named == _segment.Number)
             return;
         var name = NameOf(_named = _segment.Number, NewestEnding);
         _disk.CreateFile(name).Dispose();
+        _disk.FlushNames();
         DeleteMarks(_disk, but: name);
     }
 
