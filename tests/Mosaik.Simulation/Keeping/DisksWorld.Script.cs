@@ -15,8 +15,10 @@ internal sealed partial class DisksWorld
 
     private bool IsAtRest => _places.All(static place => place.Process is { Core.IsRosterComplete: true })
         && Running.Count(static p => p.Core.Role == RaftRole.Leader) == 1
-        && Running.Select(static p => (p.Core.Committed, p.Core.LogPosition, p.Core.Term)).Distinct().ToArray() is [var all]
-        && all.Committed == all.LogPosition;
+        && Running.Select(static p => (p.Core.Committed, p.Core.Term)).Distinct().Count() == 1
+
+        // Available: a leader begins without an entry, so what a follower has beyond its log stays there until the next command.
+        && Running.All(p => p.Core.Committed == p.Core.LogPosition || (!Plan.IsMajority && p.Core.Role != RaftRole.Leader));
 
     public void Run()
     {

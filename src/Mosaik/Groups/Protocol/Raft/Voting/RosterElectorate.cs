@@ -44,7 +44,8 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
 
     /// <inheritdoc/>
     /// <remarks>Between adding a voter and removing the one it replaces the roster has one more, and the loss of another ends its majority.</remarks>
-    public override bool IsSettled => !_isVoter || IsComplete || (IsEffective && rosters.Committed?.Count <= settings.Voters);
+    public override bool IsSettled =>
+        !_isVoter || rosters.Committed is not { } roster || IsComplete || (IsEffective && roster.Count <= settings.Voters);
 
     public override Attendance Attendance
     {
