@@ -31,6 +31,9 @@ public sealed class QuicStream
     /// <summary>False for a unidirectional stream of the peer.</summary>
     public bool CanWrite => _driver.CanWrite;
 
+    /// <summary>How many of the bytes written the peer has acknowledged, from the first one on. It stays when the stream has ended.</summary>
+    public long AcknowledgedBytes => _driver.AcknowledgedBytes;
+
     /// <summary>
     /// Writes all of <paramref name="data"/>; waits while the stream holds more than 256 KiB that are not yet in
     /// packets. Completion means that the bytes are taken over, not that they have arrived.

@@ -67,6 +67,8 @@ internal sealed class InMemoryStream : ITransportStream
 
     public TransportStreamDirection Direction { get; }
 
+    public long? AcknowledgedBytes => Volatile.Read(ref _acknowledged);
+
     internal bool IsLocal { get; }
 
     /// <summary>The end at the other node.</summary>

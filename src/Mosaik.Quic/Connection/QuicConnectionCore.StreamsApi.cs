@@ -46,6 +46,9 @@ internal sealed partial class QuicConnectionCore
         return result;
     }
 
+    /// <inheritdoc cref="StreamSet.SendingHalf"/>
+    public SendStream? SendingHalf(ulong id) => _streams.SendingHalf(id);
+
     /// <summary>Ends the sending half with FIN.</summary>
     public void Finish(ulong id)
     {

@@ -22,6 +22,7 @@ internal sealed class StreamDriver
     // The core forgets a stream when both directions are done; its handle still has to say how they ended.
     private StreamResult _readEnd;
     private QuicException? _writeError;
+    private SendStream? _sendingHalf;
     private bool _isForgotten;
     private int _reading;
     private int _writing;
@@ -46,6 +47,9 @@ internal sealed class StreamDriver
     public bool CanWrite => IsBidirectional || IsLocal;
 
     public QuicStream Stream { get; }
+
+    /// <summary>See <see cref="QuicStream.AcknowledgedBytes"/>.</summary>
+    public long AcknowledgedBytes => (long)(_sendingHalf?.AcknowledgedEnd ?? 0);
 
     /// <summary>Its place among the streams of the connection, oldest first.</summary>
     public LinkedListNode<StreamDriver>? PlaceByAge { get; set; }
@@ -271,6 +275,7 @@ internal sealed class StreamDriver
         error = _writeError ?? _connection.ClosedError;
         if (error is not null)
             return true;
+        _sendingHalf ??= Core.SendingHalf(Id);
         var result = Core.Write(Id, data.Span);
         data = data[result.Count..];
         switch (result.Status)

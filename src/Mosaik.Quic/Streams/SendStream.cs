@@ -64,6 +64,9 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     /// <summary>Bytes held: written and not acknowledged.</summary>
     public int Unacknowledged => _buffer.Unacknowledged;
 
+    /// <inheritdoc cref="SendBuffer.AcknowledgedEnd"/>
+    public ulong AcknowledgedEnd => _buffer.AcknowledgedEnd;
+
     /// <summary>The application waits to write more.</summary>
     public bool WantsWritable { get; set; }
 

@@ -102,6 +102,9 @@ internal sealed partial class StreamSet
         return false;
     }
 
+    /// <summary>The sending half of a stream; null if it has none, or is forgotten.</summary>
+    public SendStream? SendingHalf(ulong id) => TryFind(id, out var stream) ? stream.Send : null;
+
     private void Reset(StreamState stream, SendStream send, ulong code)
     {
         _unacknowledged -= send.Reset(code);

@@ -22,6 +22,8 @@ public sealed class ChannelInfo
     private long _datums;
     private long _bytes;
     private long _dropped;
+    private long _datumsTakenBack;
+    private long _bytesTakenBack;
     private CloseCode? _closeReason;
 
     internal ChannelInfo(
@@ -65,15 +67,18 @@ public sealed class ChannelInfo
     /// <summary>The application code that ended the channel; null while it lives, or if none was given.</summary>
     public CloseCode? CloseReason => State == ChannelState.Terminated ? _closeReason : null;
 
-    /// <summary>Datums handed to the transport (producer side) or received (consumer side).</summary>
-    public long Datums => Volatile.Read(ref _datums);
+    /// <summary>
+    /// Datums handed to the transport (producer side) or received (consumer side). When a consumer is disconnected as too slow, those
+    /// that it has not acknowledged move from here to <see cref="Dropped"/>.
+    /// </summary>
+    public long Datums => Volatile.Read(ref _datums) - Volatile.Read(ref _datumsTakenBack);
 
     /// <summary>Their payload bytes, without the 4-byte length of each.</summary>
-    public long Bytes => Volatile.Read(ref _bytes);
+    public long Bytes => Volatile.Read(ref _bytes) - Volatile.Read(ref _bytesTakenBack);
 
     /// <summary>
     /// Datums this consumer missed because it lagged, or because the connection was closed for that (producer side). With
-    /// <see cref="Datums"/> it makes up all that were meant for it; the last of those may have been on their way at the end.
+    /// <see cref="Datums"/> it makes up all that were meant for it.
     /// </summary>
     public long Dropped => Volatile.Read(ref _dropped);
 
@@ -126,6 +131,13 @@ public sealed class ChannelInfo
     {
         Volatile.Write(ref _datums, _datums + datums);
         Volatile.Write(ref _bytes, _bytes + bytes);
+    }
+
+    /// <summary>What was counted as sent has not arrived.</summary>
+    internal void TakeBack(long datums, long bytes)
+    {
+        Volatile.Write(ref _datumsTakenBack, datums);
+        Volatile.Write(ref _bytesTakenBack, bytes);
     }
 
     /// <summary>How many datums this consumer has missed so far.</summary>

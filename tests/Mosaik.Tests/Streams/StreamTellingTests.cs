@@ -135,7 +135,9 @@ public sealed class StreamTellingTests : IDisposable
         Assert.Equal((CloseCode.TooSlow, accepted), (channel.CloseReason, (int)(channel.Datums + channel.Dropped)));
         await _world.UntilAsync(() => !pair.Consumer.IsOnline, 1, "the consumer is offline");
         Assert.Equal(DatumLossCause.TooSlow, Assert.Single(losses).Cause);
-        await _world.UntilAsync(() => !pair.Consumer.TryRead(out _) && pair.Consumer.IsOnline, 5, "it subscribes again");
+        var read = 0;
+        await _world.UntilAsync(() => !(pair.Consumer.TryRead(out _) && ++read > 0) && pair.Consumer.IsOnline, 5, "it subscribes again");
+        Assert.Equal((accepted, read * 100_003L), (read + (int)channel.Dropped, channel.Bytes));
         Assert.Single(losses);
     });
 

@@ -9,6 +9,9 @@ public interface ITransportStream
     /// <summary>Who sends.</summary>
     TransportStreamDirection Direction { get; }
 
+    /// <summary>How many of the bytes written the peer has acknowledged; null if the transport does not know. Any thread may ask.</summary>
+    long? AcknowledgedBytes => null;
+
     /// <summary>Reads what has arrived, waiting for at least one byte.</summary>
     /// <param name="destination">Where to; not empty.</param>
     /// <param name="cancellationToken">Withdraws the read; nothing is lost.</param>

@@ -12,6 +12,8 @@ internal sealed class QuicTransportStream(QuicStream stream) : ITransportStream
         ? TransportStreamDirection.Bidirectional
         : TransportStreamDirection.Unidirectional;
 
+    public long? AcknowledgedBytes => stream.AcknowledgedBytes;
+
     public ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken = default)
     {
         var read = stream.ReadAsync(destination, cancellationToken);

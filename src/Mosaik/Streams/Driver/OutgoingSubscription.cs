@@ -1,6 +1,7 @@
 using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
+using Mosaik.Networking.Frames;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol;
@@ -37,6 +38,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private ValueTask _begun;
     private volatile bool _hasBegun;
 
+    private int _startBytes;
     private int _ending;
     private volatile bool _draining;
     private volatile bool _isDrained;
@@ -78,6 +80,9 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// </summary>
     public bool IsCutShort(CloseCode reason) =>
         _draining && !_isDrained && reason == CloseCode.GracefulShutdown && _link.Connection.CloseInfo?.RemoteCode is null;
+
+    /// <inheritdoc/>
+    public long AcknowledgedBytes => (_link.Sender.State.Stream.AcknowledgedBytes - _startBytes) ?? long.MaxValue;
 
     private bool IsEnding => Volatile.Read(ref _ending) != 0;
 
@@ -193,6 +198,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             context.Options.IsPlain ? []
                 : [.. Backlog.Filter == Backlog.Everything ? [] : CriteriaCodec.Mark, .. StreamHandshake.KeepsMark,
                     .. StreamHandshake.HearsMark]);
+        _startBytes = SharedFrame.HeaderLength + start.Length;
         await _link.SendRawAsync(start, CancellationToken.None).ConfigureAwait(false);
         _producer.Connected(_channel);
         StreamsLog.ConsumerConnected(context.Logger, _producer.Name, _link.RemoteId);

@@ -106,6 +106,9 @@ internal sealed class OwnConnection : ITransportConnection, ITransportStream
     }
 
     /// <inheritdoc/>
+    long? ITransportStream.AcknowledgedBytes => _out.Taken;
+
+    /// <inheritdoc/>
     public void CompleteWrites() => Reset(CloseCode.UnexpectedClose);
 
     /// <inheritdoc/>

@@ -14,7 +14,11 @@ internal sealed class OwnPipe(TaskScheduler scheduler)
     private byte[] _ring = [];
     private int _head;
     private int _count;
+    private long _taken;
     private bool _isEnded;
+
+    /// <summary>All bytes that were ever put in: the reader gets them, whatever happens.</summary>
+    public long Taken => Volatile.Read(ref _taken);
 
     /// <summary>Takes what there is, waiting for at least one byte; 0 when the pipe has ended and is empty.</summary>
     public async ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken)
@@ -79,6 +83,7 @@ internal sealed class OwnPipe(TaskScheduler scheduler)
             written = Math.Min(data.Length, Math.Min(_ring.Length - _count, _ring.Length - tail));
             data[..written].CopyTo(_ring.AsSpan(tail));
             _count += written;
+            Volatile.Write(ref _taken, _taken + written);
             return true;
         }
     }

@@ -283,10 +283,13 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             missed = _core.Remove(subscription.Backlog);
             if (_options.Lagging != LagPolicy.Skip)
                 missed += subscription.Backlog.Dropped; // skipped ones were counted when they were skipped
+            var lost = reason == CloseCode.TooSlow ? subscription.Backlog.Unacknowledged() : default;
+            channel.TakeBack(lost.Count, lost.Bytes);
+            missed += lost.Count;
             _criteria.Remove(subscription.Backlog.Filter);
             _subscriptions.Remove(subscription);
             channel.SetDropped(reason == CloseCode.TooSlow ? missed : subscription.Backlog.Dropped);
-            _past = subscription.AddTo(_past.Datums, _past.Bytes, _past.Missed);
+            _past = subscription.AddTo(_past.Datums + lost.Count, _past.Bytes + lost.Bytes, _past.Missed); // sums never fall
             subscription.Flushes.End();
         }
 

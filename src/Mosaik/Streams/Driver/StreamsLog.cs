@@ -14,7 +14,7 @@ internal static partial class StreamsLog
     [LoggerMessage(3002, LogLevel.Information, "Stream {Stream}: consumer {Peer:S} left: {Reason}.")]
     public static partial void ConsumerLeft(ILogger logger, string stream, PeerId peer, CloseCode reason);
 
-    [LoggerMessage(3003, LogLevel.Warning, "Stream {Stream}: consumer {Peer:S} was too slow and was disconnected; it missed {Datums} datums, and those that were on their way.")]
+    [LoggerMessage(3003, LogLevel.Warning, "Stream {Stream}: consumer {Peer:S} was too slow and was disconnected; it missed {Datums} datums.")]
     public static partial void ConsumerLagging(ILogger logger, string stream, PeerId peer, long datums);
 
     [LoggerMessage(3004, LogLevel.Warning, "Stream {Stream}: {Peer:S} was refused: {Reason} ({Suppressed} similar messages suppressed).")]

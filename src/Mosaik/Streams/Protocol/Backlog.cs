@@ -44,6 +44,7 @@ internal sealed class Backlog
     private static readonly TimeSpan LendingReserve = LendingInterval * 8;
 
     private readonly int _maxRing;
+    private readonly FramesUnderWay _underWay = new();
     private SharedFrame?[] _ring;
     private int _head;
     private int _waiting;
@@ -93,6 +94,9 @@ internal sealed class Backlog
 
     /// <summary>Datums this subscription missed for lag.</summary>
     public long Dropped { get; private set; }
+
+    /// <summary>The datums that were taken and that the consumer has not acknowledged, and their bytes without headers.</summary>
+    public (long Count, long Bytes) Unacknowledged() => _underWay.Acknowledge(Owner.AcknowledgedBytes);
 
     /// <summary>A datum was published, for this subscription or not.</summary>
     public void NoteOffer(bool isWanted) => Share += ((isWanted ? 1 : 0) - Share) * Weight;
@@ -183,6 +187,7 @@ internal sealed class Backlog
     {
         var count = 0;
         long bytes = 0;
+        _underWay.Acknowledge(Owner.AcknowledgedBytes);
         while (_waiting > 0 && count < MaxBatchFrames)
         {
             var frame = _ring[_head]!; // the first _waiting slots from _head are filled
@@ -194,6 +199,7 @@ internal sealed class Backlog
             count++;
             bytes += frame.Length;
             Batch.Add(frame);
+            _underWay.Add(frame.Length);
         }
 
         _taken += count;
