@@ -20,6 +20,12 @@ namespace Mosaik;
 /// </summary>
 public sealed record NetworkOptions
 {
+    /// <summary>
+    /// What people call this node, in up to 64 characters; null = as its host is called. It proves nothing, and need not be unique. A node that is
+    /// given one asks those that it works with for theirs, and has them in its log.
+    /// </summary>
+    public string? Name { get; init; }
+
     /// <summary>The node's identity; null = that in <see cref="DataDirectory"/>, or a fresh one. Long-lived nodes keep theirs.</summary>
     public SecretKey? SecretKey { get; init; }
 
@@ -124,7 +130,7 @@ public sealed record NetworkOptions
 
     /// <summary>
     /// Whether other nodes of the network may ask this one for figures about its streams, groups and collections, as <c>mosaik top</c>
-    /// does: rates, positions, sizes and names of types, never content. False: they see what discovery tells.
+    /// does: rates, positions, sizes, names and events, never content. False: they see what discovery tells.
     /// </summary>
     public bool SharesFigures { get; init; } = true;
 
@@ -195,6 +201,7 @@ public sealed record NetworkOptions
     /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
     public void Validate()
     {
+        OptionCheck.Name(Name, $"{nameof(NetworkOptions)}.{nameof(Name)}");
         if (DataDirectory is { } path && (string.IsNullOrWhiteSpace(path) || path.Contains('\0', StringComparison.Ordinal)))
             throw Invalid(nameof(DataDirectory), "is no path; leave it null to keep everything in memory");
         NotNull(Relay, nameof(Relay));

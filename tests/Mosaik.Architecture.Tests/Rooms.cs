@@ -46,7 +46,7 @@ internal static class Rooms
         ["Mosaik.Monitoring"] =
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups",
-            "Mosaik.Collections",
+            "Mosaik.Collections", "Mosaik.Diagnostics",
         ],
         // The facade: Network and NetworkOptions, on top of all rooms.
         ["Mosaik"] =

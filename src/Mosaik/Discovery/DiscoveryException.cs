@@ -56,7 +56,7 @@ public sealed class DiscoveryException : MosaikException
         };
 
     internal static DiscoveryException ClocksDiffer(PeerId peer, TimeSpan ahead, TimeSpan tolerance) =>
-        new(DiscoveryError.ClocksDiffer, $"The clock of {peer:S} is {PeerClocks.Describe(ahead)} that of this node. " +
+        new(DiscoveryError.ClocksDiffer, $"The clock of {peer:N} is {PeerClocks.Describe(ahead)} that of this node. " +
             $"Beyond {TimeText.Of(tolerance)} they do not hear each other: set both by a time server (NTP).")
         {
             ExpectedPeer = peer,
@@ -64,10 +64,10 @@ public sealed class DiscoveryException : MosaikException
         };
 
     internal static DiscoveryException InvalidSignature(PeerId peer) =>
-        new(DiscoveryError.InvalidSignature, $"The entry sent by {peer:S} is not validly signed.") { ExpectedPeer = peer };
+        new(DiscoveryError.InvalidSignature, $"The entry sent by {peer:N} is not validly signed.") { ExpectedPeer = peer };
 
     internal static DiscoveryException Link(PeerId peer, string what, Exception? innerException = null) =>
-        new(DiscoveryError.Link, $"{what} with {peer:S} failed{(innerException is null ? "." : $": {innerException.Message}")}", innerException)
+        new(DiscoveryError.Link, $"{what} with {peer:N} failed{(innerException is null ? "." : $": {innerException.Message}")}", innerException)
         {
             ExpectedPeer = peer,
         };

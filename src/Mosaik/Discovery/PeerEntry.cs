@@ -150,7 +150,7 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
 
     /// <summary>Short id and version, for logs.</summary>
     /// <returns>The text.</returns>
-    public override string ToString() => $"{Id:S} v{Version.ToShortString()}";
+    public override string ToString() => $"{Id:N} v{Version.ToShortString()}";
 
     /// <summary>Signs the entry with the key of its node.</summary>
     /// <param name="secretKey">The key.</param>

@@ -176,7 +176,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
             var machine = _instance.Machine;
             var local = new LocalQueryCall<TResult>(
                 () => machine.Query(query),
-                () => new GroupQueryOfflineException<TQuery>(query, OfflineReason.NotYetOnline, MissingVoters),
+                () => new GroupQueryOfflineException<TQuery>(Id, query, OfflineReason.NotYetOnline, MissingVoters),
                 Scheduler);
             _driver.Calls.Add(local);
             return local.Result.WaitAsync(cancellationToken);
@@ -284,7 +284,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     private protected GroupOfflineException<TCommand> Failed(TCommand[] commands, in CommandCompletion result)
     {
         var (outcome, reason) = result.Failure ?? new(OfflineOutcome.Unknown, OfflineReason.ReplyLost); // executed, without a reply
-        return new(commands, outcome, reason, result.Assigned, MissingVoters);
+        return new(Id, commands, outcome, reason, result.Assigned, MissingVoters);
     }
 
     private async ValueTask<QueryResultAt<TResult>> AnswerAsync(
@@ -295,7 +295,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
             throw answer.Error ?? new InvalidOperationException("The query failed.");
         if (answer.Outcome != QueryOutcome.Answered)
             throw new GroupQueryOfflineException<TQuery>(
-                query, Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout, MissingVoters);
+                Id, query, Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout, MissingVoters);
         return _instance.Machine.Results.TryDecode(answer.Result.Span, out var result)
             ? new QueryResultAt<TResult>(result, answer.Position)
             : throw new MosaikDecodeException($"the answer is no {typeof(TResult).Name}", 0);

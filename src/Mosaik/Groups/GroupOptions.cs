@@ -125,6 +125,15 @@ public sealed record GroupOptions
     /// <returns>The options.</returns>
     public static GroupOptions Replicas(int count) => new() { Safety = Safety.Majority(count), Role = GroupRole.Voter };
 
+    /// <summary>
+    /// What people call the group, in up to 64 characters: in logs, metrics and <c>mosaik top</c>; null = as the type of its machine. It is no
+    /// part of the group's id.
+    /// </summary>
+    public string? Name { get; init; }
+
+    /// <summary>Set for a collection: its name, or null where this process knows only the id; and whether other nodes may learn it.</summary>
+    internal (string? Name, bool IsTold)? Collection { get; init; }
+
     /// <summary>For the simulation: a member that neither sends nor reads extensions, as one of Rust.</summary>
     internal bool IsPlain { get; init; }
 
@@ -141,6 +150,7 @@ public sealed record GroupOptions
     /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
     public void Validate()
     {
+        OptionCheck.Name(Name, nameof(Name));
         OptionCheck.NotNull(Consensus);
         OptionCheck.NotNull(Safety);
         OptionCheck.NoNulls(Tickets);

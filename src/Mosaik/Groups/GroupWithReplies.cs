@@ -65,7 +65,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
         var (index, applied) = await RepeatAsync(command, id, cancellationToken).ConfigureAwait(false);
         return applied is null
             ? throw new GroupOfflineException<TCommand>(
-                [command], OfflineOutcome.Unknown, OfflineReason.ReplyLost, new LogRange(index, index))
+                Id, [command], OfflineOutcome.Unknown, OfflineReason.ReplyLost, new LogRange(index, index))
             : new ReplyAt<TReply>((TReply)applied.Reply!, index); // of this machine
     }
 

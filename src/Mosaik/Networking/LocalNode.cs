@@ -61,6 +61,7 @@ public sealed partial class LocalNode
         {
             quic.KnownAddresses = ResolveKnown;
             quic.Moved = OnMoved;
+            quic.Moved += NotePath;
         }
 
         _address = MakeAddress();
@@ -192,7 +193,7 @@ public sealed partial class LocalNode
             if (_context.Termination.IsCancellationRequested)
                 throw new NetworkClosedException(e);
             throw new LinkException(
-                LinkPhase.Open, LinkErrorKind.Io, peer, $"Cannot connect to {peer:S}: {e.Message}", e.CloseInfo?.RemoteCode, e);
+                LinkPhase.Open, LinkErrorKind.Io, peer, $"Cannot connect to {peer:N}: {e.Message}", e.CloseInfo?.RemoteCode, e);
         }
     }
 
@@ -295,7 +296,7 @@ public sealed partial class LocalNode
     }
 
     private static LinkException OpenFailed(PeerId peer, string problem) =>
-        new(LinkPhase.Open, LinkErrorKind.Io, peer, $"Cannot connect to {peer:S}: {problem}.");
+        new(LinkPhase.Open, LinkErrorKind.Io, peer, $"Cannot connect to {peer:N}: {problem}.");
 
     private async ValueTask<IReadOnlyList<TransportAddress>> ResolveAsync(EndpointAddress address, CancellationToken token)
     {
@@ -367,6 +368,7 @@ public sealed partial class LocalNode
             book.OnConnected(connection.RemoteId, at, isDialler, now);
             _live.Add(connection);
         });
+        NoteOpened(connection);
         if (!isDialler)
             _turns.OnSeen(connection.RemoteId); // the book knows by now where it is
         if (!isDialler && at is TransportAddress.Relay && Endpoint.LocalEndPoints.Count > 0)
@@ -383,6 +385,7 @@ public sealed partial class LocalNode
             book.OnDisconnected(connection.RemoteId, at, isDialler, now);
             _live.Remove(connection);
         });
+        NoteClosed(connection);
         if (connection.CloseInfo?.Kind is TransportCloseKind.Reset or TransportCloseKind.TimedOut)
             ConnectionLost?.Invoke(connection.RemoteId);
     }

@@ -10,7 +10,7 @@ public sealed class MosaikTimeoutException : MosaikException
         : base(
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"{phase}{(peer is { } id ? $" with {id:S}" : "")} took longer than {limit.TotalSeconds:0.###} s."),
+                $"{phase}{(peer is { } id ? $" with {id:N}" : "")} took longer than {limit.TotalSeconds:0.###} s."),
             innerException)
     {
         Phase = phase;

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Runtime.CompilerServices;
+using Mosaik.Primitives;
 
 namespace Mosaik.Networking;
 
@@ -59,4 +60,8 @@ internal static class OptionCheck
             value.Ticks % TimeSpan.TicksPerMillisecond == 0,
             property,
             "must be whole milliseconds, because it is part of the group's id");
+
+    /// <summary>What people call something, or null.</summary>
+    public static void Name(string? name, string property) => Require(
+        name is null || RecentNames.IsName(name), property, $"must have 1 to {RecentNames.MaxLength} characters, and no invisible ones");
 }

@@ -89,7 +89,7 @@ public sealed class HandleTests : IDisposable
     [InlineData(OfflineOutcome.Unknown, false)]
     public void Only_what_was_not_written_is_safe_to_repeat(OfflineOutcome outcome, bool isSafe)
     {
-        var cause = new GroupOfflineException<int>([1], outcome, OfflineReason.LeadershipLost, null);
+        var cause = new GroupOfflineException<int>("g", [1], outcome, OfflineReason.LeadershipLost, null);
         var error = new CollectionOfflineException<string>("m", "a", cause);
         Assert.Equal((true, isSafe), (error.IsTransient, error.IsSafeToRepeat));
     }

@@ -132,8 +132,13 @@ public sealed class CatalogueTests : IDisposable
         return instrument.Unit is null ? kind : $"{kind} ({instrument.Unit})";
     }
 
-    private static string LabelsOf(ReadOnlySpan<KeyValuePair<string, object?>> tags) =>
-        string.Join(", ", tags.ToArray().Select(static t => t.Key).Where(static k => k != "network").Order(StringComparer.Ordinal));
+    /// <summary>The manual says once that what has a group or a stream has its name too.</summary>
+    private static string LabelsOf(ReadOnlySpan<KeyValuePair<string, object?>> tags)
+    {
+        var keys = tags.ToArray().Select(static t => t.Key).ToArray();
+        var own = keys.Where(static k => k is not ("network" or "name")).Order(StringComparer.Ordinal);
+        return string.Join(", ", own) + (keys.Any(static k => k is "group" or "stream") == keys.Contains("name") ? "" : ", and the name is wrong");
+    }
 }
 
 /// <summary>A meter of a test's own.</summary>

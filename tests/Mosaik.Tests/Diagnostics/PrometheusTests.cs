@@ -35,7 +35,7 @@ public sealed partial class PrometheusTests
         Assert.All(samples, line => Assert.Contains(line.Split('{')[0], known));
         Assert.All(samples, line => Assert.Contains($"network=\"{node.NetworkId:S}\"", line, StringComparison.Ordinal));
         Assert.Contains($"mosaik_groups_active{{network=\"{node.NetworkId:S}\"}} 1", samples);
-        Assert.Contains($"mosaik_groups_raft_committee_voters{{network=\"{node.NetworkId:S}\",group=\"{group.Id:S}\"}} 1", samples);
+        Assert.Contains($"mosaik_groups_raft_committee_voters{{network=\"{node.NetworkId:S}\",group=\"{group.Id:S}\",name=\"{group.Id.Name}\"}} 1", samples);
         Assert.Contains("# TYPE mosaik_groups_active gauge", lines);
         Assert.Contains("# TYPE mosaik_groups_raft_elections counter", lines);
     }

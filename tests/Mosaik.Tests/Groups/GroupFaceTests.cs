@@ -73,7 +73,7 @@ public sealed class GroupFaceTests : IDisposable
     [InlineData(OfflineOutcome.Unknown, false)]
     public void Only_what_is_not_executed_is_safe_to_repeat(OfflineOutcome outcome, bool isSafe)
     {
-        var error = new GroupOfflineException<int>([1], outcome, OfflineReason.LeadershipLost, null);
+        var error = new GroupOfflineException<int>("g", [1], outcome, OfflineReason.LeadershipLost, null);
         Assert.Equal((true, isSafe), (error.IsTransient, error.IsSafeToRepeat));
     }
 

@@ -21,10 +21,10 @@ internal sealed class CollectionMetrics : ISyncWatch
     private readonly ILogger _logger;
     private readonly GroupId _group;
 
-    public CollectionMetrics(Meter meter, ILogger logger, NetworkId network, GroupId group, string kind)
+    public CollectionMetrics(Meter meter, ILogger logger, NetworkId network, GroupId group, string kind, string? name = null)
     {
         (_logger, _group) = (logger, group);
-        _labels = new TagList { { "network", network.ToString("S", null) }, { "group", group.ToString("S", null) } };
+        _labels = new TagList { { "network", network.ToString("S", null) }, { "group", group.ToString("S", null) }, { "name", name ?? "" } };
         _size = meter.CreateGauge<long>($"mosaik.collections.{kind}.size", null, "Items.");
         _served = meter.CreateCounter<long>("mosaik.collections.syncs.started", null, "Snapshots offered to other members.");
         _sessions = meter.CreateCounter<long>("mosaik.collections.sync.sessions", null, "Times this node was behind and asked for one.");

@@ -10,7 +10,7 @@ namespace Mosaik.Collections;
 public sealed class CollectionClosedException : NetworkClosedException
 {
     internal CollectionClosedException(StoreId store, GroupTerminatedException cause)
-        : base($"The collection {store:S} was closed on this node, or the node stops.{TextOf(cause.Outcome)}", cause) =>
+        : base($"The collection {store:N} was closed on this node, or the node stops.{TextOf(cause.Outcome)}", cause) =>
         (StoreId, Outcome) = (store, cause.Outcome);
 
     /// <inheritdoc/>

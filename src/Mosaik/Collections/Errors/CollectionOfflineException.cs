@@ -13,8 +13,8 @@ public abstract class CollectionOfflineException : MosaikException
     private protected CollectionOfflineException(StoreId store, GroupOfflineException cause)
         : base(
             cause.Reason == OfflineReason.ReplyLost
-                ? $"The collection {store:S} has taken the write, but what it found there is not known here. Read before you repeat it."
-                : $"The collection {store:S} did not take the write ({cause.Reason}): "
+                ? $"The collection {store:N} has taken the write, but what it found there is not known here. Read before you repeat it."
+                : $"The collection {store:N} did not take the write ({cause.Reason}): "
                     + $"{OfflineText.Of(cause.Reason, cause.MissingVoters)}. {OfflineText.Of(cause.Outcome, cause.Reason)}",
             cause) =>
         (StoreId, Outcome, Reason) = (store, cause.Outcome, cause.Reason);

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using Mosaik.Diagnostics;
 using Mosaik.Discovery.Protocol;
 using Mosaik.Primitives;
 
@@ -30,6 +31,8 @@ internal sealed partial class DiscoveryDriver
             DiscoveryLog.IdentityShared(Logger, news.Twin?.Where ?? news.LookedAt);
         if (news.Verdict.IsOver)
             DiscoveryLog.IdentityFree(Logger);
+        if (news.Verdict.Report || news.Verdict.IsOver)
+            Node.Note(new Happening(news.Verdict.IsOver ? HappeningKind.IdentityFree : HappeningKind.IdentityShared) { Text = news.Twin?.Where ?? news.LookedAt });
         if (news.Verdict.Overtake is not { } found)
             return;
         if (news.Twin is null)

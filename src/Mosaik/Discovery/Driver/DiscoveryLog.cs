@@ -13,25 +13,25 @@ internal static partial class DiscoveryLog
     [LoggerMessage(2002, LogLevel.Debug, "Updated {Peer}")]
     public static partial void Updated(ILogger logger, PeerEntry peer);
 
-    [LoggerMessage(2003, LogLevel.Information, "Departed {Peer:S}")]
+    [LoggerMessage(2003, LogLevel.Information, "Departed {Peer:N}")]
     public static partial void Departed(ILogger logger, PeerId peer);
 
     [LoggerMessage(2004, LogLevel.Warning,
-        "The clock of {Peer:S} is {Difference} that of this node: beyond {Limit} they do not hear each other. Set both by a "
+        "The clock of {Peer:N} is {Difference} that of this node: beyond {Limit} they do not hear each other. Set both by a "
         + "time server (NTP)")]
     public static partial void ClocksDiffer(ILogger logger, PeerId peer, string difference, string limit);
 
     [LoggerMessage(2005, LogLevel.Warning,
-        "Ignored {Count} entries sent by {Peer:S} that {Problem} ({Suppressed} more since the last line)")]
+        "Ignored {Count} entries sent by {Peer:N} that {Problem} ({Suppressed} more since the last line)")]
     public static partial void InvalidEntries(ILogger logger, int count, PeerId peer, string problem, int suppressed);
 
-    [LoggerMessage(2006, LogLevel.Debug, "Synced catalogs with {Peer:S}: {Changed} new or updated, {Known} known")]
+    [LoggerMessage(2006, LogLevel.Debug, "Synced catalogs with {Peer:N}: {Changed} new or updated, {Known} known")]
     public static partial void Synced(ILogger logger, PeerId peer, int changed, int known);
 
-    [LoggerMessage(2007, LogLevel.Debug, "Catalog sync with {Peer:S} failed: {Problem}")]
+    [LoggerMessage(2007, LogLevel.Debug, "Catalog sync with {Peer:N} failed: {Problem}")]
     public static partial void SyncFailed(ILogger logger, PeerId peer, string problem);
 
-    [LoggerMessage(2008, LogLevel.Warning, "{Peer:S} belongs to another network and is ignored: was it started with another name?")]
+    [LoggerMessage(2008, LogLevel.Warning, "{Peer:N} belongs to another network and is ignored: was it started with another name?")]
     public static partial void DifferentNetwork(ILogger logger, PeerId peer);
 
     [LoggerMessage(2009, LogLevel.Information,
@@ -42,17 +42,17 @@ internal static partial class DiscoveryLog
         "Another process at {EndPoint} uses this identity: give each its own secret key. This one was there first and goes on")]
     public static partial void IdentityShared(ILogger logger, string endPoint);
 
-    [LoggerMessage(2011, LogLevel.Debug, "Served a catalog sync for {Peer:S}: {Changed} new or updated, {Known} known")]
+    [LoggerMessage(2011, LogLevel.Debug, "Served a catalog sync for {Peer:N}: {Changed} new or updated, {Known} known")]
     public static partial void Served(ILogger logger, PeerId peer, int changed, int known);
 
-    [LoggerMessage(2012, LogLevel.Debug, "Serving {Protocol} for {Peer:S} ended: {Problem}")]
+    [LoggerMessage(2012, LogLevel.Debug, "Serving {Protocol} for {Peer:N} ended: {Problem}")]
     public static partial void ServingEnded(ILogger logger, string protocol, PeerId peer, string problem);
 
-    [LoggerMessage(2013, LogLevel.Debug, "Ping of {Peer:S} failed: {Problem}")]
+    [LoggerMessage(2013, LogLevel.Debug, "Ping of {Peer:N} failed: {Problem}")]
     public static partial void PingFailed(ILogger logger, PeerId peer, string problem);
 
     [LoggerMessage(2014, LogLevel.Warning,
-        "Dropped an announcement passed on by {Peer:S}: {Problem} ({Suppressed} more since the last line)")]
+        "Dropped an announcement passed on by {Peer:N}: {Problem} ({Suppressed} more since the last line)")]
     public static partial void InvalidAnnouncement(ILogger logger, PeerId peer, string problem, int suppressed);
 
     [LoggerMessage(2015, LogLevel.Warning, "Fell behind the announcements: {Count} are lost, a sync makes up for them")]
@@ -87,10 +87,10 @@ internal static partial class DiscoveryLog
     [LoggerMessage(2024, LogLevel.Information, "The other process that used this identity is gone")]
     public static partial void IdentityFree(ILogger logger);
 
-    [LoggerMessage(2022, LogLevel.Warning, "Cannot reach {Peer:S}, which this node was told to contact; trying again. {Problem}")]
+    [LoggerMessage(2022, LogLevel.Warning, "Cannot reach {Peer:N}, which this node was told to contact; trying again. {Problem}")]
     public static partial void NotReached(ILogger logger, PeerId peer, string problem);
 
-    [LoggerMessage(2030, LogLevel.Debug, "Heard of {Peer:S} on the local network, at {Addresses}")]
+    [LoggerMessage(2030, LogLevel.Debug, "Heard of {Peer:N} on the local network, at {Addresses}")]
     public static partial void FoundNearby(ILogger logger, PeerId peer, string addresses);
 
     [LoggerMessage(2031, LogLevel.Debug, "Searching on the local network")]

@@ -104,7 +104,7 @@ internal sealed partial class HostNameSearch(
         return found.Except(before ?? []).Any();
     }
 
-    [LoggerMessage(2040, LogLevel.Warning, "The host '{Host}' of {Peer:S} is not found: {Problem}. It is looked up again and again")]
+    [LoggerMessage(2040, LogLevel.Warning, "The host '{Host}' of {Peer:N} is not found: {Problem}. It is looked up again and again")]
     private static partial void LogNotFound(ILogger logger, string host, PeerId peer, string problem);
 
     private sealed class Host(PeerId peer, DnsEndPoint at)

@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Discovery.Protocol;
 using Mosaik.Discovery.Protocol.Catalog;
 using Mosaik.Primitives;
@@ -77,6 +78,7 @@ internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
                 return ahead;
         }
         DiscoveryLog.ClocksDiffer(driver.Logger, peer, Describe(ahead), TimeText.Of(tolerance));
+        driver.Node.Note(new Happening(HappeningKind.ClocksDiffer, peer) { Text = Describe(ahead) });
         return ahead;
     }
 

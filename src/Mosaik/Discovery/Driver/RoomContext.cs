@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Mosaik.Diagnostics;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
@@ -23,6 +24,8 @@ internal abstract class RoomContext(NetworkDiscovery discovery, WireProtocol pro
 
     public PeerId LocalId => _node.Id;
 
+    public string LocalName => _node.Name;
+
     public NetworkDiscovery Discovery => discovery;
 
     public TimeProvider TimeProvider { get; } = discovery.Driver.Node.Links.TimeProvider;
@@ -41,6 +44,9 @@ internal abstract class RoomContext(NetworkDiscovery discovery, WireProtocol pro
 
     /// <summary>Monotonic time for the pure cores.</summary>
     public TimeSpan Now => TimeProvider.GetElapsedTime(_epoch);
+
+    /// <summary>Something has happened that people may ask about later.</summary>
+    public void Note(Happening item) => _node.Note(item);
 
     /// <summary>Opens a link of the room's protocol to a peer.</summary>
     public ValueTask<Link> OpenLinkAsync(EndpointAddress address, CancellationToken cancellationToken) =>

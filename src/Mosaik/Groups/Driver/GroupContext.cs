@@ -32,6 +32,9 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>What the group is, for people who look at its folder.</summary>
     public string Label { get; init; } = "";
 
+    /// <summary>What is told about the group to those who watch the network.</summary>
+    public GroupAccount Account { get; } = new(node, id, options.Collection is { IsTold: false } ? null : id.Name);
+
     /// <summary>Runs on the loop before the machine is used.</summary>
     public Action? Prepare { get; set; }
 

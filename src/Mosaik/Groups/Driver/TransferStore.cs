@@ -63,7 +63,7 @@ internal sealed partial class TransferStore(
         return _last = fetch;
     }
 
-    [LoggerMessage(4090, LogLevel.Warning, "Group {Group:S}: the machine has not fetched the state that {Peer:S} had offered; another member is asked.")]
+    [LoggerMessage(4090, LogLevel.Warning, "Group {Group:N}: the machine has not fetched the state that {Peer:N} had offered; another member is asked.")]
     private static partial void NotFetched(ILogger logger, Exception error, GroupId group, PeerId peer);
 
     private async Task RunAsync(StateFetch fetch, PeerId source, ReadOnlyMemory<byte>[] pieces)

@@ -9,7 +9,7 @@ namespace Mosaik.Groups;
 public sealed class GroupDivergedException : MosaikException
 {
     internal GroupDivergedException(GroupId group, LogCursor verified)
-        : base($"Group {group:S} has diverged on this node; its state is right up to {verified} only.")
+        : base($"Group {group:N} has diverged on this node; its state is right up to {verified} only.")
     {
         GroupId = group;
         Verified = verified;

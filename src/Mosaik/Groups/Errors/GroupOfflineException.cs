@@ -8,10 +8,10 @@ namespace Mosaik.Groups;
 /// </summary>
 public abstract class GroupOfflineException : MosaikException
 {
-    private protected GroupOfflineException(OfflineOutcome outcome, OfflineReason reason, LogRange? assigned, string? missingVoters)
+    private protected GroupOfflineException(GroupId group, OfflineOutcome outcome, OfflineReason reason, LogRange? assigned, string? missingVoters)
         : base(reason == OfflineReason.ReplyLost
-            ? $"The group has executed the command ({reason}), but the machine's reply is not known on this node."
-            : $"The group did not execute the command ({reason}): {OfflineText.Of(reason, missingVoters)}. {OfflineText.Of(outcome, reason)}")
+            ? $"The group {group:N} has executed the command ({reason}), but the machine's reply is not known on this node."
+            : $"The group {group:N} did not execute the command ({reason}): {OfflineText.Of(reason, missingVoters)}. {OfflineText.Of(outcome, reason)}")
     {
         Outcome = outcome;
         Reason = reason;

@@ -1,3 +1,5 @@
+using Mosaik.Primitives;
+
 namespace Mosaik.Groups;
 
 /// <summary>Commands were not executed, as far as this node knows.</summary>
@@ -5,8 +7,8 @@ namespace Mosaik.Groups;
 public sealed class GroupOfflineException<TCommand> : GroupOfflineException
 {
     internal GroupOfflineException(
-        IReadOnlyList<TCommand> commands, OfflineOutcome outcome, OfflineReason reason, LogRange? assigned, string? missingVoters = null)
-        : base(outcome, reason, assigned, missingVoters) => Commands = commands;
+        GroupId group, IReadOnlyList<TCommand> commands, OfflineOutcome outcome, OfflineReason reason, LogRange? assigned, string? missingVoters = null)
+        : base(group, outcome, reason, assigned, missingVoters) => Commands = commands;
 
     /// <summary>The commands of the call.</summary>
     public IReadOnlyList<TCommand> Commands { get; }

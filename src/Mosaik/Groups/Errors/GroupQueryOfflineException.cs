@@ -7,8 +7,8 @@ namespace Mosaik.Groups;
 /// <typeparam name="TQuery">The query.</typeparam>
 public sealed class GroupQueryOfflineException<TQuery> : MosaikException
 {
-    internal GroupQueryOfflineException(TQuery query, OfflineReason reason, string? missingVoters)
-        : base($"The group did not answer the query ({reason}): {OfflineText.Of(reason, missingVoters)}.")
+    internal GroupQueryOfflineException(GroupId group, TQuery query, OfflineReason reason, string? missingVoters)
+        : base($"The group {group:N} did not answer the query ({reason}): {OfflineText.Of(reason, missingVoters)}.")
     {
         Query = query;
         Reason = reason;

@@ -8,7 +8,7 @@ namespace Mosaik.Groups;
 public sealed class GroupTerminatedException : MosaikException
 {
     internal GroupTerminatedException(GroupId group, string reason, Exception? cause = null, OfflineOutcome? outcome = null)
-        : base($"Group {group:S} has ended on this node: {reason}{TextOf(outcome)}", cause) => (GroupId, Outcome) = (group, outcome);
+        : base($"Group {group:N} has ended on this node: {reason}{TextOf(outcome)}", cause) => (GroupId, Outcome) = (group, outcome);
 
     /// <inheritdoc/>
     public override bool IsSafeToRepeat => Outcome is OfflineOutcome.NotSubmitted or OfflineOutcome.Lost;

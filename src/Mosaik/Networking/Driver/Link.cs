@@ -104,7 +104,7 @@ internal sealed class Link : IAsyncDisposable
                 LinkPhase.Accept,
                 LinkErrorKind.InvalidAlpn,
                 connection.RemoteId,
-                $"{connection.RemoteId:S} speaks {connection.Alpn} where {protocol.Alpn} is expected.")
+                $"{connection.RemoteId:N} speaks {connection.Alpn} where {protocol.Alpn} is expected.")
             {
                 ExpectedAlpn = protocol.Alpn,
                 ReceivedAlpn = connection.Alpn,
@@ -273,7 +273,7 @@ internal sealed class Link : IAsyncDisposable
             phase,
             LinkErrorKind.Io,
             connection.RemoteId,
-            $"The connection to {connection.RemoteId:S} failed: {e.Message}",
+            $"The connection to {connection.RemoteId:N} failed: {e.Message}",
             (e.CloseInfo ?? connection.CloseInfo)?.RemoteCode,
             e);
 
@@ -281,7 +281,7 @@ internal sealed class Link : IAsyncDisposable
         LinkPhase.Close,
         LinkErrorKind.AlreadyClosed,
         RemoteId,
-        $"The link to {RemoteId:S} was {info} before.",
+        $"The link to {RemoteId:N} was {info} before.",
         info.RemoteCode);
 
     /// <summary>A further stream of the peer is a violation. Ends with the connection.</summary>

@@ -111,7 +111,7 @@ internal sealed class LinkReceiver : IDisposable
         State.AbortForViolation("undecodable message", State.ViolationCode);
         var cause = new MosaikDecodeException(error.Reason, error.Offset);
         return new LinkException(
-            LinkPhase.Receive, LinkErrorKind.Decode, State.RemoteId, $"{State.RemoteId:S}: {cause.Message}", null, cause);
+            LinkPhase.Receive, LinkErrorKind.Decode, State.RemoteId, $"{State.RemoteId:N}: {cause.Message}", null, cause);
     }
 
     /// <inheritdoc/>
@@ -225,7 +225,7 @@ internal sealed class LinkReceiver : IDisposable
             LinkPhase.Receive,
             LinkErrorKind.FrameTooLarge,
             State.RemoteId,
-            $"{State.RemoteId:S} announced a frame of {claim} bytes; the limit is {MaxPayload}.");
+            $"{State.RemoteId:N} announced a frame of {claim} bytes; the limit is {MaxPayload}.");
     }
 
     private LinkException Finished()
@@ -235,7 +235,7 @@ internal sealed class LinkReceiver : IDisposable
             LinkPhase.Receive,
             LinkErrorKind.UnexpectedClose,
             State.RemoteId,
-            $"{State.RemoteId:S} finished its stream without closing the connection.");
+            $"{State.RemoteId:N} finished its stream without closing the connection.");
     }
 
     private void ReleasePermit()

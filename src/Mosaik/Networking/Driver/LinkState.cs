@@ -150,7 +150,7 @@ internal sealed class LinkState
         {
             Abort(CloseCode.UnexpectedClose);
             return new LinkException(
-                phase, LinkErrorKind.UnexpectedClose, RemoteId, $"{RemoteId:S} abandoned its stream.", null, error);
+                phase, LinkErrorKind.UnexpectedClose, RemoteId, $"{RemoteId:N} abandoned its stream.", null, error);
         }
 
         return OfEnd(phase, transport.CloseInfo ?? Connection.CloseInfo, error);
@@ -163,7 +163,7 @@ internal sealed class LinkState
             return new NetworkClosedException(cause);
         var how = info?.ToString() ?? "failed";
         return new LinkException(
-            phase, LinkErrorKind.Io, RemoteId, $"The link to {RemoteId:S} was {how}.", info?.RemoteCode, cause);
+            phase, LinkErrorKind.Io, RemoteId, $"The link to {RemoteId:N} was {how}.", info?.RemoteCode, cause);
     }
 
     private void OnOwnerCancelled()

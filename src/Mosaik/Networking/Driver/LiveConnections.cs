@@ -39,6 +39,10 @@ internal sealed class LiveConnections
             .Select(static p => (p.Key, p.At!)), // looked at
     ];
 
+    /// <summary>The peers that have a certain connection, in the order of their ids.</summary>
+    public IReadOnlyList<PeerId> PeersWith(Predicate<ITransportConnection> isWanted) =>
+        [.. _byPeer.Where(p => p.Value.Exists(isWanted)).Select(static p => p.Key).Order()];
+
     /// <summary>Whether the peer has dialled a connection that goes through a relay.</summary>
     public bool ComesByRelay(PeerId peer) =>
         _byPeer.TryGetValue(peer, out var connections)

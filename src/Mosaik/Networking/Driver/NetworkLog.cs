@@ -8,11 +8,11 @@ namespace Mosaik.Networking.Driver;
 internal static partial class NetworkLog
 {
     [LoggerMessage(1001, LogLevel.Warning,
-        "Connection of {Peer:S} for {Alpn} ended: {Reason} ({Suppressed} more since the last line)")]
+        "Connection of {Peer:N} for {Alpn} ended: {Reason} ({Suppressed} more since the last line)")]
     public static partial void ConnectionRefused(
         ILogger logger, string reason, PeerId peer, string alpn, int suppressed);
 
-    [LoggerMessage(1002, LogLevel.Information, "Network {Network:S} started as {Peer:S} on {Addresses}")]
+    [LoggerMessage(1002, LogLevel.Information, "Network {Network:S} started as {Peer:N} on {Addresses}")]
     public static partial void Started(ILogger logger, NetworkId network, PeerId peer, string addresses);
 
     [LoggerMessage(1003, LogLevel.Information, "Network {Network:S} stopped")]
@@ -32,22 +32,22 @@ internal static partial class NetworkLog
         "Leaving took longer than {Timeout} and is cut short. Not ended: {Unfinished}. Does a callback of the application wait for something?")]
     public static partial void LeaveTimedOut(ILogger logger, TimeSpan timeout, string unfinished);
 
-    [LoggerMessage(1008, LogLevel.Error, "The handler of {Protocol} failed for {Peer:S}")]
+    [LoggerMessage(1008, LogLevel.Error, "The handler of {Protocol} failed for {Peer:N}")]
     public static partial void HandlerFailed(ILogger logger, Exception exception, string protocol, PeerId peer);
 
-    [LoggerMessage(1009, LogLevel.Debug, "Connected to {Peer:S} at {Address} for {Alpn}")]
+    [LoggerMessage(1009, LogLevel.Debug, "Connected to {Peer:N} at {Address} for {Alpn}")]
     public static partial void Connected(ILogger logger, PeerId peer, TransportAddress address, string alpn);
 
-    [LoggerMessage(1010, LogLevel.Debug, "Cannot connect to {Peer:S} for {Alpn}: {Problem}")]
+    [LoggerMessage(1010, LogLevel.Debug, "Cannot connect to {Peer:N} for {Alpn}: {Problem}")]
     public static partial void ConnectFailed(ILogger logger, PeerId peer, string alpn, string problem);
 
-    [LoggerMessage(1011, LogLevel.Debug, "Accepted {Peer:S} at {Address} for {Alpn}")]
+    [LoggerMessage(1011, LogLevel.Debug, "Accepted {Peer:N} at {Address} for {Alpn}")]
     public static partial void Accepted(ILogger logger, PeerId peer, TransportAddress address, string alpn);
 
     [LoggerMessage(1012, LogLevel.Debug, "Addresses of this node: {Addresses}")]
     public static partial void AddressesChanged(ILogger logger, string addresses);
 
-    [LoggerMessage(1013, LogLevel.Warning, "Address lookup failed for {Peer:S}")]
+    [LoggerMessage(1013, LogLevel.Warning, "Address lookup failed for {Peer:N}")]
     public static partial void LookupFailed(ILogger logger, Exception exception, PeerId peer);
 
     [LoggerMessage(1014, LogLevel.Warning, "{Subsystem} failed while the network was stopping")]

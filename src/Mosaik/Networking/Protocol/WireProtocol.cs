@@ -98,7 +98,7 @@ internal sealed class WireProtocol
         {
             MaxInboundPayload = 256 * 1024,
             ConnectionsPerPeer = 4,
-            ConnectionsInTotal = 32,
+            ConnectionsInTotal = 512, // while a network is watched, all partners of a node ask it too
         };
 
     /// <summary>To which traces the commands of groups belong. Rust nodes do not have it.</summary>

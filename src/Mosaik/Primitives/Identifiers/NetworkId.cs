@@ -12,4 +12,6 @@ public readonly partial record struct NetworkId
     /// <summary>A network that nobody else has: 32 bytes of the operating system's randomness.</summary>
     /// <returns>The id; others join with its text.</returns>
     public static NetworkId Random() => new(UniqueId.Random(RandomSource.Cryptographic));
+
+    static partial void OnNamed(UniqueId id, string text) => RecentNames.Note(id, text);
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Text;
 using System.Text.Json.Serialization;
 using Mosaik.Postcard;
 using Mosaik.Quic.Crypto;
@@ -83,19 +84,25 @@ public readonly record struct PeerId : IComparable<PeerId>, ISpanFormattable, IU
     public override string ToString() => IdText.ToString(_bytes.AsSpan(), null);
 
     /// <summary>
-    /// Format <c>null</c>, <c>""</c> or <c>"G"</c>: 64 hexadecimal characters; <c>"S"</c>: the first 10.
+    /// Format <c>null</c>, <c>""</c> or <c>"G"</c>: 64 hexadecimal characters; <c>"S"</c>: the first 10; <c>"N"</c>: those behind the
+    /// node's name, where this process knows it: <c>orders-1 (5f0c3a91ab)</c>.
     /// </summary>
     /// <param name="format">The format.</param>
     /// <param name="formatProvider">Ignored.</param>
     /// <returns>The text.</returns>
-    public string ToString(string? format, IFormatProvider? formatProvider) => IdText.ToString(_bytes.AsSpan(), format);
+    public string ToString(string? format, IFormatProvider? formatProvider) => ToString(format);
 
     /// <summary>
-    /// Format <c>null</c>, <c>""</c> or <c>"G"</c>: 64 hexadecimal characters; <c>"S"</c>: the first 10.
+    /// Format <c>null</c>, <c>""</c> or <c>"G"</c>: 64 hexadecimal characters; <c>"S"</c>: the first 10; <c>"N"</c>: those behind the
+    /// node's name, where this process knows it: <c>orders-1 (5f0c3a91ab)</c>.
     /// </summary>
     /// <param name="format">The format.</param>
     /// <returns>The text.</returns>
-    public string ToString(string? format) => IdText.ToString(_bytes.AsSpan(), format);
+    public string ToString(string? format) =>
+        format == RecentNames.Format ? RecentNames.Describe(UniqueId.FromRaw(AsSpan())) : IdText.ToString(_bytes.AsSpan(), format);
+
+    /// <summary>The node is called so in the messages of this process from now on.</summary>
+    internal void Call(string name) => RecentNames.Note(UniqueId.FromRaw(AsSpan()), name);
 
     /// <inheritdoc cref="UniqueId.ToAbbreviatedString"/>
     public string ToAbbreviatedString(int length) => IdText.Abbreviate(_bytes.AsSpan(), length);
@@ -103,12 +110,16 @@ public readonly record struct PeerId : IComparable<PeerId>, ISpanFormattable, IU
     /// <inheritdoc/>
     public bool TryFormat(
         Span<char> destination, out int charsWritten, ReadOnlySpan<char> format, IFormatProvider? provider) =>
-        IdText.TryFormat(_bytes.AsSpan(), destination, out charsWritten, format);
+        format is RecentNames.Format
+            ? destination.TryWrite(provider, $"{ToString(RecentNames.Format)}", out charsWritten)
+            : IdText.TryFormat(_bytes.AsSpan(), destination, out charsWritten, format);
 
     /// <inheritdoc/>
     public bool TryFormat(
         Span<byte> utf8Destination, out int bytesWritten, ReadOnlySpan<char> format, IFormatProvider? provider) =>
-        IdText.TryFormat(_bytes.AsSpan(), utf8Destination, out bytesWritten, format);
+        format is RecentNames.Format
+            ? Encoding.UTF8.TryGetBytes(ToString(RecentNames.Format), utf8Destination, out bytesWritten)
+            : IdText.TryFormat(_bytes.AsSpan(), utf8Destination, out bytesWritten, format);
 
     /// <inheritdoc cref="Parse(string, IFormatProvider)"/>
     public static PeerId Parse(string s) => Parse(s, null);

@@ -7,8 +7,6 @@ namespace Mosaik.Primitives;
 /// </remarks>
 public readonly partial record struct StreamId
 {
-    private static readonly RecentNames Names = new();
-
     /// <summary>The default id of a stream of this type: the from-string rule applied to its wire name.</summary>
     /// <typeparam name="T">The type of the data. Without a <see cref="WireNameAttribute"/> its id changes with its
     /// name.</typeparam>
@@ -16,7 +14,7 @@ public readonly partial record struct StreamId
     public static StreamId Of<T>() => From(WireNames.Of<T>());
 
     /// <summary>For people: <c>prices (3d1d92230f)</c>, or the beginning of the id alone if this process has not named it.</summary>
-    internal string Describe() => Names.Find(_id) is { } name ? $"{name} ({this:S})" : ToString("S", null);
+    internal string Describe() => RecentNames.Describe(_id);
 
-    static partial void OnNamed(UniqueId id, string text) => Names.Note(id, text);
+    static partial void OnNamed(UniqueId id, string text) => RecentNames.Note(id, text);
 }

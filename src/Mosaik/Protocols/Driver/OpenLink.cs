@@ -196,6 +196,6 @@ internal sealed class OpenLink : IAsyncDisposable
     {
         var (peer, info) = (Connection.RemoteId, Connection.CloseInfo);
         var how = info is null ? "is being closed" : $"was {info}";
-        return new LinkException(phase, LinkErrorKind.AlreadyClosed, peer, $"The link to {peer:S} {how}.", info?.RemoteCode);
+        return new LinkException(phase, LinkErrorKind.AlreadyClosed, peer, $"The link to {peer:N} {how}.", info?.RemoteCode);
     }
 }

@@ -74,7 +74,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
             await discovery.MeetAsync(peer, cancellationToken).ConfigureAwait(false);
         var verdict = await gate.AdmitAsync(peer, cancellationToken).ConfigureAwait(false);
         if (verdict.Refusal is { } refusal)
-            throw new LinkException(LinkPhase.Open, LinkErrorKind.Unknown, peer.Id, $"{peer.Id:S} is not dialled: {refusal}.");
+            throw new LinkException(LinkPhase.Open, LinkErrorKind.Unknown, peer.Id, $"{peer.Id:N} is not dialled: {refusal}.");
         var link = new OpenLink(this, await OpenAsync(protocol, peer, cancellationToken).ConfigureAwait(false), protocol.MaxInboundPayload, drainTimeout);
         lock (_lock)
         {
@@ -141,7 +141,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         catch (LinkException e) when (
             e.InnerException is TransportException { CloseInfo: { Kind: TransportCloseKind.Protocol, Code.Value: NoApplicationProtocol } })
         {
-            var message = $"{peer.Id:S} does not serve {protocol.Alpn}. Does it listen yet, and to this name?";
+            var message = $"{peer.Id:N} does not serve {protocol.Alpn}. Does it listen yet, and to this name?";
             throw new LinkException(LinkPhase.Open, LinkErrorKind.InvalidAlpn, peer.Id, message, null, e) { ExpectedAlpn = protocol.Alpn };
         }
     }

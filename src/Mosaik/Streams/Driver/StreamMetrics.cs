@@ -68,7 +68,7 @@ internal sealed class StreamMetrics
 
     /// <summary>Labels of one stream; built once per producer or consumer.</summary>
     public TagList LabelsOf(StreamId stream) =>
-        new() { { "stream", stream.ToString("S", null) }, { "network", _networkLabel } };
+        new() { { "stream", stream.ToString("S", null) }, { "network", _networkLabel }, { "name", stream.Name ?? "" } };
 
     public void ProducerOpened() => _producersActive.Add(1, _network);
 

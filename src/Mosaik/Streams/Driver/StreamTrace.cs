@@ -18,5 +18,6 @@ internal static class StreamTrace
     private static Activity? Begin(string verb, ActivityKind kind, NetworkId network, StreamId stream, Type datum) =>
         Tracing.Begin($"{verb} {datum.Name}", kind)?
             .SetTag("mosaik.network", network.ToString("S", null))
-            .SetTag("mosaik.stream", stream.ToString("S", null));
+            .SetTag("mosaik.stream", stream.ToString("S", null))
+            .SetTag("mosaik.name", stream.Name);
 }

@@ -22,7 +22,7 @@ internal sealed class CallTrace
         if (Tracing.Begin($"{verb} {machine?.Name}", ActivityKind.Client) is not { } span)
             return null;
         span.SetTag("mosaik.network", network.ToString("S", null)).SetTag("mosaik.group", group.ToString("S", null))
-            .SetTag("mosaik.commands", commands);
+            .SetTag("mosaik.name", group.Name).SetTag("mosaik.commands", commands);
         return new CallTrace(span);
     }
 

@@ -75,6 +75,8 @@ internal sealed class GroupCalls
     public void Submit(CommandCall call, RaftEffects effects)
     {
         Open(call);
+        if (call.Mode == SubmitMode.Execute)
+            _context.Account.OnWriteBegun(call);
         if (call.Repetition is { } repetition)
             _repeated.Submit(repetition, _context.Now, effects);
         else
@@ -139,6 +141,7 @@ internal sealed class GroupCalls
             return null;
         if (!_open.Remove(call))
             return null;
+        _context.Account.OnWriteEnded(call, completion.IsDone);
         if (call is { Mode: SubmitMode.Feed, Trace: { } trace } && completion is { IsDone: true, Assigned: { } fed })
             traces.Fed(trace, fed, status.Term);
         var isUnderWay = call.Mode == SubmitMode.Feed && completion.Assigned is { } range && range.End > status.Committed.Index;

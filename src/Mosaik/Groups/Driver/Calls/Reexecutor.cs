@@ -168,15 +168,15 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
 internal static partial class ReexecutionLog
 {
     [LoggerMessage(4070, LogLevel.Warning,
-        "Group {Group:S}: {Executed} commands that were taken back are executed again; {LeftOut} were left out.")]
+        "Group {Group:N}: {Executed} commands that were taken back are executed again; {LeftOut} were left out.")]
     public static partial void Reexecuted(ILogger logger, GroupId group, int executed, int leftOut);
 
     [LoggerMessage(4071, LogLevel.Warning,
-        "Group {Group:S}: more commands were taken back than this node keeps, so it cannot execute the earliest of them again. Raise "
+        "Group {Group:N}: more commands were taken back than this node keeps, so it cannot execute the earliest of them again. Raise "
         + "SnapshotSync.RetainedCommands and RetainedBytes.")]
     public static partial void NotKept(ILogger logger, GroupId group);
 
     [LoggerMessage(4072, LogLevel.Error,
-        "Group {Group:S}: a command that was taken back is left out, because the machine failed to reconsider it, or it cannot be encoded.")]
+        "Group {Group:N}: a command that was taken back is left out, because the machine failed to reconsider it, or it cannot be encoded.")]
     public static partial void Failed(ILogger logger, Exception error, GroupId group);
 }

@@ -6,35 +6,35 @@ namespace Mosaik.Groups.Driver.Keeping;
 /// <summary>Log messages about the folders of groups; event ids 41xx.</summary>
 internal static partial class StorageLog
 {
-    [LoggerMessage(4101, LogLevel.Information, "Group {Group:S}: read from the disk up to {Last}, committed {Committed}, term {Term}.")]
+    [LoggerMessage(4101, LogLevel.Information, "Group {Group:N}: read from the disk up to {Last}, committed {Committed}, term {Term}.")]
     public static partial void Restored(ILogger logger, GroupId group, LogCursor last, LogIndex committed, Term term);
 
     [LoggerMessage(4102, LogLevel.Error,
-        "Group {Group:S}: '{Folder}' is damaged ({Damage}). Its files were renamed to *.damaged. This member gets everything from the " +
+        "Group {Group:N}: '{Folder}' is damaged ({Damage}). Its files were renamed to *.damaged. This member gets everything from the " +
         "others, and waits for them: it never begins the group anew, unless the folder is deleted.")]
     public static partial void PutAside(ILogger logger, GroupId group, string folder, string damage);
 
     [LoggerMessage(4103, LogLevel.Warning,
-        "Group {Group:S}: the state could not be saved in '{Folder}', so its log goes on growing there; it is tried again.")]
+        "Group {Group:N}: the state could not be saved in '{Folder}', so its log goes on growing there; it is tried again.")]
     public static partial void StateNotSaved(ILogger logger, Exception error, GroupId group, string folder);
 
     [LoggerMessage(4104, LogLevel.Warning,
-        "Group {Group:S} ({Label}) begins empty, and '{Folder}' has the data of another group with the same key or name. A changed " +
+        "Group {Group:N} ({Label}) begins empty, and '{Folder}' has the data of another group with the same key or name. A changed " +
         "signature, type, safety or timing makes another group: go back to what it was, or delete that folder if it is not needed.")]
     public static partial void BeginsBesideRelative(ILogger logger, GroupId group, string label, string folder);
 
-    [LoggerMessage(4105, LogLevel.Warning, "Group {Group:S}: a flush in '{Folder}' takes more than {Time}.")]
+    [LoggerMessage(4105, LogLevel.Warning, "Group {Group:N}: a flush in '{Folder}' takes more than {Time}.")]
     public static partial void Slow(ILogger logger, GroupId group, string folder, TimeSpan time);
 
     [LoggerMessage(4107, LogLevel.Warning,
-        "Group {Group:S}: this node has nothing of it, and waits for a member that has. It does not begin the group empty, because MayFound " +
+        "Group {Group:N}: this node has nothing of it, and waits for a member that has. It does not begin the group empty, because MayFound " +
         "is false or its folder was damaged.")]
     public static partial void WaitsForData(ILogger logger, GroupId group);
 
     [LoggerMessage(4108, LogLevel.Warning,
-        "Group {Group:S}: this node waits up to {Time} before it leads, for members that may have newer data on their disks: {Missing}")]
+        "Group {Group:N}: this node waits up to {Time} before it leads, for members that may have newer data on their disks: {Missing}")]
     public static partial void WaitsForCompany(ILogger logger, GroupId group, TimeSpan time, IEnumerable<string> missing);
 
-    [LoggerMessage(4106, LogLevel.Warning, "Group {Group:S}: '{Folder}' could not be marked as an old copy. Delete it.")]
+    [LoggerMessage(4106, LogLevel.Warning, "Group {Group:N}: '{Folder}' could not be marked as an old copy. Delete it.")]
     public static partial void NotMarked(ILogger logger, Exception error, GroupId group, string folder);
 }

@@ -15,7 +15,7 @@ internal sealed class StorageMetrics
     public StorageMetrics(GroupContext context)
     {
         var meter = context.Node.Meter;
-        _labels = new TagList { { "network", context.NetworkId.ToString("S", null) }, { "group", context.GroupId.ToString("S", null) } };
+        _labels = context.Metrics.Labels;
         _flushes = meter.CreateCounter<long>("mosaik.groups.disk.flushes", null, "Batches that were written and flushed.");
         _time = meter.CreateCounter<long>("mosaik.groups.disk.flush.time", "us", "The time that they took.");
         _bytes = meter.CreateGauge<long>("mosaik.groups.disk.bytes", "By", "What a start has to read: the last state, and the batches behind it.");

@@ -29,7 +29,7 @@ internal sealed class GroupMetrics
     {
         _ids = (network.ToString("S", null), group.ToString("S", null));
         _network = new TagList { { "network", _ids.Network } };
-        _labels = new TagList { { "network", _ids.Network }, { "group", _ids.Group } };
+        _labels = new TagList { { "network", _ids.Network }, { "group", _ids.Group }, { "name", group.Name ?? "" } };
         Bonds = new BondMetrics(meter, _labels);
         _active = meter.CreateUpDownCounter<long>("mosaik.groups.active", null, "Joined groups.");
         _elections = meter.CreateCounter<long>("mosaik.groups.raft.elections", null, "Elections that this node began.");
@@ -44,6 +44,9 @@ internal sealed class GroupMetrics
         _logEntries = meter.CreateGauge<long>("mosaik.groups.log.entries", null, "Entries of the log in memory.");
         _size = meter.CreateGauge<long>("mosaik.groups.raft.committee.size", null, "On the leader: all members.");
     }
+
+    /// <summary>What all series of the group have.</summary>
+    public TagList Labels => _labels;
 
     /// <summary>Those of its bonds.</summary>
     public BondMetrics Bonds { get; }

@@ -54,6 +54,7 @@ internal sealed class GroupTeller
             else
                 GroupsLog.MachineNotRebuildable(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
             _context.Metrics.Reverted();
+            _context.Account.OnTakenBack(divergence);
             var before = Status.Current;
             Status.Publish(before.Next(before.Core with { Committed = divergence.To, IsOnline = false }));
             Divergences.Post(divergence);

@@ -12,6 +12,7 @@ internal sealed class RaftEventLog(GroupContext context)
     public void Write(RaftEvent item)
     {
         var (logger, group) = (context.Logger, context.GroupId);
+        context.Account.OnEvent(item);
         switch (item)
         {
             case RaftEvent.ElectionStarted e:
@@ -50,7 +51,7 @@ internal sealed class RaftEventLog(GroupContext context)
                 StorageLog.WaitsForData(logger, group);
                 break;
             case RaftEvent.WaitsForCompany e:
-                StorageLog.WaitsForCompany(logger, group, context.Options.ReunionTimeout, e.Missing.Select(static p => p.ToString("S", null)));
+                StorageLog.WaitsForCompany(logger, group, context.Options.ReunionTimeout, e.Missing.Select(static p => p.ToString("N", null)));
                 break;
             case RaftEvent.VoterAdded e:
                 GroupsLog.VoterAdded(logger, group, e.Member, e.Index, e.Members);

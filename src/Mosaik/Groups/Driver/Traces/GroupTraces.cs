@@ -96,6 +96,9 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
             _labels.Add("mosaik.network", context.NetworkId.ToString("S", null));
             _labels.Add("mosaik.group", context.GroupId.ToString("S", null));
             _labels.Add("mosaik.node", context.LocalId.ToString("S", null));
+            _labels.Add("mosaik.node.name", context.LocalName);
+            if (context.GroupId.Name is { } name)
+                _labels.Add("mosaik.name", name);
         }
 
         var labels = _labels;

@@ -73,11 +73,11 @@ internal sealed class SharedConnection
         {
             throw HeardAt == heardAt
                 ? deadline.ToException(e)
-                : new LinkException(LinkPhase.Open, LinkErrorKind.Io, peer, $"{peer:S} allows no more streams.", CloseCode.NoCapacity, e);
+                : new LinkException(LinkPhase.Open, LinkErrorKind.Io, peer, $"{peer:N} allows no more streams.", CloseCode.NoCapacity, e);
         }
         catch (TransportException e)
         {
-            throw new LinkException(LinkPhase.Open, LinkErrorKind.Io, peer, $"The connection to {peer:S} failed: {e.Message}", null, e);
+            throw new LinkException(LinkPhase.Open, LinkErrorKind.Io, peer, $"The connection to {peer:N} failed: {e.Message}", null, e);
         }
         finally
         {

@@ -124,7 +124,7 @@ internal sealed class SharedConnections(
     private void Keep(ITransportConnection connection)
     {
         if (connection.CloseInfo is { } ended)
-            throw new LinkException(LinkPhase.Open, LinkErrorKind.Io, connection.RemoteId, $"The connection to {connection.RemoteId:S} was {ended}.");
+            throw new LinkException(LinkPhase.Open, LinkErrorKind.Io, connection.RemoteId, $"The connection to {connection.RemoteId:N} was {ended}.");
         SharedConnection? shared = null;
         lock (_lock)
         {

@@ -150,5 +150,5 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
     }
 
     private TransportException Closed(TransportCloseInfo info, Exception? cause) =>
-        new(TransportErrorKind.ConnectionClosed, $"The link to {RemoteId:S} was {info}.", info, cause);
+        new(TransportErrorKind.ConnectionClosed, $"The link to {RemoteId:N} was {info}.", info, cause);
 }

@@ -1,0 +1,65 @@
+namespace Mosaik.Diagnostics;
+
+/// <summary>The last events of a node, for those who ask later. Thread-safe.</summary>
+/// <remarks>What is no news is left out, and comings and goings never take the place of all trouble.</remarks>
+internal sealed class Chronicle
+{
+    /// <summary>So many are kept.</summary>
+    public const int Capacity = 200;
+
+    /// <summary>A node that leaves within this time was a visitor, such as a command.</summary>
+    private static readonly TimeSpan Visit = TimeSpan.FromSeconds(15);
+
+    /// <summary>Trouble that goes on is noted so often.</summary>
+    private static readonly TimeSpan Repeat = TimeSpan.FromSeconds(50);
+
+    private readonly Lock _lock = new();
+    private readonly List<Happening> _kept = [];
+    private ulong _serial;
+
+    /// <summary>Notes an event that has its time.</summary>
+    public void Add(Happening item)
+    {
+        lock (_lock)
+        {
+            if (item.Kind == HappeningKind.Left && LastOf(item, IsPresence) is { Kind: HappeningKind.Joined } joined && item.At - joined.At < Visit)
+            {
+                _kept.Remove(joined);
+                return;
+            }
+
+            if (!IsNews(item))
+                return;
+            if (_kept.Count == Capacity)
+                _kept.RemoveAt(_kept.Count(IsRoutine) > Capacity / 2 ? _kept.FindIndex(IsRoutine) : 0);
+            _kept.Add(item with { Serial = ++_serial });
+        }
+    }
+
+    /// <summary>Those behind a place, the oldest first.</summary>
+    public IReadOnlyList<Happening> After(ulong serial)
+    {
+        lock (_lock)
+            return serial >= _serial ? [] : [.. _kept.Where(item => item.Serial > serial)];
+    }
+
+    private static bool IsRoutine(Happening item) => item.Kind is HappeningKind.Joined or HappeningKind.Left or HappeningKind.NewLeader;
+
+    private static bool IsPresence(HappeningKind kind) => kind <= HappeningKind.Back;
+
+    private static bool IsPath(HappeningKind kind) => kind is HappeningKind.Relayed or HappeningKind.Direct;
+
+    private bool IsNews(Happening item) => item.Kind switch
+    {
+        HappeningKind.Silent => LastOf(item, IsPresence)?.Kind is null or HappeningKind.Joined or HappeningKind.Back,
+        HappeningKind.Back => LastOf(item, IsPresence)?.Kind is HappeningKind.Silent or HappeningKind.Forgotten,
+        HappeningKind.Relayed => LastOf(item, IsPath)?.Kind != HappeningKind.Relayed,
+        HappeningKind.Direct => LastOf(item, IsPath)?.Kind == HappeningKind.Relayed,
+        HappeningKind.NoQuorum or HappeningKind.TooSlow or HappeningKind.Undecodable or HappeningKind.ClocksDiffer or HappeningKind.OtherNetwork =>
+            LastOf(item, kind => kind == item.Kind) is not { } last || item.At - last.At >= Repeat,
+        _ => true,
+    };
+
+    private Happening? LastOf(Happening item, Func<HappeningKind, bool> isKind) =>
+        _kept.FindLast(kept => isKind(kept.Kind) && kept.Peer == item.Peer && kept.Subject == item.Subject);
+}

@@ -1,0 +1,51 @@
+using Mosaik.Diagnostics;
+using Mosaik.Networking.Protocol;
+using Mosaik.Networking.Transport;
+using Mosaik.Primitives;
+
+namespace Mosaik.Networking;
+
+/// <content>What this node tells those who watch the network.</content>
+public sealed partial class LocalNode
+{
+    /// <summary>What people call this node: <c>NetworkOptions.Name</c>, or else the name of its host.</summary>
+    public string Name { get; internal init; } = "";
+
+    /// <summary>Its last events.</summary>
+    internal Chronicle Chronicle { get; } = new();
+
+    /// <summary>Called when a connection was opened for gossip, a stream or a group. On any thread. Quick, must not throw.</summary>
+    internal Action<PeerId>? PartnerMet { get; set; }
+
+    /// <summary>Something has happened now.</summary>
+    internal void Note(Happening item) => Chronicle.Add(item with { At = Now });
+
+    /// <summary>The peers with a connection for gossip, a stream or a group; ascending.</summary>
+    internal IReadOnlyList<PeerId> Partners()
+    {
+        lock (_lock)
+            return _live.PeersWith(IsForWork);
+    }
+
+    private static bool IsForWork(ITransportConnection connection) => connection.Alpn is var alpn
+        && (alpn == WireProtocol.Announce.Alpn || alpn == WireProtocol.Streams.Alpn
+            || alpn == WireProtocol.Groups.Alpn || alpn == WireProtocol.SharedGroups.Alpn);
+
+    private void NoteOpened(ITransportConnection connection)
+    {
+        Note(new Happening(HappeningKind.Back, connection.RemoteId));
+        if (!IsForWork(connection))
+            return;
+        NotePath(connection.RemoteId, connection.RemoteAddress);
+        PartnerMet?.Invoke(connection.RemoteId);
+    }
+
+    private void NoteClosed(ITransportConnection connection)
+    {
+        if (connection.CloseInfo?.Kind == TransportCloseKind.TimedOut && TryGetRtt(connection.RemoteId) is null)
+            Note(new Happening(HappeningKind.Silent, connection.RemoteId));
+    }
+
+    private void NotePath(PeerId peer, TransportAddress path) =>
+        Note(new Happening(path is TransportAddress.Relay ? HappeningKind.Relayed : HappeningKind.Direct, peer) { Text = path.ToString() });
+}
