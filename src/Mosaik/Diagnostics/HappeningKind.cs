@@ -39,7 +39,7 @@ internal enum HappeningKind : byte
     /// <summary>The group has ended on this node; the number is 0 for a failure of the program, or 1 more than the problem of its storage.</summary>
     GroupEnded = 12,
 
-    /// <summary>The peer misses datums of the stream; the number is how far it was behind.</summary>
+    /// <summary>The peer misses datums of the stream.</summary>
     TooSlow = 13,
 
     /// <summary>Datums of the stream from the peer are not what this node's type accepts.</summary>

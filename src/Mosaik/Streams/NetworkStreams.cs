@@ -4,6 +4,7 @@ using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Streams.Driver;
+using Mosaik.Streams.Protocol;
 using Mosaik.Waiting;
 
 namespace Mosaik.Streams;
@@ -215,6 +216,13 @@ public sealed class NetworkStreams
                     .OrderBy(static t => t.Stream).ThenByDescending(static t => t.IsProducer),
             ];
         }
+    }
+
+    /// <summary>How the consumers of a stream that this node produces keep up.</summary>
+    internal IReadOnlyList<ConsumerLag> LagsOf(StreamId stream)
+    {
+        lock (_lock)
+            return _producers.GetValueOrDefault(stream)?.Lags ?? [];
     }
 
     /// <summary>A producer handle was closed; the last one takes its stream with it.</summary>

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Diagnostics;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
@@ -171,10 +172,17 @@ internal sealed partial class IncomingSubscription<T>
             return false;
         var problem = ReasonOf(failure, payload);
         if (isLogged)
+        {
             StreamsLog.UndecodableSkipped(_context.Logger, _consumer.Name, ProducerId, problem, _refused, _received, suppressed);
+            NoteUndecodable();
+        }
+
         _consumer.TellLoss(ProducerId, DatumLossCause.Undecodable, problem);
         return false;
     }
+
+    private void NoteUndecodable() => _context.Note(
+        new Happening(HappeningKind.Undecodable, ProducerId) { Subject = _consumer.StreamId, SubjectName = _consumer.StreamId.Name ?? "" });
 
     /// <summary>Why the type does not accept a datum, in its own words where it has some.</summary>
     private string ReasonOf(Exception? failure, ReadOnlySpan<byte> payload) =>

@@ -217,6 +217,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             // An undecodable datum: the link has closed with 400.
             _context.Metrics.Undecodable(_consumer.Labels);
             StreamsLog.Undecodable(_context.Logger, _consumer.Name, ProducerId, error.Message);
+            NoteUndecodable();
             return (AttemptEnd.Refused, CloseCode.ProtocolViolation, IsHealthy());
         }
         catch (MosaikException error)

@@ -114,7 +114,13 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     public void Revoke() => End(CloseCode.NotAllowed);
 
     /// <summary>Shows in the channel how much the consumer has missed. Under the producer's lock.</summary>
-    public void ShowDropped() => _channel.SetDropped(Backlog.Dropped);
+    /// <returns>How much of that is new.</returns>
+    public long ShowDropped()
+    {
+        var more = Backlog.Dropped - _channel.Dropped;
+        _channel.SetDropped(Backlog.Dropped);
+        return more;
+    }
 
     /// <summary>Adds what this consumer was sent to sums. Under the producer's lock.</summary>
     public (long Datums, long Bytes, long Missed) AddTo(long datums, long bytes, long missed) =>

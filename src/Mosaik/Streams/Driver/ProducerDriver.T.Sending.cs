@@ -181,7 +181,7 @@ internal sealed partial class ProducerDriver<T>
         effects.IsUndelivered = _core.Publish(frame, _criteria.Evaluate(datum), ref effects) == 0;
         if (effects.Skipped > 0)
             foreach (var subscription in _subscriptions)
-                subscription.ShowDropped();
+                NoteMissed(subscription.ConsumerId, subscription.ShowDropped());
     }
 
     /// <summary>Outside the lock: what a publish asks for.</summary>

@@ -291,6 +291,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             channel.SetDropped(reason == CloseCode.TooSlow ? missed : subscription.Backlog.Dropped);
             _past = subscription.AddTo(_past.Datums + lost.Count, _past.Bytes + lost.Bytes, _past.Missed); // sums never fall
             subscription.Flushes.End();
+            if (reason == CloseCode.TooSlow)
+                NoteMissed(channel.ConsumerId, missed);
         }
 
         _gate?.Leave(channel.ConsumerId);

@@ -1,6 +1,7 @@
 using Mosaik.Discovery;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
+using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
@@ -24,6 +25,9 @@ internal abstract class ProducerDriver
 
     /// <summary>What it has counted so far, those that have left included.</summary>
     public abstract StreamTally Tally { get; }
+
+    /// <summary>How its consumers keep up.</summary>
+    public abstract IReadOnlyList<ConsumerLag> Lags { get; }
 
     /// <summary>
     /// Decides about a consumer whose handshake was right and, if it is welcome,

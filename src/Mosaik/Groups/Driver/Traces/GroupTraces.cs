@@ -96,7 +96,7 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
             _labels.Add("mosaik.network", context.NetworkId.ToString("S", null));
             _labels.Add("mosaik.group", context.GroupId.ToString("S", null));
             _labels.Add("mosaik.node", context.LocalId.ToString("S", null));
-            _labels.Add("mosaik.node.name", context.LocalName);
+            _labels.Add("mosaik.node.name", context.Node.LocalName);
             if (context.GroupId.Name is { } name)
                 _labels.Add("mosaik.name", name);
         }
