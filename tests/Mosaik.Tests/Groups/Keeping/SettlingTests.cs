@@ -33,4 +33,18 @@ public sealed class SettlingTests : IDisposable
 
         await _world.HasAsync(["kept"], groups);
     });
+
+    [Fact]
+    public void A_new_group_whose_members_are_online_survives_its_leader() => _world.Run(async () =>
+    {
+        _world.Latency = 0.2; // the founding takes its time
+        var hosts = await _world.StartAsync(3);
+        var groups = await _world.JoinAsync(hosts, new GroupOptions { Safety = Safety.Majority(3) });
+        foreach (var group in groups)
+            await group.When.Online();
+
+        var leader = Array.FindIndex(groups, static g => g.IsLeader);
+        await _world.CutAsync(hosts[leader]);
+        await _world.World.UntilAsync(() => groups.Where((_, i) => i != leader).Any(static g => g.IsLeader), 60, "another one leads");
+    });
 }

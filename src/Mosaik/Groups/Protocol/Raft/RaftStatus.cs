@@ -22,7 +22,8 @@ internal readonly record struct RaftStatus
     public bool IsLeader { get; init; }
 
     /// <summary>Whether it leads, or follows with a verified log.</summary>
-    public bool IsOnline { get; init; }
+    /// <remarks>Not before the founding is known to be committed: until then the group does not survive the loss of one member.</remarks>
+    public bool IsOnline { get => field && !Attendance.IsFounding; init; }
 
     /// <summary>Whether its own tickets are valid.</summary>
     public bool IsAuthorized { get; init; }

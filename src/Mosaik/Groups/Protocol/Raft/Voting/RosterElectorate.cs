@@ -44,15 +44,15 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
 
     /// <inheritdoc/>
     /// <remarks>Between adding a voter and removing the one it replaces the roster has one more, and the loss of another ends its majority.</remarks>
-    public override bool IsSettled =>
-        !_isVoter || rosters.Committed is not { } roster || IsComplete || (IsEffective && roster.Count <= settings.Voters);
+    public override bool IsSettled => !_rule.IsInForce
+        && (!_isVoter || rosters.Committed is not { } roster || IsComplete || (IsEffective && roster.Count <= settings.Voters));
 
     public override Attendance Attendance
     {
         get
         {
-            if (rosters.Current is not { } roster)
-                return new Attendance(0, _rule.Founders, BondedVoters + (_isVoter ? 1 : 0), 0, settings.MayFound);
+            if (rosters.Current is not { } roster || _rule.IsInForce)
+                return new Attendance(0, _rule.Founders, BondedVoters + (_isVoter ? 1 : 0), 0, settings.MayFound || rosters.Current is not null);
             var (present, forgetful) = (0, 0);
             foreach (var member in roster.Members)
             {
