@@ -60,6 +60,10 @@ public sealed class QuicConnection : IAsyncDisposable
     /// slow. A new path begins with its own congestion window, round-trip time and datagram size. To return to the address
     /// before, move there.
     /// </para>
+    /// <para>
+    /// A connection with several paths (<see cref="QuicOptions.IsRelayed"/>) sends nine small challenges within 7 s and opens a new
+    /// path. It gives up all others but a relayed one behind a direct one, and leaves a relay again by itself when it can.
+    /// </para>
     /// <para>One attempt at a time: another one ends it. The address may be one that only the endpoint's socket understands.</para>
     /// </remarks>
     /// <param name="remote">Where the peer may be reached, too.</param>

@@ -86,6 +86,23 @@ public sealed class QuicEndpoint : IAsyncDisposable
     public void NotifyNetworkChanged() => _driver.NotifyNetworkChanged();
 
     /// <summary>
+    /// Says where peers may reach this endpoint without a relay. Connections that began at a relay
+    /// (<see cref="QuicOptions.IsRelayed"/>) tell their peers, now and later, and look for a direct path.
+    /// </summary>
+    /// <param name="addresses">
+    /// Those of the host and those at which a router shows it, the most promising first: a peer is told at most eight.
+    /// </param>
+    /// <exception cref="ArgumentException">One is null.</exception>
+    public void SetDirectAddresses(IReadOnlyList<IPEndPoint> addresses)
+    {
+        ArgumentNullException.ThrowIfNull(addresses);
+        if (addresses.Any(static address => address is null))
+            throw new ArgumentException("It contains null.", nameof(addresses));
+        _driver.SetDirectAddresses(
+            [.. addresses.Select(static e => new IPEndPoint(e.Address.IsIPv4MappedToIPv6 ? e.Address.MapToIPv4() : e.Address, e.Port)).Distinct()]);
+    }
+
+    /// <summary>
     /// Sends a datagram of another protocol from the endpoint's port, or loses it; answers come to
     /// <see cref="QuicOptions.ForeignDatagramReceived"/>.
     /// </summary>

@@ -181,6 +181,14 @@ public sealed record QuicOptions
     public Action<IPEndPoint, ReadOnlyMemory<byte>>? ForeignDatagramReceived { get; init; }
 
     /// <summary>
+    /// Tells which addresses lead through a relay, by a socket of <see cref="SocketFactory"/>. A connection that begins at such an
+    /// address offers multipath and NAT traversal as iroh speaks them. If the peer does, too, the two tell each other their
+    /// addresses (<see cref="QuicEndpoint.SetDirectAddresses"/>), open a direct path through their routers and keep the relayed one
+    /// in reserve. Called on the endpoint's driver: it must be quick and must not call back. Null = no address does.
+    /// </summary>
+    public Func<IPEndPoint, bool>? IsRelayed { get; init; }
+
+    /// <summary>
     /// Where each connection writes a trace of its packets, keys, losses and paths: files that end in .sqlog, for tools such as
     /// qvis. At most 1000 of an endpoint; they hold no data of streams and no secrets. Null = no traces.
     /// </summary>

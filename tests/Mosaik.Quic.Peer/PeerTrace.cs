@@ -27,11 +27,11 @@ internal sealed class PeerTrace(long number, bool verbose, Action<QuicCloseInfo>
         JsonLine.Event("key_update", number).With("by", write ? "local" : "remote").With("count", generation).Print();
     }
 
-    public override void PacketSent(TimeSpan now, EncryptionLevel level, ulong packetNumber, int size, bool ackEliciting) =>
+    public override void PacketSent(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting) =>
         Say(now, $"sent {level} {packetNumber}, {size} bytes{(ackEliciting ? "" : ", not ack-eliciting")}");
 
     public override void PacketReceived(
-        TimeSpan now, EncryptionLevel level, ulong packetNumber, int size, ReadOnlySpan<byte> payload) =>
+        TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, ReadOnlySpan<byte> payload) =>
         Say(now, $"received {level} {packetNumber}, {size} bytes");
 
     public override void PacketDropped(TimeSpan now, PacketDropReason reason, int size) =>

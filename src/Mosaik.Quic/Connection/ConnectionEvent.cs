@@ -18,6 +18,9 @@ internal enum ConnectionEventKind
     /// <summary>An attempt to move has ended: <see cref="QuicConnectionCore.Path"/> tells where the connection is.</summary>
     MoveEnded,
 
+    /// <summary>Another one of several paths carries the data: <see cref="QuicConnectionCore.Path"/> tells which.</summary>
+    PathChanged,
+
     /// <summary>A datagram has arrived; see <see cref="QuicConnectionCore.TryReadDatagram"/>.</summary>
     Datagram,
 

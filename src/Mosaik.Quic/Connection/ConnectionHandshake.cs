@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Mosaik.Quic.Connection.Multipath;
 using Mosaik.Quic.Crypto;
 using Mosaik.Quic.Recovery;
 using Mosaik.Quic.Streams;
@@ -45,6 +46,12 @@ internal sealed class ConnectionHandshake : IDisposable
 
     /// <summary>Our role.</summary>
     public bool IsClient => _isClient;
+
+    /// <summary>Whether our parameters offer multipath and NAT traversal.</summary>
+    public bool OffersMultipath { get; init; }
+
+    /// <summary>What both ends have agreed on, once the peer's parameters are known.</summary>
+    public FrameExtensions Extensions { get; private set; }
 
     /// <summary>The destination id of the client's very first Initial.</summary>
     public ConnectionId OriginalDestination { get; }
@@ -177,6 +184,12 @@ internal sealed class ConnectionHandshake : IDisposable
     {
         var parameters = TransportParameters.TryParse(encoded, out var wrong);
         wrong ??= parameters?.Validate(senderIsServer: _isClient, _peerInitialId.GetValueOrDefault(), OriginalDestination, _retrySource);
+        if (OffersMultipath && parameters?.InitialMaxPathId is not null)
+        {
+            // Nothing but the destination id tells on which path a packet is.
+            wrong ??= _peerInitialId is { IsEmpty: false } ? null : "multipath without connection ids";
+            Extensions = FrameExtensions.Multipath | (parameters.MaxPeerAddresses > 0 ? FrameExtensions.NatTraversal : FrameExtensions.None);
+        }
         reason = wrong ?? "transport parameters";
         return wrong is null ? PeerParameters = parameters : null;
     }
@@ -264,6 +277,8 @@ internal sealed class ConnectionHandshake : IDisposable
             InitialSourceConnectionId = ids.LocalInitial,
             RetrySourceConnectionId = _isClient ? null : _retrySource,
             MaxDatagramFrameSize = _settings.DatagramQueueLength > 0 ? ushort.MaxValue : 0ul,
+            InitialMaxPathId = OffersMultipath ? PathTable.MaxPaths - 1 : null,
+            MaxPeerAddresses = OffersMultipath ? AddressExchange.MaxPeerAddresses : default,
         }.Encode();
         return _settings.Knobs.TransportParameters?.Invoke(encoded) ?? encoded;
     }

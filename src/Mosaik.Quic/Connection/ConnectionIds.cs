@@ -7,13 +7,14 @@ namespace Mosaik.Quic.Connection;
 
 /// <summary>
 /// The ids of both ends, and what the endpoint has to know of them: ours lead to the connection, and the token of the peer's id
-/// in use resets it (RFC 9000 §5.1, §10.3).
+/// in use resets it (RFC 9000 §5.1, §10.3). With multipath each path has its own.
 /// </summary>
 internal sealed class ConnectionIds
 {
     private readonly IConnectionOwner _owner;
     private readonly QuicConnectionCore _connection;
     private StatelessResetToken? _registeredToken;
+    private bool _isInUse;
 
     /// <summary>Makes our first id.</summary>
     public ConnectionIds(IConnectionOwner owner, QuicConnectionCore connection, in ConnectionId firstRemote)
@@ -23,6 +24,15 @@ internal sealed class ConnectionIds
         LocalInitial = ConnectionId.FromUInt64(owner.IssueConnectionId(connection));
         Local = new LocalConnectionIds(LocalInitial);
         Remote = new RemoteConnectionIds(firstRemote);
+        _isInUse = true;
+    }
+
+    private ConnectionIds(ConnectionIds first, uint path)
+    {
+        _owner = first._owner;
+        _connection = first._connection;
+        Local = new LocalConnectionIds(path);
+        Remote = new RemoteConnectionIds(path);
     }
 
     /// <summary>Our first id.</summary>
@@ -36,6 +46,23 @@ internal sealed class ConnectionIds
 
     /// <summary>Whether NEW_CONNECTION_ID or RETIRE_CONNECTION_ID frames wait to be written.</summary>
     public bool HasPendingFrames => Local.HasPendingFrames || Remote.HasPendingFrames;
+
+    /// <summary>Those of another path of the same connection: none yet, and not in use before <see cref="BeginUse"/>.</summary>
+    public ConnectionIds ForPath(uint path) => new(this, path);
+
+    /// <summary>Packets are sent on the path from now on, so the peer may answer them with a reset.</summary>
+    public void BeginUse()
+    {
+        _isInUse = true;
+        RegisterPeerToken();
+    }
+
+    /// <summary>Ours lead to the connection no longer.</summary>
+    public void RetireAll()
+    {
+        for (var i = 0; i < Local.Count; i++)
+            _owner.RetireConnectionId(Local[i].AsUInt64);
+    }
 
     /// <summary>The reset token of our first id, as the transport parameters carry it.</summary>
     public ReadOnlyMemory<byte> InitialResetToken()
@@ -134,7 +161,7 @@ internal sealed class ConnectionIds
     /// <summary>Only the token of the id in use counts (RFC 9000 §10.3.1).</summary>
     private void RegisterPeerToken()
     {
-        var token = Remote.CurrentResetToken;
+        var token = _isInUse ? Remote.CurrentResetToken : null;
         if (token is { } current && _registeredToken is { } registered && current.Equals(registered))
             return;
         UnregisterPeerToken();

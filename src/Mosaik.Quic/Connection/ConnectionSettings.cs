@@ -1,5 +1,7 @@
+using System.Net;
 using Mosaik.Quic.Congestion;
 using Mosaik.Quic.Crypto;
+using Mosaik.Quic.Paths;
 using Mosaik.Quic.Streams;
 using Mosaik.Quic.Tls;
 using Mosaik.Quic.Wire;
@@ -66,6 +68,12 @@ internal sealed record ConnectionSettings
     /// <summary>Datagrams that wait on each side, to be sent or to be read; 0 = none are exchanged.</summary>
     public int DatagramQueueLength { get; init; }
 
+    /// <summary>Which addresses lead through a relay; a connection that begins at one offers multipath. Null = none do.</summary>
+    public Func<IPEndPoint, bool>? IsRelayed { get; init; }
+
+    /// <summary>The way to an address that we write to first.</summary>
+    public Func<IPEndPoint, PathAddress> PathTo { get; init; } = static remote => new PathAddress(remote);
+
     /// <summary>active_connection_id_limit.</summary>
     public int ActiveConnectionIdLimit { get; init; } = 5;
 
@@ -120,6 +128,7 @@ internal sealed record ConnectionSettings
             MaxDatagramSize = options.MaxDatagramSize,
             MaxUdpPayloadSize = (ulong)Math.Max(1472, options.MaxDatagramSize),
             DatagramQueueLength = options.DatagramQueueLength,
+            IsRelayed = options.IsRelayed,
             InitialVersion = options.InitialVersion,
             KeyLog = keyLog,
         };

@@ -46,11 +46,11 @@ internal abstract class ConnectionTrace
 
     /// <summary>transport:packet_sent.</summary>
     public virtual void PacketSent(
-        TimeSpan now, EncryptionLevel level, ulong packetNumber, int size, bool ackEliciting)
+        TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting)
     { }
 
     /// <summary>transport:packet_received, after the packet was opened; the payload is in the clear.</summary>
-    public virtual void PacketReceived(TimeSpan now, EncryptionLevel level, ulong packetNumber, int size,
+    public virtual void PacketReceived(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size,
         ReadOnlySpan<byte> payload)
     { }
 

@@ -6,14 +6,14 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>Lays the packets of one datagram side by side, pads, seals and records them (RFC 9000 §12.2, §14.1).</summary>
+/// <summary>Lays the packets of one datagram of a path side by side, pads, seals and records them (RFC 9000 §12.2, §14.1).</summary>
 /// <remarks>
 /// Method order, per level: <see cref="TryBegin"/>, frames into the writer and into <see cref="Frames"/>, then <see cref="Add"/>
 /// or <see cref="Abandon"/>. Packets stay unsealed until <see cref="Seal"/>, so that the last one can still be padded.
 /// </remarks>
 internal sealed class DatagramBuilder(
-    EncryptionLevels levels, LossDetector loss, ConnectionIds ids, ConnectionHandshake handshake, IdleTimer idle, uint version,
-    ConnectionStatistics statistics, ConnectionTrace? trace)
+    uint path, LevelState application, EncryptionLevels levels, LossDetector loss, ConnectionIds ids, ConnectionHandshake handshake,
+    IdleTimer idle, uint version, ConnectionStatistics statistics, ConnectionTrace? trace)
 {
     /// <summary>ACK Delay is sent in units of 2^3 µs, the default exponent.</summary>
     private const int AckDelayExponent = 3;
@@ -72,10 +72,10 @@ internal sealed class DatagramBuilder(
         }
         var isApplication = packet.State.Level == EncryptionLevel.OneRtt;
         var delay = isApplication ? (ulong)(space.Acks.AckDelay(now).Ticks / TimeSpan.TicksPerMicrosecond) >> AckDelayExponent : 0;
-        if (!writer.TryWriteAck(space.Received.NewestFirst, delay, space.ReceivedMarks))
+        if (!writer.TryWriteAck(space.Received.NewestFirst, delay, space.ReceivedMarks, path))
             return;
         var largest = space.Received.NewestFirst[0].Largest;
-        packet.Frames.Add(new SentFrame(SentFrameKind.Ack, 0, largest));
+        packet.Frames.Add(new SentFrame(SentFrameKind.Ack, path, largest));
         space.Acks.OnAckSent();
         if (isApplication)
             levels.OneRtt.OnAckSent(largest);
@@ -133,7 +133,7 @@ internal sealed class DatagramBuilder(
                 keys = state.Write!;    // no packet is begun without
                 sentHandshake |= state.Level == EncryptionLevel.Handshake;
             }
-            PacketProtection.Seal(keys, packet, pending.Layout.PacketNumberOffset, pending.Layout.PacketNumberLength, pending.Number);
+            PacketProtection.Seal(keys, packet, pending.Layout.PacketNumberOffset, pending.Layout.PacketNumberLength, pending.Number, path);
             if (pending.AckEliciting)
                 idle.OnAckElicitingSent(now);
             if (isOffPath)
@@ -141,7 +141,7 @@ internal sealed class DatagramBuilder(
             else
                 loss.OnPacketSent(now, state.Space.Id, size, pending.AckEliciting, pending.AckEliciting || pending.Padded, ref pending.Frames);
             statistics.PacketsSent++;
-            trace?.PacketSent(now, state.Level, pending.Number, size, pending.AckEliciting);
+            trace?.PacketSent(now, state.Level, path, pending.Number, size, pending.AckEliciting);
         }
         if (sentHandshake && handshake.IsClient)
             levels.Discard(now, EncryptionLevel.Initial);    // RFC 9001 §4.9.1
@@ -152,10 +152,11 @@ internal sealed class DatagramBuilder(
         return length;
     }
 
-    /// <summary>Fills a datagram with one 1-RTT packet that has a path frame, or else a PING, and padding.</summary>
-    public bool TryBuildProbe(TimeSpan now, Span<byte> datagram, in ConnectionId destination, in SentFrame frame, bool isOffPath)
+    /// <summary>Fills a datagram with one 1-RTT packet: a path frame or else a PING, a further challenge if there is one, and padding.</summary>
+    public bool TryBuildProbe(
+        TimeSpan now, Span<byte> datagram, in ConnectionId destination, in SentFrame frame, bool isOffPath, ulong? challenge = null)
     {
-        if (!TryBegin(datagram, levels.Application, destination, out var payload))
+        if (!TryBegin(datagram, application, destination, out var payload))
             return false;
         var writer = new FrameWriter(payload);
         _ = frame.Kind switch
@@ -164,6 +165,8 @@ internal sealed class DatagramBuilder(
             SentFrameKind.PathResponse => writer.TryWritePathResponse(frame.Offset),
             _ => writer.TryWritePing(),
         };
+        if (challenge is { } data)
+            writer.TryWritePathChallenge(data);
         Frames.Add(frame);
         Add(ref writer, ackEliciting: true);
         PadTo(datagram, datagram.Length);

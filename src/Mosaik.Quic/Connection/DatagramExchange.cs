@@ -6,7 +6,7 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>Data that is sent once and arrives or does not (RFC 9221). Exists only where it is wanted.</summary>
-internal sealed class DatagramExchange(int queueLength, ConnectionHandshake handshake, PathSet paths, ConnectionIds ids)
+internal sealed class DatagramExchange(int queueLength, ConnectionHandshake handshake, NumberedPath path)
 {
     /// <summary>Largest header of a 1-RTT packet but for the connection id: flags and packet number.</summary>
     private const int ShortHeaderRest = 1 + 4;
@@ -14,13 +14,16 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
     private readonly DatagramQueue _outgoing = new(queueLength);
     private readonly DatagramQueue _incoming = new(queueLength);
 
+    /// <summary>The path that carries the data.</summary>
+    public NumberedPath Path { get; set; } = path;
+
     /// <summary>Bytes of the largest datagram that can be sent now; 0 if the peer takes none.</summary>
     public int MaxLength
     {
         get
         {
             var accepted = handshake.PeerParameters?.MaxDatagramFrameSize ?? 0;
-            var room = paths.Current.MaxDatagramSize - ShortHeaderRest - ids.Remote.Current.Length - PacketProtection.TagLength;
+            var room = Path.Addresses.Current.MaxDatagramSize - ShortHeaderRest - Path.Ids.Remote.Current.Length - PacketProtection.TagLength;
             var frame = (int)Math.Min(accepted, (ulong)room);
             return Math.Max(0, frame - FrameWriter.DatagramHeaderLength(frame));
         }

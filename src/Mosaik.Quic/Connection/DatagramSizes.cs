@@ -5,7 +5,8 @@ using Mosaik.Quic.Recovery;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>How large datagrams may be on the path in use: its probes, and what their fate means (RFC 9000 §14.3, §14.4).</summary>
-internal sealed class DatagramSizes(ConnectionSettings settings, ConnectionHandshake handshake, LossDetector loss, ConnectionTrace? trace)
+internal sealed class DatagramSizes(
+    uint path, ConnectionSettings settings, ConnectionHandshake handshake, LossDetector loss, ConnectionTrace? trace)
 {
     /// <summary>A connection that has sent less has nothing to gain from larger datagrams; most connections are short.</summary>
     public const ulong BytesWorthProbing = 100_000;
@@ -54,7 +55,7 @@ internal sealed class DatagramSizes(ConnectionSettings settings, ConnectionHands
         {
             return false;
         }
-        frame = new SentFrame(SentFrameKind.MtuProbe, 0, 0, size, Fin: false);
+        frame = new SentFrame(SentFrameKind.MtuProbe, path, 0, size, Fin: false);
         return true;
     }
 

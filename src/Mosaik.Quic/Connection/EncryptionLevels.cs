@@ -1,5 +1,6 @@
 using Mosaik.Quic.Crypto;
 using Mosaik.Quic.Recovery;
+using Mosaik.Quic.Streams;
 using Mosaik.Quic.Tls;
 using Mosaik.Quic.Wire;
 
@@ -42,18 +43,21 @@ internal sealed class EncryptionLevels
         _isClient = isClient;
         _loss = loss;
         _trace = trace;
-        Application = new LevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], settings.Buffers);
+        Application = new LevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], new CryptoStream(settings.Buffers));
         _levels =
         [
-            new LevelState(EncryptionLevel.Initial, loss[PacketSpaceId.Initial], settings.Buffers),
-            new LevelState(EncryptionLevel.Handshake, loss[PacketSpaceId.Handshake], settings.Buffers),
+            new LevelState(EncryptionLevel.Initial, loss[PacketSpaceId.Initial], new CryptoStream(settings.Buffers)),
+            new LevelState(EncryptionLevel.Handshake, loss[PacketSpaceId.Handshake], new CryptoStream(settings.Buffers)),
             Application,
         ];
         OneRtt = new OneRttKeys(settings.Knobs.KeyUpdateAfterPackets);
     }
 
-    /// <summary>The 1-RTT level.</summary>
-    public LevelState Application { get; }
+    /// <summary>The 1-RTT level of the path that carries the data.</summary>
+    public LevelState Application { get; private set; }
+
+    /// <summary>Whether 1-RTT packets come on several paths, whose numbers say nothing of each other.</summary>
+    public bool HasSeveralPaths { get; set; }
 
     /// <summary>Its keys.</summary>
     public OneRttKeys OneRtt { get; }
@@ -67,6 +71,9 @@ internal sealed class EncryptionLevels
 
     /// <summary>One of them.</summary>
     public LevelState this[EncryptionLevel level] => _levels[(int)level];
+
+    /// <summary>Another path carries the data from now on.</summary>
+    public void Use(LevelState application) => _levels[(int)EncryptionLevel.OneRtt] = Application = application;
 
     /// <summary>Whether packets of a level can be sent.</summary>
     public bool CanSeal(LevelState state) => state.Level == EncryptionLevel.OneRtt ? OneRtt.CanWrite : state.Write is not null;
@@ -112,7 +119,7 @@ internal sealed class EncryptionLevels
     }
 
     /// <summary>Opens a packet in place and fills in its number and payload.</summary>
-    /// <param name="packet">With header and level.</param>
+    /// <param name="packet">With header, level and path.</param>
     /// <param name="isHandshakeComplete">1-RTT packets are not opened before (RFC 9001 §5.7).</param>
     public Opening TryOpen(ref IncomingPacket packet, bool isHandshakeComplete)
     {
@@ -127,15 +134,18 @@ internal sealed class EncryptionLevels
         var numberOffset = packet.Header.PacketNumberOffset - packet.Header.Start;
         if (!PacketProtection.TryRemoveHeaderProtection(protection, bytes, numberOffset, out var numberLength, out var truncated))
             return Opening.HeaderInvalid;
-        packet.Number = PacketNumber.Decode(truncated, numberLength, state.Space.Received.Largest);
+        packet.Number = PacketNumber.Decode(truncated, numberLength, packet.Space.Received.Largest);
         packet.KeyGeneration = 0;
         var header = bytes[..(numberOffset + numberLength)];
         var payload = bytes[(numberOffset + numberLength)..];
-        var result = isApplication
-            ? OneRtt.TryOpen(
-                packet.Now, _loss.ThreeProbeTimeouts, PacketHeader.KeyPhase(bytes[0]), packet.Number, state.Space.NextPacketNumber,
-                header, payload, out packet.KeyGeneration)
-            : state.Read!.TryOpen(packet.Number, header, payload) ? OpenResult.Opened : OpenResult.Failed;  // it had protection
+        var phase = PacketHeader.KeyPhase(bytes[0]);
+        var result = !isApplication
+            ? state.Read!.TryOpen(packet.Number, header, payload) ? OpenResult.Opened : OpenResult.Failed   // it had protection
+            : HasSeveralPaths
+                ? OneRtt.TryOpenOnPath(packet.Now + _loss.ThreeProbeTimeouts, phase, packet.On.Id, packet.Number, header, payload)
+                : OneRtt.TryOpen(
+                    packet.Now, _loss.ThreeProbeTimeouts, phase, packet.Number, state.Space.NextPacketNumber,
+                    header, payload, out packet.KeyGeneration);
         switch (result)
         {
             case OpenResult.Failed:

@@ -1,3 +1,4 @@
+using System.Net;
 using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Connection;
@@ -8,6 +9,9 @@ namespace Mosaik.Quic.Connection;
 /// </summary>
 internal interface IConnectionOwner
 {
+    /// <summary>Where peers may reach the endpoint directly, the most promising address first.</summary>
+    IReadOnlyList<IPEndPoint> OwnAddresses => [];
+
     /// <summary>The connection may have something to send, another deadline or an event.</summary>
     void OnWork(QuicConnectionCore connection);
 

@@ -13,6 +13,12 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
     private TimeSpan? _keepAliveDeadline;
     private bool _sentSinceLastReceive;
 
+    /// <summary>Of the path that carries the data.</summary>
+    public LossDetector Loss { get; set; } = loss;
+
+    /// <summary>How long a connection, or one of its paths, may be quiet; zero = for ever.</summary>
+    public TimeSpan KeepAliveInterval => _keepAliveInterval;
+
     /// <summary>Whether the peer is to be made to answer.</summary>
     public bool IsPingPending { get; private set; }
 
@@ -38,7 +44,7 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
         {
             if (_timeout <= TimeSpan.Zero)
                 return TimeSpan.MaxValue;
-            var minimum = loss.ThreeProbeTimeouts;
+            var minimum = Loss.ThreeProbeTimeouts;
             return _idleSince + (_timeout > minimum ? _timeout : minimum);
         }
     }
@@ -83,9 +89,15 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
     {
         if (!(now >= _keepAliveDeadline))
             return false;
-        IsPingPending = true;
+        AskForPing();
         _keepAliveDeadline = now + _keepAliveInterval;
         return true;
+    }
+
+    /// <summary>The peer is to be made to answer.</summary>
+    public void AskForPing()
+    {
+        IsPingPending = true;
     }
 
     /// <summary>Last in a packet: any ack-eliciting frame before it does the work of the PING.</summary>

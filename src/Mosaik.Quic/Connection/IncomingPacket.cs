@@ -1,14 +1,18 @@
 using Mosaik.Quic.Paths;
+using Mosaik.Quic.Recovery;
 using Mosaik.Quic.Tls;
 using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
 /// <summary>The packet that is being received. Each step of receiving fills in what it has found out.</summary>
-internal ref struct IncomingPacket(TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram, int datagramLength)
+internal ref struct IncomingPacket(TimeSpan now, NumberedPath on, in PathAddress path, Ecn ecn, Span<byte> datagram, int datagramLength)
 {
     /// <summary>When it is handled.</summary>
     public readonly TimeSpan Now = now;
+
+    /// <summary>The path for which its destination id was issued.</summary>
+    public readonly NumberedPath On = on;
 
     /// <summary>Where it came from, and to which of our addresses.</summary>
     public readonly PathAddress Path = path;
@@ -30,6 +34,9 @@ internal ref struct IncomingPacket(TimeSpan now, in PathAddress path, Ecn ecn, S
 
     /// <summary>Which keys protect it.</summary>
     public EncryptionLevel Level;
+
+    /// <summary>Where its number counts: follows from level and path.</summary>
+    public PacketSpace Space = on.Application.Space;
 
     /// <summary>Once it is opened: its number.</summary>
     public ulong Number;

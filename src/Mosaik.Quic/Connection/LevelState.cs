@@ -8,9 +8,10 @@ namespace Mosaik.Quic.Connection;
 
 /// <summary>
 /// One encryption level of a connection: keys of Initial and Handshake packets (1-RTT keys live in
-/// <see cref="OneRttKeys"/>), CRYPTO data in both directions, and the packet number space.
+/// <see cref="OneRttKeys"/>), CRYPTO data in both directions, and the packet number space. Each path has a 1-RTT level
+/// with a space of its own; they share the CRYPTO data.
 /// </summary>
-internal sealed class LevelState(EncryptionLevel level, PacketSpace space, BlockPool buffers)
+internal sealed class LevelState(EncryptionLevel level, PacketSpace space, CryptoStream crypto)
 {
     /// <summary>Which level.</summary>
     public EncryptionLevel Level { get; } = level;
@@ -19,7 +20,7 @@ internal sealed class LevelState(EncryptionLevel level, PacketSpace space, Block
     public PacketSpace Space { get; } = space;
 
     /// <summary>CRYPTO data of the level.</summary>
-    public CryptoStream Crypto { get; } = new(buffers);
+    public CryptoStream Crypto { get; } = crypto;
 
     /// <summary>Keys to open with; null before installation, after discard, and for 1-RTT.</summary>
     public PacketKeys? Read { get; set; }

@@ -147,6 +147,31 @@ internal sealed class OneRttKeys : IDisposable
         return TryOpenAbove(now, threeProbeTimeouts, packetNumber, nextWriteNumber, header, payload, out generation);
     }
 
+    /// <summary>
+    /// Opens a payload of a connection with several paths. The number of a packet does not tell there whether the other phase is
+    /// the one before or the next, so both are tried.
+    /// </summary>
+    public OpenResult TryOpenOnPath(
+        TimeSpan previousExpiry, bool phase, uint path, ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payload)
+    {
+        if (phase == ((ReadGeneration & 1) != 0))
+        {
+            if (!_read!.TryOpen(packetNumber, header, payload, path))   // CanRead was checked by the caller
+                return OpenResult.Failed;
+            NoteOpened(packetNumber);
+            return OpenResult.Opened;
+        }
+        if (_previousRead is not null && TryOpenOrKeep(_previousRead, path, packetNumber, header, payload))
+            return OpenResult.Opened;
+        if (!NextRead.TryOpen(packetNumber, header, payload, path))
+            return OpenResult.Failed;
+        FollowPeer(previousExpiry, packetNumber, nextWriteNumber: 0);
+        return OpenResult.OpenedWithUpdate;
+    }
+
+    /// <summary>On one of several paths the peer has acknowledged a packet that was sealed with the current keys.</summary>
+    public void OnWritePhaseAcknowledged() => _writePhaseAcknowledged = true;
+
     /// <summary>We sent an ACK whose largest number is <paramref name="largest"/>.</summary>
     public void OnAckSent(ulong largest)
     {
@@ -197,6 +222,18 @@ internal sealed class OneRttKeys : IDisposable
         _write?.Dispose();
         DropPrevious();
         _read = _nextRead = _write = null;
+    }
+
+    /// <summary>A failed attempt leaves the bytes as they were.</summary>
+    private static bool TryOpenOrKeep(PacketKeys keys, uint path, ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payload)
+    {
+        var copy = ArrayPool<byte>.Shared.Rent(payload.Length);
+        payload.CopyTo(copy);
+        var isOpen = keys.TryOpen(packetNumber, header, payload, path);
+        if (!isOpen)
+            copy.AsSpan(0, payload.Length).CopyTo(payload);
+        ArrayPool<byte>.Shared.Return(copy);
+        return isOpen;
     }
 
     private OpenResult TryOpenAbove(

@@ -5,8 +5,8 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// The paths of a connection, and which of them is sent what: the one in use, the one that was left, the one that a client
-/// tries, and any that a challenge came from (RFC 9000 §8, §9). Nothing else chooses a path or changes it.
+/// The paths of one path id, and which of them is sent what: the one in use, the one that was left, the one that a client
+/// tries, and any that a challenge came from (RFC 9000 §8, §9). Nothing else changes the address of a path id.
 /// </summary>
 /// <remarks>
 /// <see cref="PathMigration"/> is the rule by which one path takes over from another; loss detection and connection ids are

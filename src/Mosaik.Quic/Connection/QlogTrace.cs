@@ -35,14 +35,14 @@ internal sealed class QlogTrace(Action<string> write, Action? end = null) : Conn
 
     /// <inheritdoc/>
     public override void PacketSent(
-        TimeSpan now, EncryptionLevel level, ulong packetNumber, int size, bool ackEliciting) =>
-        Event(now, "transport:packet_sent", Packet(level, packetNumber, size)
+        TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting) =>
+        Event(now, "transport:packet_sent", Packet(level, path, packetNumber, size)
             + Invariant($",\"ack_eliciting\":{Json(ackEliciting)}"));
 
     /// <inheritdoc/>
     public override void PacketReceived(
-        TimeSpan now, EncryptionLevel level, ulong packetNumber, int size, ReadOnlySpan<byte> payload) =>
-        Event(now, "transport:packet_received", Packet(level, packetNumber, size));
+        TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, ReadOnlySpan<byte> payload) =>
+        Event(now, "transport:packet_received", Packet(level, path, packetNumber, size));
 
     /// <inheritdoc/>
     public override void PacketDropped(TimeSpan now, PacketDropReason reason, int size) =>
@@ -81,8 +81,9 @@ internal sealed class QlogTrace(Action<string> write, Action? end = null) : Conn
         write($"{{\"time\":{time},\"name\":\"{name}\",\"data\":{{{data}}}}}");
     }
 
-    private static string Packet(EncryptionLevel level, ulong number, int size) =>
-        Invariant($"\"header\":{{\"packet_type\":\"{TypeOf(level)}\",\"packet_number\":{number}}},\"raw\":{{\"length\":{size}}}");
+    private static string Packet(EncryptionLevel level, uint path, ulong number, int size) =>
+        Invariant($"\"header\":{{\"packet_type\":\"{TypeOf(level)}\",\"packet_number\":{number}")
+        + (path == 0 ? "" : Invariant($",\"path_id\":{path}")) + Invariant($"}},\"raw\":{{\"length\":{size}}}");
 
     private static string TypeOf(EncryptionLevel level) => level switch
     {

@@ -1,5 +1,4 @@
 using System.Text;
-using Mosaik.Quic.Paths;
 using Mosaik.Quic.Tls;
 using Mosaik.Quic.Wire;
 
@@ -96,10 +95,13 @@ internal sealed partial class QuicConnectionCore
         _events.Raise(ConnectionEventKind.Closed);
     }
 
-    private void OnDatagramWhileClosing(CloseNotice notice, in PathAddress from, int length)
+    private void OnDatagramWhileClosing(CloseNotice notice, in IncomingPacket packet)
     {
-        if (from == Path)
-            _paths.Current.OnDatagramReceived(length);
+        // The answer goes where the peer listens.
+        if (packet.On != _carrier && packet.On is { IsProved: true, CanSend: true })
+            Carry(packet.On);
+        if (packet.Path == Path)
+            _paths.Current.OnDatagramReceived(packet.DatagramLength);
         notice.OnDatagram();
     }
 
@@ -150,6 +152,8 @@ internal sealed partial class QuicConnectionCore
         // What was received stays readable, and gives its buffers back as it is read.
         _streams.ReleaseSending();
         _ids.UnregisterPeerToken();
+        foreach (var slot in PathSlots)
+            slot.Release();
         _closeNotice = null;
         _closeDeadline = null;
     }

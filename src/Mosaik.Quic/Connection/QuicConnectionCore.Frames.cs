@@ -18,7 +18,7 @@ internal sealed partial class QuicConnectionCore
     {
         packet.IsAckEliciting = false;
         packet.IsProbing = true;
-        var reader = new FrameReader(packet.Payload, packet.Header.Type, receiverIsServer: !IsClient);
+        var reader = new FrameReader(packet.Payload, packet.Header.Type, receiverIsServer: !IsClient, _handshake.Extensions);
         while (reader.TryRead(out var frame))
         {
             packet.IsAckEliciting |= FrameTypes.IsAckEliciting(frame.Type);
@@ -59,10 +59,10 @@ internal sealed partial class QuicConnectionCore
                 return null;
             case FrameType.NewConnectionId:
                 reason = "connection ids";
-                return _ids.OnNewConnectionId(frame);
+                return IdsOf(frame.Path) is { } given ? given.OnNewConnectionId(frame) : OnFrameOfClosedPath(frame.Path);
             case FrameType.RetireConnectionId:
                 reason = "retired connection id";
-                return _ids.OnRetireConnectionId(packet, frame);
+                return IdsOf(frame.Path) is { } retired ? retired.OnRetireConnectionId(packet, frame) : OnFrameOfClosedPath(frame.Path);
             case FrameType.Datagram when _datagrams is not null:
                 _datagrams.OnReceived(frame.Data);
                 _events.Raise(ConnectionEventKind.Datagram);
@@ -71,11 +71,17 @@ internal sealed partial class QuicConnectionCore
                 reason = "a datagram that was not asked for";
                 return QuicError.ProtocolViolation;
             case FrameType.PathChallenge:
-                _paths.OnChallenge(packet, frame.PathData);
+                packet.On.Addresses.OnChallenge(packet, frame.PathData);
+                return null;
+            case FrameType.PathResponse when _multipath is not null:
+                _multipath.OnResponse(packet.Now, frame.PathData);
                 return null;
             case FrameType.PathResponse:
                 _paths.OnResponse(packet.Now, frame.PathData);
                 return null;
+            case >= FrameType.PathAbandon:
+                reason = "a path that was never allowed";
+                return _multipath!.OnFrame(packet.Now, frame);  // the reader lets through only what was agreed on
             default:
                 reason = "stream control";
                 return HandleStreamControl(packet.Now, frame);
@@ -114,34 +120,41 @@ internal sealed partial class QuicConnectionCore
     private QuicError? OnAck(in IncomingPacket packet, in Frame frame, out string reason)
     {
         reason = "acknowledgement of a packet that was never sent";
-        var space = _levels[packet.Level].Space.Id;
-        if (_loss.BeginAck(space, frame.LargestAcknowledged, frame.AckDelay) is { } error)
+        if (PathOf(frame.Path) is not { } path)
+            return _multipath!.Table.Find(frame.Path) is { IsUnused: true } ? QuicError.ProtocolViolation : OnFrameOfClosedPath(frame.Path);
+        var loss = path.Loss;
+        if (loss.BeginAck(packet.Space.Id, frame.LargestAcknowledged, frame.AckDelay) is { } error)
             return error;
-        if (packet.Level == EncryptionLevel.OneRtt && !OneRttKeys.OnAcknowledged(frame.LargestAcknowledged, packet.KeyGeneration))
+        if (packet.Level == EncryptionLevel.OneRtt && _multipath is not null)
+        {
+            path.OnAcknowledged(frame.LargestAcknowledged, OneRttKeys);
+        }
+        else if (packet.Level == EncryptionLevel.OneRtt && !OneRttKeys.OnAcknowledged(frame.LargestAcknowledged, packet.KeyGeneration))
         {
             reason = "new keys acknowledged under old ones";
             return QuicError.KeyUpdateError;
         }
         foreach (var range in frame.AckRanges)
         {
-            if (_loss.AckRange(range.Smallest, range.Largest) is { } rangeError)
+            if (loss.AckRange(range.Smallest, range.Largest) is { } rangeError)
                 return rangeError;
         }
         EcnCounts? ecn = frame.Type == FrameType.AckEcn ? frame.EcnCounts : null;
-        var lostBefore = _loss.LostPackets;
-        _loss.EndAck(packet.Now, ecn);
-        _sizes.Update(packet.Now);
-        TraceRecovery(packet.Now, packet.Level, lostBefore);
+        var lostBefore = loss.LostPackets;
+        loss.EndAck(packet.Now, ecn);
+        path.Sizes.Update(packet.Now);
+        TraceRecovery(packet.Now, loss, packet.Level, lostBefore);
         return null;
     }
 
-    private void TraceRecovery(TimeSpan now, EncryptionLevel level, ulong lostBefore)
+    private void TraceRecovery(TimeSpan now, LossDetector loss, EncryptionLevel level, ulong lostBefore)
     {
         if (_trace is null)
             return;
-        if (_loss.LostPackets != lostBefore)
-            _trace.PacketsLost(now, level, (int)(_loss.LostPackets - lostBefore));
-        _trace.MetricsUpdated(now, _loss.Rtt.Smoothed, _loss.Congestion.Window, _loss.Congestion.BytesInFlight);
+        if (loss.LostPackets != lostBefore)
+            _trace.PacketsLost(now, level, (int)(loss.LostPackets - lostBefore));
+        if (loss == _loss)
+            _trace.MetricsUpdated(now, loss.Rtt.Smoothed, loss.Congestion.Window, loss.Congestion.BytesInFlight);
     }
 
     void ISentFrameHandler.OnFramesAcknowledged(PacketSpaceId space, ReadOnlySpan<SentFrame> frames)
@@ -152,22 +165,25 @@ internal sealed partial class QuicConnectionCore
             switch (frame.Kind)
             {
                 case SentFrameKind.Ack:
-                    state.Space.Received.ForgetThrough(frame.Offset);
+                    PathOf(frame.Id)?.Loss[space].Received.ForgetThrough(frame.Offset);
                     break;
                 case SentFrameKind.Crypto:
                     state.Crypto.OnAcknowledged(frame);
                     break;
                 case SentFrameKind.RetireConnectionId:
-                    RemoteIds.OnAcknowledged(frame.Id);
+                    IdsOf(frame.Offset)?.Remote.OnAcknowledged(frame.Id);
                     break;
                 case SentFrameKind.MtuProbe:
-                    _sizes.OnAcknowledged(frame.Length);
+                    PathOf(frame.Id)?.Sizes.OnAcknowledged(frame.Length);
                     break;
                 case SentFrameKind.NewToken:
                     _handshake.OnNewTokenAcknowledged();
                     break;
                 case SentFrameKind.HandshakeDone or SentFrameKind.Ping or SentFrameKind.NewConnectionId
                     or SentFrameKind.PathChallenge or SentFrameKind.PathResponse or SentFrameKind.Datagram:
+                    break;
+                case >= SentFrameKind.PathAbandon:
+                    _multipath!.OnAcknowledged(frame);  // it has sent it
                     break;
                 default:
                     _streams.OnAcknowledged(frame);
@@ -190,18 +206,21 @@ internal sealed partial class QuicConnectionCore
                     _handshake.OnLost(frame.Kind);
                     break;
                 case SentFrameKind.NewConnectionId:
-                    LocalIds.OnLost(frame.Id);
+                    IdsOf(frame.Offset)?.Local.OnLost(frame.Id);
                     break;
                 case SentFrameKind.RetireConnectionId:
-                    RemoteIds.OnLost(frame.Id);
+                    IdsOf(frame.Offset)?.Remote.OnLost(frame.Id);
                     break;
                 case SentFrameKind.MtuProbe:
-                    _sizes.OnLost(frame.Length);
+                    PathOf(frame.Id)?.Sizes.OnLost(frame.Length);
                     break;
                 case SentFrameKind.Ack or SentFrameKind.Ping or SentFrameKind.PathResponse or SentFrameKind.PathChallenge
                     or SentFrameKind.Datagram:
                     // An ACK is rebuilt from newer state, a challenge is repeated by its own timer, the rest is not
                     // repeated.
+                    break;
+                case >= SentFrameKind.PathAbandon:
+                    _multipath!.OnLost(frame);  // it has sent it
                     break;
                 default:
                     _streams.OnLost(frame);

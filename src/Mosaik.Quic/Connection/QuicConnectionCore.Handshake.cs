@@ -78,6 +78,8 @@ internal sealed partial class QuicConnectionCore
         _idle.OnHandshakeComplete();
         _events.Raise(ConnectionEventKind.Connected);
         _ids.BeginIssuing(_handshake.PeerParameters!.ActiveConnectionIdLimit);  // no handshake completes without parameters
+        if (_handshake.Extensions.HasFlag(FrameExtensions.Multipath))
+            BeginMultipath(now, _handshake.PeerParameters);
         if (IsClient)
             return;
         _handshake.Confirm(_owner.CreateAddressToken(now, Path));

@@ -15,7 +15,7 @@ internal sealed partial class QuicConnectionCore
     public int DatagramSize => _paths.Current.MaxDatagramSize;
 
     /// <summary>Whether an attempt to move is under way; <see cref="ConnectionEventKind.MoveEnded"/> tells its end.</summary>
-    public bool IsMoving => _paths.IsMoving;
+    public bool IsMoving => _multipath?.IsMoving ?? _paths.IsMoving;
 
     /// <summary>Probe timeouts in a row without an answer on the path in use.</summary>
     public int UnansweredProbes => _loss.ProbeTimeoutCount;
@@ -26,17 +26,23 @@ internal sealed partial class QuicConnectionCore
     /// </summary>
     public void TryMove(TimeSpan now, in PathAddress to)
     {
-        _paths.GiveUpMove();
-        if (!IsAlive || !_paths.TryMove(to))
+        GiveUpMove();
+        if (!IsAlive || to.IsSamePath(Path))
             return;
-        if (IsHandshakeConfirmed)
+        if (_multipath is not null)
+            _multipath.BeginMove(now, to);
+        else if (_paths.TryMove(to) && IsHandshakeConfirmed)
             _paths.BeginTrial(now, _handshake.PeerParameters);
         Touch();
         Check();
     }
 
     /// <summary>The attempt is not wanted any more.</summary>
-    public void GiveUpMove() => _paths.GiveUpMove();
+    public void GiveUpMove()
+    {
+        _multipath?.GiveUpMove();
+        _paths.GiveUpMove();
+    }
 
     /// <summary>
     /// Our host's addresses have changed, and what we send may come from elsewhere. A peer that only sends has to be told
@@ -51,6 +57,11 @@ internal sealed partial class QuicConnectionCore
             _ids.Switch();
         _sizes.OnRouteChanged(now);
         _loss.ProbeNow(now);
+        foreach (var slot in PathSlots)
+        {
+            if (slot.Path is { } other && other != _carrier)
+                other.Loss.ProbeNow(now);
+        }
         Touch();
         Check();
     }

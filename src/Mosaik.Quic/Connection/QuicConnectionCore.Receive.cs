@@ -29,10 +29,11 @@ internal sealed partial class QuicConnectionCore
         if (datagram.IsEmpty || State is ConnectionState.Draining or ConnectionState.Drained)
             return;
         Touch();
-        var packet = new IncomingPacket(now, path, ecn, datagram, datagram.Length);
+        var on = _multipath is null ? _carrier : FindPath(_multipath, path, datagram);
+        var packet = new IncomingPacket(now, on ?? _carrier, path, ecn, datagram, datagram.Length);
         if (_closeNotice is { } notice)
-            OnDatagramWhileClosing(notice, path, datagram.Length);
-        else if (_paths.Accept(ref packet))
+            OnDatagramWhileClosing(notice, packet);
+        else if (on is not null && on.Addresses.Accept(ref packet))
             HandlePackets(ref packet);
         else
             _trace?.PacketDropped(now, PacketDropReason.UnexpectedPath, datagram.Length);
@@ -42,7 +43,10 @@ internal sealed partial class QuicConnectionCore
     /// <summary>The datagram could not be routed or opened, and may end in the reset token of the peer.</summary>
     public void HandleStatelessReset(TimeSpan now, ReadOnlySpan<byte> datagram)
     {
-        if (IsAlive && _ids.IsStatelessReset(datagram))
+        var isReset = _ids.IsStatelessReset(datagram);
+        foreach (var slot in PathSlots)
+            isReset |= slot.Path is not null && slot.Ids.IsStatelessReset(datagram);
+        if (IsAlive && isReset)
             EnterDraining(now, QuicCloseKind.StatelessReset);
         Check();
     }
@@ -102,6 +106,7 @@ internal sealed partial class QuicConnectionCore
     private bool HandleProtected(ref IncomingPacket packet, EncryptionLevel level)
     {
         packet.Level = level;
+        packet.Space = (level == EncryptionLevel.OneRtt ? packet.On.Application : _levels[level]).Space;
         if (packet.Header.HasSample && level != EncryptionLevel.OneRtt && _handshake.IsOtherSource(packet.Header))
         {
             Drop(packet, PacketDropReason.ConnectionIdMismatch);
@@ -136,9 +141,9 @@ internal sealed partial class QuicConnectionCore
 
     private void OnPacketOpened(ref IncomingPacket packet)
     {
-        var space = _levels[packet.Level].Space;
+        var space = packet.Space;
         var isNewest = space.Received.Largest is not { } largest || packet.Number > largest;
-        if (!_paths.Admit(packet, isNewest))
+        if (!(packet.IsFromElsewhere && _multipath is not null && IsProbe(packet)) && !packet.On.Addresses.Admit(packet, isNewest))
         {
             Drop(packet, PacketDropReason.UnexpectedPath);
             return;
@@ -151,7 +156,8 @@ internal sealed partial class QuicConnectionCore
         }
         space.Received.TryAdd(packet.Number);
         Statistics.PacketsReceived++;
-        _trace?.PacketReceived(packet.Now, packet.Level, packet.Number, packet.Size, packet.Payload);
+        _trace?.PacketReceived(packet.Now, packet.Level, packet.On.Id, packet.Number, packet.Size, packet.Payload);
+        _multipath?.OnPacket(packet.Now, packet.On);
         OnAuthenticated(packet);
         if (!ProcessFrames(ref packet))
             return;
@@ -162,7 +168,7 @@ internal sealed partial class QuicConnectionCore
             return;
         }
         if (packet.Level == EncryptionLevel.OneRtt && isNewest && !packet.IsProbing)
-            _paths.Follow(packet);
+            packet.On.Addresses.Follow(packet);
         if (_handshake.TakeTlsNews())
             DrainTlsEvents(packet.Now);
     }
@@ -195,7 +201,7 @@ internal sealed partial class QuicConnectionCore
         foreach (var early in _early?.TakeAll() ?? [])
         {
             // What may be sent to a new address follows from what came from there, not from the datagram with the keys.
-            var packet = new IncomingPacket(now, early.Path, early.Ecn, early.Bytes, early.DatagramLength);
+            var packet = new IncomingPacket(now, _carrier, early.Path, early.Ecn, early.Bytes, early.DatagramLength);
             if (IsAlive && PacketHeader.TryParse(early.Bytes, 0, out packet.Header))
                 HandlePacket(ref packet);
         }

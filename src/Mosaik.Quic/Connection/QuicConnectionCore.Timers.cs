@@ -20,6 +20,8 @@ internal sealed partial class QuicConnectionCore
                 Earlier(ref next, _levels.Application.Space.Acks.Deadline);
             if (_blockedByPacer)
                 Earlier(ref next, _paths.Current.Pacer.NextSendTime);
+            if (_multipath is not null)
+                AddTimeoutsOfPaths(_multipath, ref next);
             return next == TimeSpan.MaxValue ? null : next;
         }
     }
@@ -51,20 +53,27 @@ internal sealed partial class QuicConnectionCore
     {
         if (now >= OneRttKeys.PreviousExpiry)
             OneRttKeys.DropPrevious();
-        if (now >= _loss.NextTimeout)
-        {
-            var lostBefore = _loss.LostPackets;
-            var unanswered = UnansweredProbes;
-            _loss.OnTimeout(now);
-            if (UnansweredProbes > unanswered && IsHandshakeConfirmed)
-                _events.Raise(ConnectionEventKind.Unanswered);
-            _sizes.Update(now);
-            TraceRecovery(now, EncryptionLevel.OneRtt, lostBefore);
-        }
-        _paths.HandleTimeout(now);
+        HandleTimersOfPath(now, _carrier);
+        if (_multipath is not null)
+            HandleTimersOfPaths(now, _multipath);
         // A quiet connection gives back the room that its busiest time has needed.
         if (_idle.TryKeepAlive(now))
             _levels.Application.Space.Sent.Trim();
+    }
+
+    private void HandleTimersOfPath(TimeSpan now, NumberedPath path)
+    {
+        if (now >= path.Loss.NextTimeout)
+        {
+            var lostBefore = path.Loss.LostPackets;
+            var unanswered = UnansweredProbes;
+            path.Loss.OnTimeout(now);
+            if (UnansweredProbes > unanswered && IsHandshakeConfirmed)
+                _events.Raise(ConnectionEventKind.Unanswered);
+            path.Sizes.Update(now);
+            TraceRecovery(now, path.Loss, EncryptionLevel.OneRtt, lostBefore);
+        }
+        path.Addresses.HandleTimeout(now);
     }
 
     private static void Earlier(ref TimeSpan next, TimeSpan? candidate)

@@ -34,7 +34,9 @@ internal sealed partial class QuicConnectionCore
 
     private bool PollWhileAlive(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
-        if (PollOffPath(now, buffer, out transmit) || PollSizeProbe(now, buffer, out transmit))
+        if (_multipath is not null && PollOtherPaths(now, _multipath, buffer, out transmit))
+            return true;
+        if (PollOffPath(now, _carrier, buffer, out transmit) || PollSizeProbe(now, buffer, out transmit))
             return true;
         if (_levels.TryKeepUsable(now))
             return PollBatch(now, buffer, out transmit);
@@ -42,16 +44,16 @@ internal sealed partial class QuicConnectionCore
         return PollClose(now, buffer, out transmit);
     }
 
-    /// <summary>One path frame for another path than the one in use.</summary>
-    private bool PollOffPath(TimeSpan now, Span<byte> buffer, out Transmit transmit)
+    /// <summary>One path frame for another address than the one that a path id has.</summary>
+    private bool PollOffPath(TimeSpan now, NumberedPath on, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
-        if (!OneRttKeys.CanWrite || buffer.Length < PathState.MinDatagramSize || !_paths.TryTakeOffPath(now, out var packet)
-            || !_builder.TryBuildProbe(now, buffer[..packet.Size], packet.Destination, packet.Frame, isOffPath: true))
-        {
+        if (!OneRttKeys.CanWrite || buffer.Length < PathState.MinDatagramSize || !on.Addresses.TryTakeOffPath(now, out var packet))
             return false;
-        }
-        _paths.OnOffPathSent(packet.To, packet.Size);
+        var challenge = packet.Frame.Kind == SentFrameKind.PathResponse ? _multipath?.ChallengeInAnswer(now, packet.To) : null;
+        if (!on.Builder.TryBuildProbe(now, buffer[..packet.Size], packet.Destination, packet.Frame, isOffPath: true, challenge))
+            return false;
+        on.Addresses.OnOffPathSent(packet.To, packet.Size);
         transmit = new Transmit(packet.To, packet.Size, packet.Size, Ecn.NotEct);
         return true;
     }
@@ -61,7 +63,9 @@ internal sealed partial class QuicConnectionCore
     {
         transmit = default;
         var path = _paths.Current;
-        var isWorthIt = Statistics.BytesSent >= DatagramSizes.BytesWorthProbing && path.IsValidated && _streams.HasPendingFrames;
+        // A DATAGRAM frame cannot be split: there the size decides what can be sent at all.
+        var isWorthIt = path.IsValidated
+            && ((Statistics.BytesSent >= DatagramSizes.BytesWorthProbing && _streams.HasPendingFrames) || _datagrams is { MaxLength: > 0 });
         if (!_sizes.TryTakeProbe(now, isWorthIt, out var size, out var frame) || buffer.Length < size
             || !_builder.TryBuildProbe(now, buffer[..size], RemoteIds.Current, frame, isOffPath: false))
         {
@@ -200,7 +204,8 @@ internal sealed partial class QuicConnectionCore
 
     private bool HasApplicationFrames =>
         _streams.HasPendingFrames || _idle.IsPingPending || _handshake.HasPendingFrames || _datagrams is { HasPendingFrames: true }
-        || _ids.HasPendingFrames || _paths.HasPendingFrames || _levels.Application.Crypto.HasPendingFrames;
+        || _ids.HasPendingFrames || _paths.HasPendingFrames || _levels.Application.Crypto.HasPendingFrames
+        || _multipath is { HasPendingFrames: true };
 
     private void WriteApplicationFrames(TimeSpan now, ref FrameWriter writer, ref SentFrameList frames, int datagramRoom)
     {
@@ -209,6 +214,7 @@ internal sealed partial class QuicConnectionCore
         if (_paths.HasPendingFrames)
             _paths.WriteFrames(ref writer, ref frames, datagramRoom);
         _ids.WriteFrames(ref writer, ref frames);
+        _multipath?.WriteFrames(ref writer, ref frames);
         if (_levels.Application.Crypto.HasPendingFrames)
             _levels.Application.Crypto.WriteFrames(ref writer, ref frames);
         _datagrams?.WriteFrames(ref writer, ref frames);

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using Mosaik.Quic.Crypto;
 using Mosaik.Quic.Paths;
 using Mosaik.Quic.Recovery;
@@ -27,13 +28,14 @@ namespace Mosaik.Quic.Connection;
 /// does all of this for its connections.
 /// </para>
 /// <para>
-/// Not done: 0-RTT, session resumption, every extension but DATAGRAM frames. Not thread-safe.
+/// Not done: 0-RTT, session resumption, acknowledgement frequency. Not thread-safe.
 /// </para>
 /// <para>
 /// The state lies with its subjects: <see cref="ConnectionHandshake"/>, <see cref="EncryptionLevels"/>,
 /// <see cref="ConnectionIds"/>, <see cref="PathSet"/>, <see cref="DatagramSizes"/>, <see cref="IdleTimer"/>,
 /// <see cref="LossDetector"/>, <see cref="StreamSet"/>, <see cref="DatagramExchange"/>, <see cref="DatagramBuilder"/> and
 /// <see cref="CloseNotice"/>. None of them calls back or ends the connection; this class leads packets and time to them.
+/// What exists once per path id is gathered in a <see cref="NumberedPath"/>.
 /// </para>
 /// </remarks>
 internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposable
@@ -42,16 +44,19 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     private readonly IConnectionOwner _owner;
     private readonly ConnectionTrace? _trace;
     private readonly ConnectionHandshake _handshake;
-    private readonly LossDetector _loss;
     private readonly EncryptionLevels _levels;
     private readonly StreamSet _streams;
     private readonly ConnectionEvents _events;
-    private readonly ConnectionIds _ids;
-    private readonly PathSet _paths;
-    private readonly DatagramSizes _sizes;
     private readonly IdleTimer _idle;
     private readonly DatagramExchange? _datagrams;
-    private readonly DatagramBuilder _builder;
+
+    // The path that carries the data, and its parts, which every packet needs. Carry alone sets them.
+    private NumberedPath _carrier;
+    private LossDetector _loss;
+    private ConnectionIds _ids;
+    private PathSet _paths;
+    private DatagramSizes _sizes;
+    private DatagramBuilder _builder;
 
     private QuicConnectionCore(
         ConnectionSettings settings, IConnectionOwner owner, ulong id, TimeSpan now, in PathAddress path,
@@ -62,23 +67,19 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         _handshake = handshake;
         Id = id;
         _trace = settings.Trace?.Invoke(IsClient);
-        var first = new PathState(
-            path, isAddressProved, settings.Random, new RttEstimator(), settings.NewCongestionController(PathState.MinDatagramSize));
-        _loss = new LossDetector(!IsClient, first.Rtt, first.Congestion, this, settings.SkipPacketNumbers ? settings.Random : null);
-        _levels = new EncryptionLevels(settings, IsClient, _loss, _trace);
+        var first = NewPathState(path, isAddressProved);
+        var loss = NewLossDetector(first);
+        _levels = new EncryptionLevels(settings, IsClient, loss, _trace);
         _streams = new StreamSet(
             !IsClient, LocalStreamLimits(), settings.Buffers, settings.StreamSendBuffer, (int)Math.Min(settings.SendWindow, int.MaxValue),
             settings.MaxStreamReceiveWindow, settings.MaxConnectionReceiveWindow);
         _events = new ConnectionEvents(_streams);
-        _ids = new ConnectionIds(owner, this, IsClient ? handshake.OriginalDestination : ConnectionId.Empty);
-        _paths = new PathSet(
-            new PathMigration(first, settings.Random, settings.NewCongestionController), IsClient, _loss, _ids, _events,
-            settings.Random, Statistics, _trace);
-        _sizes = new DatagramSizes(settings, handshake, _loss, _trace);
-        _idle = new IdleTimer(settings, _loss, now);
+        _idle = new IdleTimer(settings, loss, now);
+        var ids = new ConnectionIds(owner, this, IsClient ? handshake.OriginalDestination : ConnectionId.Empty);
+        LocalInitialId = ids.LocalInitial;
+        Carry(Assemble(0, first, loss, ids, _levels.Application));
         if (settings.DatagramQueueLength > 0)
-            _datagrams = new DatagramExchange(settings.DatagramQueueLength, handshake, _paths, _ids);
-        _builder = new DatagramBuilder(_levels, _loss, _ids, handshake, _idle, settings.InitialVersion, Statistics, _trace);
+            _datagrams = new DatagramExchange(settings.DatagramQueueLength, handshake, _carrier);
         _trace?.Started(now, IsClient, path);
     }
 
@@ -113,12 +114,12 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     public ConnectionId OriginalDestination => _handshake.OriginalDestination;
 
     /// <summary>Our first id.</summary>
-    public ConnectionId LocalInitialId => _ids.LocalInitial;
+    public ConnectionId LocalInitialId { get; }
 
-    /// <summary>Our ids.</summary>
+    /// <summary>Our ids for the path that carries the data.</summary>
     public LocalConnectionIds LocalIds => _ids.Local;
 
-    /// <summary>The peer's ids.</summary>
+    /// <summary>The peer's ids for it.</summary>
     public RemoteConnectionIds RemoteIds => _ids.Remote;
 
     /// <summary>Counters.</summary>
@@ -152,7 +153,10 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         else
             destination = destination[..settings.Knobs.OriginalDestination.Length];
         settings.Knobs.OriginalDestination.Span.CopyTo(destination);
-        var handshake = new ConnectionHandshake(settings, isClient: true, alpn, new ConnectionId(destination), token: addressToken);
+        var handshake = new ConnectionHandshake(settings, isClient: true, alpn, new ConnectionId(destination), token: addressToken)
+        {
+            OffersMultipath = IsWorthMorePaths(settings, path),
+        };
         var core = new QuicConnectionCore(settings, owner, id, now, path, handshake, isAddressProved: true);
         core._levels.InstallInitial(handshake.OriginalDestination);
         handshake.StartClient(core._ids, peerKey, serverName);
@@ -181,7 +185,10 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         IReadOnlyList<string> alpn, in ConnectionId originalDestination,
         (PacketKeys Client, PacketKeys Server) initialKeys, ConnectionId? retrySource = null, bool isAddressProved = false)
     {
-        var handshake = new ConnectionHandshake(settings, isClient: false, alpn, originalDestination, retrySource);
+        var handshake = new ConnectionHandshake(settings, isClient: false, alpn, originalDestination, retrySource)
+        {
+            OffersMultipath = IsWorthMorePaths(settings, path),
+        };
         var core = new QuicConnectionCore(settings, owner, id, now, path, handshake, retrySource is not null || isAddressProved);
         core._levels.InstallInitial(initialKeys);
         return core;
@@ -196,6 +203,42 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         ReleaseAll();
         _streams.Dispose();
         _handshake.Dispose();
+    }
+
+    /// <summary>
+    /// A connection that begins on a direct path has what more paths would bring. One with a socket of its own could not reach them.
+    /// </summary>
+    private static bool IsWorthMorePaths(ConnectionSettings settings, in PathAddress first) =>
+        first.DialSocket == 0 && settings.IsRelayed?.Invoke(first.Remote) == true;
+
+    private PathState NewPathState(in PathAddress address, bool isValidated) =>
+        new(address, isValidated, _settings.Random, new RttEstimator(), _settings.NewCongestionController(PathState.MinDatagramSize));
+
+    private LossDetector NewLossDetector(PathState path) =>
+        new(!IsClient, path.Rtt, path.Congestion, this, _settings.SkipPacketNumbers ? _settings.Random : null);
+
+    private NumberedPath Assemble(uint id, PathState first, LossDetector loss, ConnectionIds ids, LevelState application)
+    {
+        var migration = new PathMigration(first, _settings.Random, _settings.NewCongestionController);
+        return new NumberedPath(
+            id, application, loss, ids,
+            new PathSet(migration, IsClient, loss, ids, _events, _settings.Random, Statistics, _trace),
+            new DatagramSizes(id, _settings, _handshake, loss, _trace),
+            new DatagramBuilder(id, application, _levels, loss, ids, _handshake, _idle, _settings.InitialVersion, Statistics, _trace));
+    }
+
+    [MemberNotNull(nameof(_carrier), nameof(_loss), nameof(_ids), nameof(_paths), nameof(_sizes), nameof(_builder))]
+    private void Carry(NumberedPath path)
+    {
+        _carrier = path;
+        _loss = path.Loss;
+        _ids = path.Ids;
+        _paths = path.Addresses;
+        _sizes = path.Sizes;
+        _builder = path.Builder;
+        _levels.Use(path.Application);
+        _idle.Loss = path.Loss;
+        _datagrams?.Path = path;
     }
 
     private TransportParameters LocalStreamLimits() => new()
@@ -240,6 +283,8 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         Invariant.Holds(
             !IsAlive || (RemoteIds.Count <= RemoteConnectionIds.MaxActive && LocalIds.MissingCount == 0),
             "neither end has more ids than it stores, and the peer lacks none");
+        Invariant.Holds(
+            _multipath is null || (_carrier.CanSend && _multipath.Table.Find(_carrier.Id)?.Path == _carrier), "data goes on an open path");
         Invariant.Holds(_builder.Length == 0, "no datagram is left half built");
         _streams.Check();
     }

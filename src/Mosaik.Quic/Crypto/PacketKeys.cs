@@ -80,12 +80,12 @@ internal sealed class PacketKeys : IDisposable
     /// Encrypts in place: all but the last 16 bytes of <paramref name="payloadAndTag"/> are plaintext on entry, and the
     /// last 16 bytes become the tag.
     /// </summary>
-    internal void Seal(ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payloadAndTag)
+    internal void Seal(ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payloadAndTag, uint path = 0)
     {
         var payload = payloadAndTag[..^PacketProtection.TagLength];
         var tag = payloadAndTag[^PacketProtection.TagLength..];
         Span<byte> nonce = stackalloc byte[Aead.NonceLength];
-        WriteNonce(packetNumber, nonce);
+        WriteNonce(path, packetNumber, nonce);
         _aead.Seal(nonce, payload, tag, header);
     }
 
@@ -93,14 +93,14 @@ internal sealed class PacketKeys : IDisposable
     /// Decrypts in place; the plaintext is all but the last 16 bytes. False on a wrong tag or fewer than 16 bytes; the
     /// buffer is then of no use.
     /// </summary>
-    internal bool TryOpen(ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> ciphertextAndTag)
+    internal bool TryOpen(ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> ciphertextAndTag, uint path = 0)
     {
         if (ciphertextAndTag.Length < PacketProtection.TagLength)
             return false;
         var payload = ciphertextAndTag[..^PacketProtection.TagLength];
         var tag = ciphertextAndTag[^PacketProtection.TagLength..];
         Span<byte> nonce = stackalloc byte[Aead.NonceLength];
-        WriteNonce(packetNumber, nonce);
+        WriteNonce(path, packetNumber, nonce);
         return _aead.TryOpen(nonce, payload, tag, header);
     }
 
@@ -117,11 +117,14 @@ internal sealed class PacketKeys : IDisposable
             _shared.Protection.Dispose();
     }
 
-    // RFC 9001 §5.3: the packet number, left-padded to the length of the iv, xor the iv.
-    private void WriteNonce(ulong packetNumber, Span<byte> nonce)
+    // RFC 9001 §5.3: the packet number, left-padded to the length of the iv, xor the iv. Each path numbers its packets from 0, so
+    // its id stands in the padding.
+    private void WriteNonce(uint path, ulong packetNumber, Span<byte> nonce)
     {
         ReadOnlySpan<byte> iv = _iv;
         iv.CopyTo(nonce);
+        if (path != 0)
+            BinaryPrimitives.WriteUInt32BigEndian(nonce, BinaryPrimitives.ReadUInt32BigEndian(nonce) ^ path);
         var low = nonce[4..];
         BinaryPrimitives.WriteUInt64BigEndian(low, BinaryPrimitives.ReadUInt64BigEndian(low) ^ packetNumber);
     }

@@ -32,12 +32,13 @@ internal static class PacketProtection
         Span<byte> packet,
         int packetNumberOffset,
         int packetNumberLength,
-        ulong packetNumber)
+        ulong packetNumber,
+        uint path = 0)
     {
         var headerLength = packetNumberOffset + packetNumberLength;
         if (packet.Length - packetNumberOffset < SampleOffset + HeaderProtection.SampleLength)
             throw new ArgumentException("The packet is too short for a header-protection sample.", nameof(packet));
-        keys.Seal(packetNumber, packet[..headerLength], packet[headerLength..]);
+        keys.Seal(packetNumber, packet[..headerLength], packet[headerLength..], path);
         Span<byte> mask = stackalloc byte[HeaderProtection.MaskLength];
         keys.HeaderProtection.ComputeMask(
             packet.Slice(packetNumberOffset + SampleOffset, HeaderProtection.SampleLength), mask);

@@ -37,6 +37,12 @@ internal sealed partial class ConnectionDriver
             _moving?.Conclude();
     }
 
+    private void OnPathChanged()
+    {
+        _nextRttSample = TimeSpan.Zero;
+        OnUnanswered();
+    }
+
     private void OnUnanswered()
     {
         PublishPath();

@@ -138,6 +138,9 @@ internal sealed partial class ConnectionDriver : IConnectionListener
             case ConnectionEventKind.MoveEnded:
                 OnMoveEnded();
                 break;
+            case ConnectionEventKind.PathChanged:
+                OnPathChanged();
+                break;
             case ConnectionEventKind.Unanswered:
                 OnUnanswered();
                 break;
@@ -154,7 +157,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     public void OnReceived(TimeSpan now)
     {
         PublishPath();
-        if (now < _nextRttSample)
+        if (now < _nextRttSample || (!Core.Recovery.Rtt.HasSample && Core.Carrier.Id != 0))
             return;
         _nextRttSample = now + RttSamplingInterval;
         Volatile.Write(ref _smoothedRttTicks, Core.SmoothedRtt.Ticks);

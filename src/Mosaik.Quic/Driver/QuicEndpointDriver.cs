@@ -131,6 +131,10 @@ internal sealed class QuicEndpointDriver : ITurnWork
     /// <summary>See <see cref="QuicEndpoint.NotifyNetworkChanged"/>.</summary>
     public void NotifyNetworkChanged() => Turns.Run(static driver => driver.OnNetworkChanged(), this);
 
+    /// <summary>See <see cref="QuicEndpoint.SetDirectAddresses"/>.</summary>
+    public void SetDirectAddresses(IReadOnlyList<IPEndPoint> addresses) => Turns.Run(
+        static state => state.Driver._core.SetOwnAddresses(state.Driver.Now, state.Addresses), (Driver: this, Addresses: addresses));
+
     /// <summary>See <see cref="QuicEndpoint.SendForeignDatagram"/>.</summary>
     public void SendForeign(IPEndPoint remote, byte[] datagram) => Turns.Run(
         static state =>
@@ -248,6 +252,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
     private EndpointSettings SettingsOf(QuicOptions options, Action<string>? keyLog)
     {
         var settings = EndpointSettings.From(options, _identity, keyLog);
+        settings = settings with { Connection = settings.Connection with { PathTo = PathTo } };
         if (QlogFiles.For(options, _logger) is { } qlog)
             settings = settings with { Connection = settings.Connection with { Trace = qlog.Open } };
         if (options.AdjustConnections is { } adjust)

@@ -1,3 +1,4 @@
+using System.Net;
 using Mosaik.Quic.Connection;
 using Mosaik.Quic.Crypto;
 using Mosaik.Quic.Paths;
@@ -71,6 +72,9 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// </summary>
     public IReadOnlyList<string> AcceptedAlpn { get; set; }
 
+    /// <inheritdoc/>
+    public IReadOnlyList<IPEndPoint> OwnAddresses { get; private set; } = [];
+
     /// <summary>Live connections.</summary>
     public int ConnectionCount => _connections.Count;
 
@@ -113,6 +117,16 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
             TakeKeptToken(peerKey.Span));
         Register(connection);
         return connection;
+    }
+
+    /// <summary>Peers may reach the endpoint directly at these addresses from now on.</summary>
+    public void SetOwnAddresses(TimeSpan now, IReadOnlyList<IPEndPoint> addresses)
+    {
+        if (addresses.SequenceEqual(OwnAddresses))
+            return;
+        OwnAddresses = addresses;
+        foreach (var connection in _connections.Values)
+            connection.OnOwnAddressesChanged(now);
     }
 
     /// <summary>The application has taken an incoming connection.</summary>
@@ -331,8 +345,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         connection.Hooks.IsRegistered = false;
         _timers.Set(connection, null);
         _connections.Remove(connection.Id);
-        for (var i = 0; i < connection.LocalIds.Count; i++)
-            _byId.Remove(connection.LocalIds[i].AsUInt64);
+        connection.RetireIds();
         if (!connection.Hooks.FirstDestination.IsEmpty)
             _byFirstDestination.Remove(connection.Hooks.FirstDestination);
         OnAccepted(connection);

@@ -25,6 +25,7 @@ internal sealed class LocalConnectionIds
     public const int MaxActive = 5;
 
     private readonly Entry[] _active = new Entry[MaxActive];
+    private readonly uint _path;
     private int _count;
     private int _target = 1;
     private int _pending;
@@ -37,6 +38,9 @@ internal sealed class LocalConnectionIds
         _count = 1;
         _nextSequence = 1;
     }
+
+    /// <summary>Begins without any, for a path other than the first.</summary>
+    public LocalConnectionIds(uint path) => (_path, _target) = (path, 0);
 
     /// <summary>Ids the peer holds or is about to receive.</summary>
     public int Count => _count;
@@ -84,9 +88,9 @@ internal sealed class LocalConnectionIds
             ref var entry = ref _active[i];
             if (!entry.MustSend)
                 continue;
-            if (!writer.TryWriteNewConnectionId(entry.Sequence, 0, entry.Id, entry.Token.Bytes))
+            if (!writer.TryWriteNewConnectionId(entry.Sequence, 0, entry.Id, entry.Token.Bytes, _path))
                 return;
-            sent.Add(new SentFrame(SentFrameKind.NewConnectionId, entry.Sequence));
+            sent.Add(new SentFrame(SentFrameKind.NewConnectionId, entry.Sequence, _path));
             entry.MustSend = false;
             _pending--;
         }
@@ -121,7 +125,7 @@ internal sealed class LocalConnectionIds
     public void OnLost(ulong sequence)
     {
         var index = IndexOf(sequence);
-        if (index < 0 || sequence == 0 || _active[index].MustSend)
+        if (index < 0 || (sequence == 0 && _path == 0) || _active[index].MustSend)
             return;
         _active[index].MustSend = true;
         _pending++;

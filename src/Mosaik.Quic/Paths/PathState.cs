@@ -55,9 +55,6 @@ internal sealed class PathState
         _random = random;
     }
 
-    /// <summary>Which path.</summary>
-    public PathId Id { get; } = PathId.Zero;
-
     /// <summary>Where it leads.</summary>
     public PathAddress Address { get; }
 

@@ -40,6 +40,7 @@ internal sealed class RemoteConnectionIds
     // All but the current one, ascending by sequence number. One place more for the id whose arrival exceeds the limit.
     private readonly Entry[] _spares = new Entry[MaxActive];
     private readonly Retirement[] _retirements = new Retirement[MaxRetirements + MaxActive + 1];
+    private readonly uint _path;
     private Entry _current;
     private int _spareCount;
     private ulong _newestUsed;
@@ -51,6 +52,9 @@ internal sealed class RemoteConnectionIds
     /// Begins with the id of the first packet: a client's random one, or the client's source id at the server.
     /// </summary>
     public RemoteConnectionIds(in ConnectionId initial) => SetInitial(initial);
+
+    /// <summary>Begins without any, for a path other than the first: whichever arrives first is the current one.</summary>
+    public RemoteConnectionIds(uint path) => _path = path;
 
     /// <summary>The id to send to.</summary>
     public ConnectionId Current => _current.Id;
@@ -91,11 +95,13 @@ internal sealed class RemoteConnectionIds
     /// <returns>The error that ends the connection, or null.</returns>
     public QuicError? OnNewConnectionId(ulong sequence, ulong retirePriorTo, in ConnectionId id, ReadOnlySpan<byte> resetToken)
     {
-        if (Current.IsEmpty)
+        if (Current.IsEmpty && _path == 0)
             return QuicError.ProtocolViolation;
         if (retirePriorTo > sequence || id.IsEmpty || resetToken.Length != StatelessResetToken.Length)
             return QuicError.FrameEncodingError;
         var added = new Entry(sequence, id, new StatelessResetToken(resetToken), null);
+        if (Current.IsEmpty)
+            (_current, _newestUsed) = (added, sequence);
         var isKnown = sequence == CurrentSequence;
         if (Contradict(_current, added))
             return QuicError.ProtocolViolation;
@@ -202,9 +208,9 @@ internal sealed class RemoteConnectionIds
             ref var retirement = ref _retirements[i];
             if (!retirement.MustSend)
                 continue;
-            if (!writer.TryWriteRetireConnectionId(retirement.Sequence))
+            if (!writer.TryWriteRetireConnectionId(retirement.Sequence, _path))
                 return;
-            sent.Add(new SentFrame(SentFrameKind.RetireConnectionId, retirement.Sequence));
+            sent.Add(new SentFrame(SentFrameKind.RetireConnectionId, retirement.Sequence, _path));
             retirement = retirement with { MustSend = false };
             _pending--;
         }

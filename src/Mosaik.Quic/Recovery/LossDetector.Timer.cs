@@ -63,6 +63,12 @@ internal sealed partial class LossDetector
         SetTimer(now);
     }
 
+    /// <summary>
+    /// This path may not deliver any more: the frames of all 1-RTT packets under way are to be sent again, on another one. The
+    /// packets themselves still wait for their verdict.
+    /// </summary>
+    public void RepeatAll() => Repeat(_spaces[(int)PacketSpaceId.Application], int.MaxValue);
+
     private void OnLargeLost(TimeSpan now)
     {
         LargeLossRounds++;
@@ -74,6 +80,11 @@ internal sealed partial class LossDetector
     private void Probe(PacketSpace s, int packets)
     {
         s.ProbesPending = packets;
+        Repeat(s, packets);
+    }
+
+    private void Repeat(PacketSpace s, int packets)
+    {
         // The frames move out of the old packets, so that their owners hear of them once more only if they are still
         // current and a later timeout repeats the next ones.
         for (var n = s.Sent.First; n < s.Sent.End && packets > 0; n++)

@@ -4,6 +4,7 @@ namespace Mosaik.Quic.Recovery;
 
 /// <summary>
 /// Loss detection and probe timeouts of one connection over its three packet number spaces (RFC 9002 §6, appendix A).
+/// With multipath each path has a detector of its own, of which it uses the application space.
 /// </summary>
 /// <remarks>
 /// <para>

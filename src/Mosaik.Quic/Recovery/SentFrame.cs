@@ -8,7 +8,7 @@ namespace Mosaik.Quic.Recovery;
 /// <remarks>
 /// The fields of <see cref="SentFrame"/> mean, by kind (fields not named are zero):
 /// <list type="table">
-/// <item><term><see cref="Ack"/></term><description>Offset = largest packet number acknowledged by the
+/// <item><term><see cref="Ack"/></term><description>Id = path, Offset = largest packet number acknowledged by the
 /// frame.</description></item>
 /// <item><term><see cref="Crypto"/></term><description>Offset, Length; the level is that of the packet's
 /// space.</description></item>
@@ -22,10 +22,15 @@ namespace Mosaik.Quic.Recovery;
 /// <item><term><see cref="ResetStream"/>, <see cref="StopSending"/></term><description>Id = stream, Offset = error
 /// code.</description></item>
 /// <item><term><see cref="NewConnectionId"/>, <see cref="RetireConnectionId"/></term><description>Id = sequence
-/// number.</description></item>
-/// <item><term><see cref="PathChallenge"/>, <see cref="PathResponse"/></term><description>Id = path, Offset = the eight
+/// number, Offset = path.</description></item>
+/// <item><term><see cref="PathChallenge"/>, <see cref="PathResponse"/></term><description>Offset = the eight
 /// bytes of data.</description></item>
-/// <item><term><see cref="MtuProbe"/></term><description>a PING that fills a datagram; Length = its size.</description></item>
+/// <item><term><see cref="MtuProbe"/></term><description>a PING that fills a datagram; Id = path, Length = its
+/// size.</description></item>
+/// <item><term><see cref="PathAbandon"/>, <see cref="PathStatus"/>, <see cref="MaxPathId"/></term><description>Id = path, Offset = the
+/// sequence number of a status.</description></item>
+/// <item><term><see cref="AddAddress"/>, <see cref="RemoveAddress"/>, <see cref="ReachOut"/></term><description>Id = the number
+/// under which the address is kept.</description></item>
 /// <item><term><see cref="HandshakeDone"/>, <see cref="NewToken"/>, <see cref="Datagram"/>,
 /// <see cref="Ping"/></term><description>nothing.</description></item>
 /// </list>
@@ -53,6 +58,12 @@ internal enum SentFrameKind : byte
     Ping,
     MtuProbe,
     Datagram,
+    PathAbandon,
+    PathStatus,
+    MaxPathId,
+    AddAddress,
+    RemoveAddress,
+    ReachOut,
 }
 
 /// <summary>

@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+using System.Net;
 using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Wire;
@@ -24,6 +26,9 @@ internal ref struct Frame
     /// <summary>STREAM: the data reaches the end of the stream.</summary>
     public bool Fin { get; internal set; }
 
+    /// <summary>Frames of multipath: the path id that they begin with. 0 for all others, which are about the first path.</summary>
+    public uint Path { get; internal set; }
+
     /// <summary>
     /// PADDING: how many consecutive bytes. ACK: how many ranges, at least 1. CRYPTO, STREAM: where the data is in the
     /// payload.
@@ -45,7 +50,7 @@ internal ref struct Frame
     /// <summary>MAX_DATA, MAX_STREAM_DATA, MAX_STREAMS and the *_BLOCKED frames: the limit.</summary>
     public readonly ulong Limit => Second;
 
-    /// <summary>RESET_STREAM, STOP_SENDING, CONNECTION_CLOSE: the code.</summary>
+    /// <summary>RESET_STREAM, STOP_SENDING, CONNECTION_CLOSE, PATH_ABANDON: the code.</summary>
     public readonly ulong ErrorCode => Second;
 
     /// <summary>RESET_STREAM: the length of the stream.</summary>
@@ -54,8 +59,20 @@ internal ref struct Frame
     /// <summary>CONNECTION_CLOSE of the transport: the type of the frame that caused it, 0 if unknown.</summary>
     public readonly ulong TriggeringFrameType => Third;
 
-    /// <summary>NEW_CONNECTION_ID, RETIRE_CONNECTION_ID: the sequence number.</summary>
+    /// <summary>
+    /// NEW_CONNECTION_ID, RETIRE_CONNECTION_ID, PATH_STATUS and the frames about addresses: the sequence number; REACH_OUT: the round.
+    /// </summary>
     public readonly ulong SequenceNumber => First;
+
+    /// <summary>ADD_ADDRESS, REACH_OUT, OBSERVED_ADDRESS: the address, as a new object.</summary>
+    public readonly IPEndPoint Address
+    {
+        get
+        {
+            var address = new IPAddress(Data[..^2]);
+            return new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, BinaryPrimitives.ReadUInt16BigEndian(Data[^2..]));
+        }
+    }
 
     /// <summary>NEW_CONNECTION_ID: ids with a lower sequence number are to be retired.</summary>
     public readonly ulong RetirePriorTo => Second;

@@ -27,12 +27,14 @@ internal ref struct FrameReader
     private readonly ReadOnlySpan<byte> _payload;
     private readonly PacketType _packet;
     private readonly bool _receiverIsServer;
+    private readonly FrameExtensions _extensions;
     private int _position;
     private Frame _frame;   // the helpers fill it; an out parameter would not pass the ref-safety rules
 
     /// <summary>Reads a payload that arrived in a packet of type <paramref name="packet"/>.</summary>
-    public FrameReader(ReadOnlySpan<byte> payload, PacketType packet, bool receiverIsServer)
+    public FrameReader(ReadOnlySpan<byte> payload, PacketType packet, bool receiverIsServer, FrameExtensions extensions = default)
     {
+        _extensions = extensions;
         _payload = payload;
         _packet = packet;
         _receiverIsServer = receiverIsServer;
@@ -55,9 +57,10 @@ internal ref struct FrameReader
         frame = default;
         if (Error is not null || _position >= _payload.Length)
             return false;
+        _frame = default;
         if (!TryReadType(out var type))
             return false;
-        _frame = new Frame { Type = type };
+        _frame.Type = type;
         var complete = type switch
         {
             FrameType.Padding => ReadPadding(),
@@ -70,6 +73,7 @@ internal ref struct FrameReader
             FrameType.ConnectionClose or FrameType.ApplicationClose => ReadClose(),
             FrameType.NewToken => ReadToken(),
             FrameType.PathChallenge or FrameType.PathResponse => ReadPathData(),
+            >= FrameType.PathAbandon => ReadExtension(),
             _ => ReadNumbers(),
         };
         if (!complete && Error is null)
@@ -87,7 +91,7 @@ internal ref struct FrameReader
             return Fail(QuicError.FrameEncodingError, "truncated frame type");
         LastFrameType = value;
         if (!FrameTypes.IsKnown(value))
-            return Fail(QuicError.FrameEncodingError, "unknown frame type");
+            return TryReadExtensionType(_position - start, out type);
         if (_position - start != 1)
             return Fail(QuicError.ProtocolViolation, "frame type not in its shortest form");
         type = (value & 0xf8) == (ulong)FrameType.Stream ? FrameType.Stream
@@ -97,6 +101,36 @@ internal ref struct FrameReader
         if (_receiverIsServer && FrameTypes.IsServerOnly(type))
             return Fail(QuicError.ProtocolViolation, "frame only servers may send");
         return true;
+    }
+
+    private bool TryReadExtensionType(int length, out FrameType type)
+    {
+        (type, var extension) = ExtensionFrames.Find(LastFrameType);
+        if ((extension & _extensions) == FrameExtensions.None)
+            return Fail(QuicError.FrameEncodingError, "unknown frame type");
+        if (length != VarInt.Length(LastFrameType))
+            return Fail(QuicError.ProtocolViolation, "frame type not in its shortest form");
+        if (_packet != PacketType.OneRtt)
+            return Fail(QuicError.ProtocolViolation, "frame not allowed in this packet");
+        if (_receiverIsServer ? FrameTypes.IsServerOnly(type) : type == FrameType.ReachOut)
+            return Fail(QuicError.ProtocolViolation, "frame of the other role");
+        if (extension != FrameExtensions.Multipath)
+            return true;
+        if (!Next(out var path))
+            return Fail(QuicError.FrameEncodingError, "truncated frame");
+        _frame.Path = (uint)path;
+        return path <= uint.MaxValue || Fail(QuicError.ProtocolViolation, "path id beyond 2^32 - 1");
+    }
+
+    private bool ReadExtension()
+    {
+        if (_frame.Type is FrameType.MaxPathId or FrameType.PathsBlocked)
+            return true;
+        if (!Next(out var number))
+            return false;
+        _frame.First = _frame.Second = number;
+        return _frame.Type is not (FrameType.AddAddress or FrameType.ReachOut or FrameType.ObservedAddress)
+            || TakeData((LastFrameType & 1) == 0 ? 4ul + 2 : 16ul + 2);
     }
 
     private bool ReadPadding()

@@ -34,6 +34,18 @@ internal enum FrameType : byte
 
     /// <summary>0x30 and 0x31: bit 0 = length present (RFC 9221).</summary>
     Datagram = 0x30,
+
+    // Frames of extensions have types of several bytes, which ExtensionFrames knows; these numbers are not on the wire.
+    PathAbandon = 0x80,
+    PathBackup,
+    PathAvailable,
+    MaxPathId,
+    PathsBlocked,
+    PathIdsBlocked,
+    AddAddress,
+    ReachOut,
+    RemoveAddress,
+    ObservedAddress,
 }
 
 /// <summary>Table 3 of RFC 9000 §12.4: which frame may be in which packet, and what it means there.</summary>
@@ -90,7 +102,8 @@ internal static class FrameTypes
     /// <summary>
     /// True for frames only a server sends; a server that receives one closes with PROTOCOL_VIOLATION.
     /// </summary>
-    public static bool IsServerOnly(FrameType frame) => frame is FrameType.NewToken or FrameType.HandshakeDone;
+    public static bool IsServerOnly(FrameType frame) =>
+        frame is FrameType.NewToken or FrameType.HandshakeDone or FrameType.AddAddress or FrameType.RemoveAddress;
 
     /// <summary>
     /// True for frames that make the receiver send an ACK (RFC 9000 §1.2): all but PADDING, ACK, CONNECTION_CLOSE.

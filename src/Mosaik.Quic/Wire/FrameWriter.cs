@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Net;
 
 namespace Mosaik.Quic.Wire;
 
@@ -73,11 +74,12 @@ internal ref struct FrameWriter
     /// <param name="newestFirst">Disjoint ranges, descending, never adjacent.</param>
     /// <param name="ackDelay">The delay, already scaled by our ack_delay_exponent.</param>
     /// <param name="ecn">How many packets came with each mark.</param>
-    public bool TryWriteAck(scoped ReadOnlySpan<PacketNumberRange> newestFirst, ulong ackDelay, in EcnCounts ecn = default)
+    /// <param name="path">Whose packets they are; PATH_ACK for all but the first path.</param>
+    public bool TryWriteAck(scoped ReadOnlySpan<PacketNumberRange> newestFirst, ulong ackDelay, in EcnCounts ecn = default, uint path = 0)
     {
         var hasCounts = ecn != default;
         var first = newestFirst[0];
-        var length = 1 + VarInt.Length(first.Largest) + VarInt.Length(ackDelay)
+        var length = (path == 0 ? 1 : 1 + VarInt.Length(path)) + VarInt.Length(first.Largest) + VarInt.Length(ackDelay)
             + VarInt.Length((ulong)newestFirst.Length - 1) + VarInt.Length(first.Largest - first.Smallest);
         if (hasCounts)
             length += VarInt.Length(ecn.Ect0) + VarInt.Length(ecn.Ect1) + VarInt.Length(ecn.CongestionExperienced);
@@ -92,7 +94,7 @@ internal ref struct FrameWriter
                 break;
             length += more;
         }
-        PutType(hasCounts ? FrameType.AckEcn : FrameType.Ack);
+        PutType(hasCounts ? FrameType.AckEcn : FrameType.Ack, hasCounts ? ExtensionFrames.PathAck + 1 : ExtensionFrames.PathAck, path);
         Put(first.Largest);
         Put(ackDelay);
         Put((ulong)count - 1);
@@ -141,9 +143,38 @@ internal ref struct FrameWriter
     public bool TryWriteStreamsBlocked(bool bidirectional, ulong limit) => TryWriteNumbers(
         bidirectional ? FrameType.StreamsBlockedBidirectional : FrameType.StreamsBlockedUnidirectional, limit);
 
-    /// <summary>RETIRE_CONNECTION_ID.</summary>
-    public bool TryWriteRetireConnectionId(ulong sequenceNumber) =>
-        TryWriteNumbers(FrameType.RetireConnectionId, sequenceNumber);
+    /// <summary>RETIRE_CONNECTION_ID; PATH_RETIRE_CONNECTION_ID for all but the first path.</summary>
+    public bool TryWriteRetireConnectionId(ulong sequenceNumber, uint path = 0) => path == 0
+        ? TryWriteNumbers(FrameType.RetireConnectionId, sequenceNumber)
+        : TryWriteExtension(ExtensionFrames.PathRetireConnectionId, path, sequenceNumber);
+
+    /// <summary>One of the <see cref="ExtensionFrames"/> that consist of numbers.</summary>
+    public bool TryWriteExtension(ulong type, params scoped ReadOnlySpan<ulong> numbers)
+    {
+        var length = VarInt.Length(type);
+        foreach (var number in numbers)
+            length += VarInt.Length(number);
+        if (length > Remaining)
+            return false;
+        Put(type);
+        foreach (var number in numbers)
+            Put(number);
+        return true;
+    }
+
+    /// <summary>One of the <see cref="ExtensionFrames"/> that have a number and an address.</summary>
+    public bool TryWriteAddress(ulong typeOfIpv4, ulong number, IPEndPoint address)
+    {
+        Span<byte> bytes = stackalloc byte[16 + 2];
+        address.Address.TryWriteBytes(bytes, out var length);
+        BinaryPrimitives.WriteUInt16BigEndian(bytes[length..], (ushort)address.Port);
+        if (VarInt.Length(typeOfIpv4) + VarInt.Length(number) + length + 2 > Remaining)
+            return false;
+        Put(length == 4 ? typeOfIpv4 : typeOfIpv4 + 1);
+        Put(number);
+        PutBytes(bytes[..(length + 2)]);
+        return true;
+    }
 
     /// <summary>PATH_CHALLENGE.</summary>
     public bool TryWritePathChallenge(ulong data) => TryWritePathData(FrameType.PathChallenge, data);
@@ -151,14 +182,14 @@ internal ref struct FrameWriter
     /// <summary>PATH_RESPONSE.</summary>
     public bool TryWritePathResponse(ulong data) => TryWritePathData(FrameType.PathResponse, data);
 
-    /// <summary>NEW_CONNECTION_ID; the token has 16 bytes.</summary>
+    /// <summary>NEW_CONNECTION_ID, or PATH_NEW_CONNECTION_ID for all but the first path; the token has 16 bytes.</summary>
     public bool TryWriteNewConnectionId(
-        ulong sequenceNumber, ulong retirePriorTo, in ConnectionId id, scoped ReadOnlySpan<byte> statelessResetToken)
+        ulong sequenceNumber, ulong retirePriorTo, in ConnectionId id, scoped ReadOnlySpan<byte> statelessResetToken, uint path = 0)
     {
         var length = 2 + VarInt.Length(sequenceNumber) + VarInt.Length(retirePriorTo) + id.Length + statelessResetToken.Length;
-        if (length > Remaining)
+        if (length + (path == 0 ? 0 : 1 + VarInt.Length(path)) > Remaining)
             return false;
-        PutType(FrameType.NewConnectionId);
+        PutType(FrameType.NewConnectionId, ExtensionFrames.PathNewConnectionId, path);
         Put(sequenceNumber);
         Put(retirePriorTo);
         _destination[_position++] = (byte)id.Length;
@@ -319,6 +350,17 @@ internal ref struct FrameWriter
     }
 
     private void PutType(FrameType type) => _destination[_position++] = (byte)type;
+
+    private void PutType(FrameType ofFirstPath, ulong ofOthers, uint path)
+    {
+        if (path == 0)
+        {
+            PutType(ofFirstPath);
+            return;
+        }
+        Put(ofOthers);
+        Put(path);
+    }
 
     private void Put(ulong value) => _position += VarInt.Write(_destination[_position..], value);
 

@@ -20,6 +20,9 @@ internal ref struct TransportParameterBuilder
     private ConnectionId? _retrySource;
     private byte[]? _resetToken;
     private ulong _maxDatagramFrameSize;
+    private uint? _initialMaxPathId;
+    private AddressDiscoveryRole? _addressDiscovery;
+    private byte _maxPeerAddresses;
     private bool _disableActiveMigration;
     private bool _hasPreferredAddress;
 
@@ -60,6 +63,15 @@ internal ref struct TransportParameterBuilder
                 return IsPreferredAddress(value);
             case TransportParameterId.MaxDatagramFrameSize:
                 return VarInt.TryRead(value, out _maxDatagramFrameSize, out var size) && size == value.Length;
+            case TransportParameterId.InitialMaxPathId:
+                _initialMaxPathId = (uint?)NumberUpTo(uint.MaxValue, value);
+                return _initialMaxPathId is not null;
+            case TransportParameterId.AddressDiscovery:
+                _addressDiscovery = (AddressDiscoveryRole?)NumberUpTo((ulong)AddressDiscoveryRole.Both, value);
+                return _addressDiscovery is not null;
+            case TransportParameterId.NatTraversal:
+                _maxPeerAddresses = value is [var count] ? count : default;
+                return _maxPeerAddresses != 0;
             case > TransportParameterId.RetrySourceConnectionId:
                 return true;
             default:
@@ -88,7 +100,13 @@ internal ref struct TransportParameterBuilder
         InitialSourceConnectionId = _initialSource,
         RetrySourceConnectionId = _retrySource,
         MaxDatagramFrameSize = _maxDatagramFrameSize,
+        InitialMaxPathId = _initialMaxPathId,
+        AddressDiscovery = _addressDiscovery,
+        MaxPeerAddresses = _maxPeerAddresses,
     };
+
+    private static ulong? NumberUpTo(ulong largest, ReadOnlySpan<byte> value) =>
+        VarInt.TryRead(value, out var number, out var length) && length == value.Length && number <= largest ? number : null;
 
     private static bool TryReadId(ReadOnlySpan<byte> value, ref ConnectionId? target)
     {

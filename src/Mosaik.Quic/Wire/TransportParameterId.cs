@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Wire;
 
-/// <summary>The parameters of RFC 9000 §18.2; everything else is ignored.</summary>
+/// <summary>The parameters of RFC 9000 §18.2 and of the extensions that are spoken; everything else is ignored.</summary>
 internal static class TransportParameterId
 {
     public const ulong OriginalDestinationConnectionId = 0x00;
@@ -21,4 +21,7 @@ internal static class TransportParameterId
     public const ulong InitialSourceConnectionId = 0x0f;
     public const ulong RetrySourceConnectionId = 0x10;
     public const ulong MaxDatagramFrameSize = 0x20;
+    public const ulong InitialMaxPathId = 0x3e;
+    public const ulong AddressDiscovery = 0x9f81a176;
+    public const ulong NatTraversal = 0x3d7f91120401;
 }

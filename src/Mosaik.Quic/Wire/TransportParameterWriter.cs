@@ -25,7 +25,7 @@ internal ref struct TransportParameterWriter(Span<byte> destination)
     }
 
     /// <summary>A parameter that holds bytes, or nothing.</summary>
-    public void WriteBytes(ulong id, ReadOnlySpan<byte> value)
+    public void WriteBytes(ulong id, scoped ReadOnlySpan<byte> value)
     {
         Put(id);
         Put((ulong)value.Length);

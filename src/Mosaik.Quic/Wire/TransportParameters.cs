@@ -1,5 +1,18 @@
 namespace Mosaik.Quic.Wire;
 
+/// <summary>The value of the parameter of address discovery.</summary>
+internal enum AddressDiscoveryRole
+{
+    /// <summary>This side tells the peer where it sees it.</summary>
+    Tells = 0,
+
+    /// <summary>This side wants to be told.</summary>
+    Asks = 1,
+
+    /// <summary>Both.</summary>
+    Both = 2,
+}
+
 /// <summary>The transport parameters of one side (RFC 9000 §18.2).</summary>
 /// <remarks>
 /// <para>
@@ -11,8 +24,8 @@ namespace Mosaik.Quic.Wire;
 /// TRANSPORT_PARAMETER_ERROR with the reason returned.
 /// </para>
 /// <para>
-/// Other extensions (multipath, acknowledgement frequency, address discovery) are neither sent nor kept: each of
-/// them is active only when both sides send its parameter.
+/// Parameters of other extensions, such as acknowledgement frequency, are neither sent nor kept: each of them is active only
+/// when both sides send its parameter.
 /// </para>
 /// </remarks>
 internal sealed record TransportParameters
@@ -93,10 +106,19 @@ internal sealed record TransportParameters
     /// <summary>0x20: the largest DATAGRAM frame this side accepts; 0 = none (RFC 9221 §3).</summary>
     public ulong MaxDatagramFrameSize { get; init; }
 
+    /// <summary>0x3e: the largest path id that the peer may use at first; null = no multipath.</summary>
+    public uint? InitialMaxPathId { get; init; }
+
+    /// <summary>0x9f81a176: who tells whom where it is seen; null = nobody.</summary>
+    public AddressDiscoveryRole? AddressDiscovery { get; init; }
+
+    /// <summary>0x3d7f91120401, one plain byte: how many of its addresses the peer may name; 0 = no NAT traversal.</summary>
+    public byte MaxPeerAddresses { get; init; }
+
     /// <summary>The encoding, ascending by id.</summary>
     public byte[] Encode()
     {
-        Span<byte> buffer = stackalloc byte[512];   // all known parameters at their longest stay below 250 bytes
+        Span<byte> buffer = stackalloc byte[512];   // all known parameters at their longest stay below 300 bytes
         var writer = new TransportParameterWriter(buffer);
         if (OriginalDestinationConnectionId is { } original)
             writer.WriteId(TransportParameterId.OriginalDestinationConnectionId, original);
@@ -132,6 +154,12 @@ internal sealed record TransportParameters
             writer.WriteId(TransportParameterId.RetrySourceConnectionId, retry);
         if (MaxDatagramFrameSize != 0)
             writer.WriteNumber(TransportParameterId.MaxDatagramFrameSize, MaxDatagramFrameSize);
+        if (InitialMaxPathId is { } maxPathId)
+            writer.WriteNumber(TransportParameterId.InitialMaxPathId, maxPathId);
+        if (AddressDiscovery is { } role)
+            writer.WriteNumber(TransportParameterId.AddressDiscovery, (ulong)role);
+        if (MaxPeerAddresses != 0)
+            writer.WriteBytes(TransportParameterId.NatTraversal, [MaxPeerAddresses]);
         return buffer[..writer.Written].ToArray();
     }
 

@@ -52,6 +52,7 @@ public sealed partial class LocalNode
                 if (found == Volatile.Read(ref _outside))
                     return;
                 Volatile.Write(ref _outside, found);
+                (Endpoint as QuicTransport)?.SetOutsideAddresses(found is null ? [] : [found.ToEndPoint()]);
                 OnLocalAddressesChanged(this, EventArgs.Empty);
             },
             _context.Termination));

@@ -33,7 +33,7 @@ public sealed class DatagramTests
         (var world, _, _, var client, var peer) = Scenarios.Connected(client: Want, server: Want);
         world.RunFor(0.5);
         var most = client.Core.MaxDatagramLength;
-        Assert.InRange(most, 1150, 1200);
+        Assert.InRange(most, 1414, 1452);
         Assert.False(client.Core.TrySendDatagram(new byte[most + 1]));
         Assert.True(client.Core.TrySendDatagram(new byte[most]));
         Assert.True(client.Core.TrySendDatagram([]));

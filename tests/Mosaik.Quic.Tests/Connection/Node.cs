@@ -173,7 +173,7 @@ internal sealed class Peer(World world, QuicConnectionCore core) : IConnectionLi
             case ConnectionEventKind.MoveEnded:
                 MovesEnded++;
                 break;
-            case ConnectionEventKind.Unanswered or ConnectionEventKind.Datagram:
+            case ConnectionEventKind.Unanswered or ConnectionEventKind.Datagram or ConnectionEventKind.PathChanged:
                 break;
             default:
                 StreamEvents.Add(e.Stream);

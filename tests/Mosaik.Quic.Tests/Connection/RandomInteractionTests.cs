@@ -145,7 +145,7 @@ public sealed class RandomInteractionTests
 
     private sealed class NumberTrace(PacketNumberCheck check) : ConnectionTrace
     {
-        public override void PacketSent(TimeSpan now, EncryptionLevel level, ulong packetNumber, int size, bool ackEliciting) =>
+        public override void PacketSent(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting) =>
             check.OnSent(this, level, packetNumber);
     }
 

@@ -307,7 +307,7 @@ public sealed class EndpointHandleTests
         public bool IsArmed { get; set; }
 
         public override void PacketReceived(
-            TimeSpan now, EncryptionLevel level, ulong packetNumber, int size, ReadOnlySpan<byte> payload)
+            TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, ReadOnlySpan<byte> payload)
         {
             if (IsArmed)
                 throw new InvalidOperationException("a bug");

@@ -317,7 +317,7 @@ public sealed class SocketTroubleTests
     private sealed class NumberTrace(List<ulong> numbers) : ConnectionTrace
     {
         public override void PacketReceived(
-            TimeSpan now, EncryptionLevel level, ulong packetNumber, int size, ReadOnlySpan<byte> payload) =>
+            TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, ReadOnlySpan<byte> payload) =>
             numbers.Add(packetNumber);
     }
 

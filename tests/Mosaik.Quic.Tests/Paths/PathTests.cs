@@ -148,7 +148,6 @@ public sealed class PathTests
         Assert.True(migration.OnPathResponse(data));
         Assert.Null(migration.Fallback);
         Assert.True(migration.Current.IsValidated);
-        Assert.Equal(PathId.Zero, migration.Current.Id);
     }
 
     [Fact]

@@ -16,13 +16,9 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
 {
     private const int Levels = 3;
     private const int ProbesPerTimeout = 2;
-    private readonly RangeSet[] _sent = [new(), new(), new()];
-    private readonly RangeSet[] _received = [new(), new(), new()];
-    private readonly RangeSet[] _acknowledged = [new(), new(), new()];
-    private readonly ulong?[] _lastSent = new ulong?[Levels];
-    private int _timeouts;
+    private readonly List<Numbers> _spaces = [];
     private int _probesAllowed;
-    private readonly HashSet<(EncryptionLevel, ulong)> _beyondWindow = [];
+    private bool _hasNewsOfCarrier;
     private bool _hasNews;
     private TimeSpan _oldKeysUntil = TimeSpan.MinValue;
 
@@ -38,42 +34,49 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
     /// <summary>When, by the clock of the world, the peer last acknowledged something new.</summary>
     public TimeSpan LastNewsAt { get; private set; }
 
-    public override void PacketSent(TimeSpan now, EncryptionLevel level, ulong packetNumber, int size, bool ackEliciting)
+    public override void PacketSent(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting)
     {
         // Keys of a level change only together with larger numbers, so growing numbers are enough for "never twice".
-        if (_lastSent[(int)level] is { } last && packetNumber <= last)
+        var numbers = Of(level, path);
+        if (numbers.LastSent is { } last && packetNumber <= last)
             Fail("packets are authentic", $"packet number {packetNumber} of {level} follows {last}");
-        _lastSent[(int)level] = packetNumber;
-        _sent[(int)level].Add(packetNumber, packetNumber + 1);
+        numbers.LastSent = packetNumber;
+        numbers.Sent.Add(packetNumber, packetNumber + 1);
         if (world.Loop.IsLogging)
-            world.Loop.Log($"n{node.Index} {Role} sealed {level} {packetNumber} ({size} B)");
-        NoteInFlight(level, packetNumber, ackEliciting);
+            world.Loop.Log($"n{node.Index} {Role} sealed {level} {packetNumber} ({size} B){(path == 0 ? "" : $" on path {path}")}");
+        NoteInFlight(numbers, path, packetNumber, ackEliciting && (world.Relay is null || size != PathSet.SmallestUsefulDatagram));
     }
 
     public override void PacketReceived(
-        TimeSpan now, EncryptionLevel level, ulong packetNumber, int size, ReadOnlySpan<byte> payload)
+        TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, ReadOnlySpan<byte> payload)
     {
         world.PacketsOpened++;
         LastReceived = now;
-        if (Contains(_received[(int)level], packetNumber))
+        if (Contains(Of(level, path).Received, packetNumber))
             Fail("packets are authentic", $"packet {packetNumber} of {level} was taken twice");
-        _received[(int)level].Add(packetNumber, packetNumber + 1);
+        Of(level, path).Received.Add(packetNumber, packetNumber + 1);
         if (world.Loop.IsLogging)
-            world.Loop.Log($"n{node.Index} {Role} opened {level} {packetNumber} ({size} B)");
-        if (End is not null && !End.PeerOracles.Any(peer => Contains(peer._sent[(int)level], packetNumber))
+            world.Loop.Log($"n{node.Index} {Role} opened {level} {packetNumber} ({size} B){(path == 0 ? "" : $" on path {path}")}");
+        if (End is not null && !End.PeerOracles.Any(peer => Contains(peer.Of(level, path).Sent, packetNumber))
             && !IsRefusal(level, payload))
             Fail("packets are authentic", $"packet {packetNumber} of {level} was opened and never sealed");
         if (!isClient && level == EncryptionLevel.Handshake)
             node.OnValidated(End?.Core.Path.Remote);
-        var reader = new FrameReader(payload, TypeOf(level), receiverIsServer: !isClient);
+        var reader = new FrameReader(payload, TypeOf(level), receiverIsServer: !isClient, FrameExtensions.Multipath | FrameExtensions.NatTraversal);
         while (reader.TryRead(out var frame))
         {
             if (frame.Type == FrameType.PathResponse)
                 node.OnValidated(null);
+            if (frame.Type == FrameType.PathResponse && world.Relay is not null)
+                AllowProbe();
+            if (frame.Type is FrameType.AddAddress or FrameType.ReachOut)
+                node.OnNamed(frame.Address);
+            if (world.Loop.IsLogging && frame.Type is >= FrameType.PathAbandon or FrameType.PathChallenge or FrameType.PathResponse)
+                world.Loop.Log($"n{node.Index} {Role}   {frame.Type} {frame.Path}");
             if (frame.Type == FrameType.NewConnectionId && !(frame.SequenceNumber < NewestId?.Sequence))
                 NewestId = (frame.SequenceNumber, frame.ConnectionId, frame.StatelessResetToken.ToArray());
             if (frame.Type is FrameType.Stream or FrameType.Crypto && End is not null)
-                CheckWithinWindow(level, packetNumber);
+                CheckWithinWindow(level, path, packetNumber);
             if (world.Loop.IsLogging && frame.Type is FrameType.Ack)
                 world.Loop.Log($"n{node.Index} {Role}   acknowledged up to {frame.LargestAcknowledged}");
             if (frame.Type is FrameType.Ack or FrameType.AckEcn && End is { Offence: null })
@@ -88,7 +91,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
         // After the first update there is only one older generation, and no number below 128 is ambiguous however late it comes:
         // what does not open has no excuse.
         if (reason == PacketDropReason.AuthenticationFailed && !world.IsDamaged && now < _oldKeysUntil
-            && End?.Core is { OneRttKeys.ReadGeneration: 1 } core && core.Recovery[PacketSpaceId.Application].Received.Largest < 128)
+            && End?.Core is { OneRttKeys.ReadGeneration: 1, PathSlots.IsEmpty: true } core && core.Recovery[PacketSpaceId.Application].Received.Largest < 128)
         {
             Fail("packets are authentic", "an authentic packet from before a key update was not opened");
         }
@@ -102,11 +105,11 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
     /// <summary>News from the peer ends the doubling of the probe timer (RFC 9002 §6.2.1).</summary>
     public void CheckProbeTimer()
     {
-        if (_hasNews && End?.Core is { IsHandshakeConfirmed: true, State: ConnectionState.Open, Recovery.ProbeTimeoutCount: > 0 and var count })
+        if (_hasNewsOfCarrier && End?.Core is { IsHandshakeConfirmed: true, State: ConnectionState.Open, Recovery.ProbeTimeoutCount: > 0 and var count })
             Fail("congestion is respected", $"the probe timer is still doubled {count} times after an acknowledgement");
         if (_hasNews)
             LastNewsAt = world.Loop.Now;
-        _hasNews = false;
+        _hasNews = _hasNewsOfCarrier = false;
     }
 
     public override void KeyUpdated(TimeSpan now, EncryptionLevel level, bool write, ulong generation)
@@ -145,15 +148,18 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
     /// <summary>Every number the peer acknowledges for the first time must be one it has opened.</summary>
     private void CheckAcknowledged(EncryptionLevel level, in Frame frame)
     {
-        var known = _acknowledged[(int)level];
+        var path = frame.Path;
+        var known = Of(level, path).Acknowledged;
         foreach (var range in frame.AckRanges)
         {
             for (var number = range.Largest; number + 1 > range.Smallest; number--)
             {
                 if (Contains(known, number))
                     break;   // ranges grow at their new end
-                _hasNews |= End!.Core.Recovery[(PacketSpaceId)(int)level].Sent.IsOutstanding(number);   // the caller checked End
-                if (!End!.PeerOracles.Any(peer => Contains(peer._received[(int)level], number)))   // the caller checked End
+                var isNews = End!.Core.PathOf(path)?.Loss[(PacketSpaceId)(int)level].Sent.IsOutstanding(number) == true;   // the caller checked End
+                _hasNews |= isNews;
+                _hasNewsOfCarrier |= isNews && End.Core.Carrier.Id == path;
+                if (!End!.PeerOracles.Any(peer => Contains(peer.Of(level, path).Received, number)))   // the caller checked End
                     Fail("only received is acknowledged", $"packet {number} of {level} is acknowledged and was never received");
                 if (number == 0)
                     break;
@@ -166,27 +172,49 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
     /// Notes a packet that exceeds the congestion window without being one of the two probes per timeout and space. It
     /// may validate a path or probe its size; whether it does, the peer will see.
     /// </summary>
-    private void NoteInFlight(EncryptionLevel level, ulong packetNumber, bool ackEliciting)
+    private void NoteInFlight(Numbers numbers, uint path, ulong packetNumber, bool ackEliciting)
     {
-        if (End?.Core is not { } core || !ackEliciting)
+        if (End?.Core.PathOf(path)?.Loss is not { } loss || !ackEliciting)
             return;
-        if (core.Recovery.ProbeTimeoutCount != _timeouts)
-        {
-            if (core.Recovery.ProbeTimeoutCount > _timeouts)
-                _probesAllowed = ProbesPerTimeout * Levels;
-            _timeouts = core.Recovery.ProbeTimeoutCount;
-        }
-        if (core.Recovery.Congestion.BytesInFlight > core.Recovery.Congestion.Window && _probesAllowed-- <= 0)
-            _beyondWindow.Add((level, packetNumber));
+        ref var timeouts = ref Of(EncryptionLevel.OneRtt, path).Timeouts;
+        if (loss.ProbeTimeoutCount > timeouts)
+            _probesAllowed = ProbesPerTimeout * Levels;
+        timeouts = loss.ProbeTimeoutCount;
+        if (loss.Congestion.BytesInFlight > loss.Congestion.Window && (End.Core.Carrier.Id != path || _probesAllowed-- <= 0))
+            numbers.BeyondWindow.Add(packetNumber);
     }
 
     /// <summary>Data never exceeds the congestion window of its sender.</summary>
-    private void CheckWithinWindow(EncryptionLevel level, ulong packetNumber)
+    private void CheckWithinWindow(EncryptionLevel level, uint path, ulong packetNumber)
     {
-        if (End!.PeerOracles.Any(peer => peer._beyondWindow.Contains((level, packetNumber))))   // the caller checked End
+        if (End!.PeerOracles.Any(peer => peer.Of(level, path).BeyondWindow.Contains(packetNumber)))   // the caller checked End
             Fail("congestion is respected", $"packet {packetNumber} of {level} has data and exceeds the congestion window of its sender");
     }
 
     private void Fail(string invariant, string detail) =>
         throw new InvariantViolationException(invariant, $"n{node.Index} {Role}: {detail}");
+
+    private Numbers Of(EncryptionLevel level, uint path)
+    {
+        var index = (int)level + (int)path;     // only the last level has several paths
+        while (_spaces.Count <= index)
+            _spaces.Add(new Numbers());
+        return _spaces[index];
+    }
+
+    /// <summary>What is known of one packet number space.</summary>
+    private sealed class Numbers
+    {
+        public int Timeouts;
+
+        public RangeSet Sent { get; } = new();
+
+        public RangeSet Received { get; } = new();
+
+        public RangeSet Acknowledged { get; } = new();
+
+        public HashSet<ulong> BeyondWindow { get; } = [];
+
+        public ulong? LastSent { get; set; }
+    }
 }

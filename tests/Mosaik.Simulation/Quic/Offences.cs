@@ -1,5 +1,6 @@
 using Mosaik.Quic;
 using Mosaik.Quic.Crypto;
+using Mosaik.Quic.Paths;
 using Mosaik.Quic.Recovery;
 using Mosaik.Quic.Streams;
 using Mosaik.Quic.Tls;
@@ -49,17 +50,22 @@ internal static class Offences
         new("an impossible number of streams", QuicError.FrameEncodingError, static (ref writer, _, _) =>
             writer.TryWriteMaxStreams(bidirectional: true, FrameReader.MaxStreamCount + 1)),
         new("an acknowledgement of what was not sent", QuicError.ProtocolViolation, static (ref writer, _, receiver) =>
-            WriteAck(ref writer, Space(receiver).NextPacketNumber + 10)),
+            WriteAck(ref writer, receiver.Core.Carrier.Id, Space(receiver).NextPacketNumber + 10)),
         new("an acknowledgement of a number that was left out", QuicError.ProtocolViolation, static (ref writer, _, receiver) =>
-            WriteAck(ref writer, Space(receiver).SkippedNumbers is [.., var last] ? last : Space(receiver).NextPacketNumber)),
+            WriteAck(ref writer, receiver.Core.Carrier.Id, Space(receiver).SkippedNumbers is [.., var last] ? last : Space(receiver).NextPacketNumber)),
         new("one connection id with two numbers", QuicError.ProtocolViolation, static (ref writer, _, receiver) =>
             writer.TryWriteNewConnectionId(
-                receiver.Core.RemoteIds.CurrentSequence + 100, 0, receiver.Core.RemoteIds.Current, new byte[16])),
+                receiver.Core.RemoteIds.CurrentSequence + 100, 0, receiver.Core.RemoteIds.Current, new byte[16], receiver.Core.Carrier.Id)),
         new("more connection ids than allowed", QuicError.ConnectionIdLimitError, static (ref writer, _, receiver) =>
-            writer.TryWriteNewConnectionId(
-                receiver.Core.RemoteIds.CurrentSequence + 100, 0, ConnectionId.FromUInt64(0x0ffe4ce), new byte[16])),
-        new("a connection id that never was", QuicError.ProtocolViolation, static (ref writer, _, _) =>
-            writer.TryWriteRetireConnectionId(1_000_000)),
+        {
+            for (var i = (ulong)receiver.Core.RemoteIds.Count; i <= RemoteConnectionIds.MaxActive; i++)
+            {
+                writer.TryWriteNewConnectionId(
+                    receiver.Core.RemoteIds.CurrentSequence + 95 + i, 0, ConnectionId.FromUInt64(0x0ffe4c9 + i), new byte[16], receiver.Core.Carrier.Id);
+            }
+        }),
+        new("a connection id that never was", QuicError.ProtocolViolation, static (ref writer, _, receiver) =>
+            writer.TryWriteRetireConnectionId(1_000_000, receiver.Core.Carrier.Id)),
         new("handshake data beyond the buffer", QuicError.CryptoBufferExceeded, static (ref writer, _, _) =>
         {
             if (writer.TryBeginCrypto(1_000_000, 1, out var data))
@@ -67,6 +73,19 @@ internal static class Offences
         }),
         new("a packet without frames", QuicError.ProtocolViolation, static (ref _, _, _) => { }),
         new("reserved bits", QuicError.ProtocolViolation, static (ref writer, _, _) => writer.TryWritePing()) { SetsReservedBits = true },
+    ];
+
+    /// <summary>Those that only a connection with several paths knows.</summary>
+    public static IReadOnlyList<Offence> OfPaths { get; } =
+    [
+        new("an acknowledgement for a path that was never opened", QuicError.ProtocolViolation, static (ref writer, _, receiver) =>
+            WriteAck(ref writer, receiver.Core.PathSlots[^1].Id, 0)),
+        new("a connection id for a path beyond the limit", QuicError.ProtocolViolation, static (ref writer, _, receiver) =>
+            writer.TryWriteNewConnectionId(0, 0, ConnectionId.FromUInt64(0x0ffe4ce), new byte[16], receiver.Core.PathSlots[^1].Id + 1)),
+        new("the end of a path beyond the limit", QuicError.ProtocolViolation, static (ref writer, _, receiver) =>
+            writer.TryWriteExtension(ExtensionFrames.PathAbandon, receiver.Core.PathSlots[^1].Id + 1, 0)),
+        new("an address in the frame of the other role", QuicError.ProtocolViolation, static (ref writer, sender, _) =>
+            writer.TryWriteAddress(sender.IsServer ? ExtensionFrames.ReachOut : ExtensionFrames.AddAddress, 1, sender.Node.Address)),
     ];
 
     /// <summary>
@@ -88,13 +107,13 @@ internal static class Offences
         var length = layout.HeaderLength + writer.Written + PacketProtection.TagLength;
         core.OneRttKeys.OnSealed();
         PacketProtection.Seal(
-            core.OneRttKeys.Write, packet.AsSpan(0, length), layout.PacketNumberOffset, layout.PacketNumberLength, number);
+            core.OneRttKeys.Write, packet.AsSpan(0, length), layout.PacketNumberOffset, layout.PacketNumberLength, number, core.Carrier.Id);
         var sent = default(SentFrameList);
         sent.Add(new SentFrame(SentFrameKind.Ping));
         core.Recovery.OnPacketSent(sender.Node.LocalNow, PacketSpaceId.Application, length, ackEliciting: true, inFlight: true, ref sent);
-        sender.Oracle.PacketSent(sender.Node.LocalNow, EncryptionLevel.OneRtt, number, length, ackEliciting: true);
+        sender.Oracle.PacketSent(sender.Node.LocalNow, EncryptionLevel.OneRtt, core.Carrier.Id, number, length, ackEliciting: true);
         receiver.Node.Receive(new Datagram(
-            receiver.Core.Path.Remote, receiver.Node.Address, packet[..length], Ecn.NotEct, IsFlipped: false));
+            receiver.Core.Path.Remote, sender.Core.PathSlots.IsEmpty ? receiver.Node.Address : core.Path.Remote, packet[..length], Ecn.NotEct, IsFlipped: false));
     }
 
     private static PacketSpace Space(QuicEnd end) => end.Core.Recovery[PacketSpaceId.Application];
@@ -109,6 +128,6 @@ internal static class Offences
             data.Clear();
     }
 
-    private static void WriteAck(ref FrameWriter writer, ulong number) =>
-        writer.TryWriteAck([new PacketNumberRange(number, number)], ackDelay: 0);
+    private static void WriteAck(ref FrameWriter writer, uint path, ulong number) =>
+        writer.TryWriteAck([new PacketNumberRange(number, number)], ackDelay: 0, path: path);
 }

@@ -3,18 +3,18 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Simulation.Quic;
 
-// Every server has two addresses, and a client may go on at the other one.
+// Every server has two addresses, and a client may go on at the other one, or at the relay.
 internal sealed partial class QuicEnd
 {
-    private static readonly IPEndPoint Nobody = IPEndPoint.Parse("10.99.0.1:9");
-
     private IPEndPoint? _movesTo;
 
     /// <summary>The client looks for the server elsewhere.</summary>
     public void Move(bool isToNobody)
     {
         var server = world.Nodes[conversation.Plan.Server];
-        _movesTo = isToNobody ? Nobody : core.Path.Remote.Equals(server.Address) ? server.SecondAddress : server.Address;
+        _movesTo = isToNobody ? QuicNode.Nobody
+            : world.Relay is not null && !QuicNode.IsRelayed(core.Path.Remote) && (conversation.Plan.IsFinal || _random.NextBelow(2) == 0) ? server.RelayAddress
+            : core.Path.Remote.Equals(server.Address) ? server.SecondAddress : server.Address;
         world.Loop.Faults.Count(FaultKind.Move);
         world.Loop.Record(node.Index, "move", (ulong)_movesTo.Port);
         node.OnValidated(_movesTo);     // it chose the address itself

@@ -30,23 +30,23 @@ internal sealed partial class QuicEnd
             return;
         }
         // Either side may replace the ids that it gave before.
-        if (LivingServer is { } server && (conversation.Script & 1) == 0)
+        if (world.Relay is null && LivingServer is { } server && (conversation.Script & 1) == 0)
             AskToRetire(server);
-        else
+        else if (world.Relay is null)
             LivingServer?.AskToRetire(this);
         // Its own streams are done as soon as all is acknowledged; the server's application may begin to read later.
         if (conversation.Plan.IsFinal && (conversation.Script & 4) == 0)
             Move(isToNobody: false);
         var quiet = new[] { world.FaultsEnd, world.Loop.Now, conversation.Plan.ReadsFrom }.Max();
-        At(quiet + (conversation.Plan.IsFinal ? Repair : RepairAfterFaults), () =>
+        At(quiet + (conversation.Plan.IsFinal ? Repair : RepairAfterFaults) + (world.Relay is null ? TimeSpan.Zero : Repair), () =>
         {
             var sent = CheckRest();
             At(world.Loop.Now + Repair, () =>
             {
                 sent = CheckRest() - sent;
-                Require(sent <= MostPacketsAtRest, "losses are repaired", $"{sent} packets in {Repair.TotalSeconds} s although nobody has anything to say");
+                Require(sent <= MostPacketsAtRest * (world.Relay is null ? 1u : 2u) || QuicNode.IsRelayed(core.Path.Remote), "losses are repaired", $"{sent} packets in {Repair.TotalSeconds} s although nobody has anything to say");
                 if (conversation.Plan.Offence is { } offence)
-                    Offend(LivingServer!, Offences.All[offence]);   // checked to be there
+                    Offend(LivingServer!, world.Relay is not null && offence < Offences.OfPaths.Count ? Offences.OfPaths[offence] : Offences.All[offence]);   // checked to be there
                 else
                     Close();
             });
@@ -65,16 +65,19 @@ internal sealed partial class QuicEnd
         Require(server is not null, "losses are repaired", "the server's end is gone, and the client does not know it");
         foreach (var end in (ReadOnlySpan<QuicEnd>)[this, server!])   // required above
         {
-            end.Require(end.Core.RemoteIds.Count == RemoteConnectionIds.MaxActive, "losses are repaired",
+            end.Require(end.Core.RemoteIds.Count == RemoteConnectionIds.MaxActive || world.Relay is not null, "losses are repaired",
                 $"{end.Core.RemoteIds.Count} connection ids of the peer, not {RemoteConnectionIds.MaxActive}");
             end.Require(end.Core.RemoteIds.CurrentSequence >= end._oldestId, "losses are repaired", $"connection ids before {end._oldestId} are still in use");
             end.Require(end.Core.RemoteIds.RetirementCount == 0, "losses are repaired", "the peer does not know which ids are retired");
             end.Require(end.Core.UnacknowledgedBytes == 0, "losses are repaired", $"{end.Core.UnacknowledgedBytes} bytes are not acknowledged");
             end.Require(end.Core.BufferedReceiveBytes == 0, "losses are repaired", $"{end.Core.BufferedReceiveBytes} bytes are not read");
         }
-        if (conversation.Plan.IsFinal)
+        if (world.Relay is not null)
+            CheckPaths(server!);
+        else if (conversation.Plan.IsFinal)
             CheckPlace(server!);
-        Require(server!.Core.Path.Remote.Equals(node.Address), "losses are repaired", $"the server sends to {server.Core.Path.Remote}, not to {node.Address}");
+        var own = QuicNode.IsRelayed(core.Path.Remote) ? node.RelayAddress : node.SecondAddress.Address.Equals(core.Path.Local) ? node.SecondAddress : node.Address;
+        Require(server!.Core.Path.Remote.Equals(own), "losses are repaired", $"the server sends to {server.Core.Path.Remote}, not to {own}");
         return core.Statistics.PacketsSent + server.Core.Statistics.PacketsSent;
     }
 

@@ -10,12 +10,13 @@ namespace Mosaik.Simulation.Quic;
 /// addresses that change. To the network a datagram is opaque, but for the copies of first packets that iroh clients
 /// send from several addresses.
 /// </summary>
-internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan)
+internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan, RelayPlan? relay)
 {
     private readonly SimulationRandom _random = loop.Random.Stream("net");
     private readonly Dictionary<IPEndPoint, QuicNode> _nodesByAddress = [];
     private readonly TimeSpan[,] _lineFreeAt = new TimeSpan[plan.Nodes.Count, plan.Nodes.Count];
     private readonly int[,] _sent = new int[plan.Nodes.Count, plan.Nodes.Count];
+    private readonly HashSet<(IPEndPoint Inside, IPEndPoint Outside)> _openWays = [];
 
     private bool IsFaulty => loop.Now < plan.FaultsEnd;
 
@@ -32,7 +33,9 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan)
     public void Send(QuicNode source, IPEndPoint from, IPEndPoint to, Ecn ecn, ReadOnlySpan<byte> bytes)
     {
         loop.Record(source.Index, "send", (ulong)to.Port, bytes);
-        if (Find(to) is not { } destination)
+        if (relay is not null)
+            _openWays.Add((from, to));
+        if (Find(to) is not { } destination || (IsFaulty && IsLostOnItsWay(source.Index, QuicNode.IsRelayed(to))))
             return;
         var link = plan.Link;
         var isInitial = IsInitial(bytes);
@@ -45,12 +48,22 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan)
             return;
         if (Chance(link.Duplication, FaultKind.Duplicate))
             Deliver(source, destination, from, to, bytes, ecn);
-        if (isInitial && Chance(link.CopiedInitials, FaultKind.CopiedInitial))
+        if (isInitial && relay is null && Chance(link.CopiedInitials, FaultKind.CopiedInitial))
             Deliver(source, destination, source.SecondAddress, to, bytes, ecn);
     }
 
     private static bool IsInitial(ReadOnlySpan<byte> bytes) =>
         PacketHeader.TryParse(bytes, 0, out var header) && header.Type == PacketType.Initial;
+
+    private bool IsLostOnItsWay(int source, bool isRelayed)
+    {
+        if (relay is null)
+            return false;
+        if (!relay.Outages.Any(o => o.IsOfRelay == isRelayed && (o.Source ?? source) == source && o.From <= loop.Now && loop.Now < o.To))
+            return isRelayed && Chance(relay.Loss, FaultKind.Loss);
+        loop.Faults.Count(FaultKind.Partition);
+        return true;
+    }
 
     private bool IsLost(int source, int destination, int length)
     {
@@ -86,7 +99,7 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan)
         if (flipped)
             copy[_random.NextBelow((ulong)copy.Length)] ^= (byte)(1 << (int)_random.NextBelow(8));
         var datagram = new Datagram(from, to, copy, ecn, flipped);
-        loop.Schedule(departure + Delay(), () => Arrive(datagram));
+        loop.Schedule(departure + (relay is not null && QuicNode.IsRelayed(to) ? Delay() * relay.Slowness : Delay()), () => Arrive(datagram));
     }
 
     private void Arrive(Datagram datagram)
@@ -94,6 +107,11 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan)
         // The address may have moved on while the datagram was under way.
         if (Find(datagram.To) is not { } node)
             return;
+        if (relay?.HasRouter[node.Index] == true && !QuicNode.IsRelayed(datagram.To) && !_openWays.Contains((datagram.To, datagram.From)))
+        {
+            loop.Faults.Count(FaultKind.OneWay);
+            return;
+        }
         loop.Record(node.Index, "arrive", (ulong)datagram.From.Port, datagram.Bytes);
         node.Receive(datagram);
     }

@@ -21,6 +21,7 @@ internal sealed class QuicNode
 
     private const int AmplificationFactor = 3;
     private const uint OtherVersion = 0x1a2a3a4a;
+    private const int RelayPort = 3340;
 
     private readonly QuicWorld _world;
     private readonly NodePlan _plan;
@@ -43,9 +44,13 @@ internal sealed class QuicNode
         Identity = Ed25519SigningKey.FromSeed(seed);
         Address = new IPEndPoint(IPAddress.Parse($"10.0.0.{index + 1}"), 4000);
         SecondAddress = new IPEndPoint(IPAddress.Parse($"10.0.1.{index + 1}"), 4000);
+        RelayAddress = new IPEndPoint(IPAddress.Parse($"10.9.0.{index + 1}"), RelayPort);
         _settings = CreateSettings(seed);
         Core = new QuicEndpointCore(_settings);
     }
+
+    /// <summary>An address that leads nowhere.</summary>
+    public static IPEndPoint Nobody { get; } = IPEndPoint.Parse("10.99.0.1:9");
 
     public int Index { get; }
 
@@ -61,6 +66,9 @@ internal sealed class QuicNode
     /// <summary>The second address of the host: some dial it, and copies of first packets come from it.</summary>
     public IPEndPoint SecondAddress { get; }
 
+    /// <summary>Where others reach it through the relay, whatever its own address is.</summary>
+    public IPEndPoint RelayAddress { get; }
+
     public BlockPool Buffers => _settings.Connection.Buffers;
 
     /// <summary>How often the node was restarted.</summary>
@@ -68,6 +76,20 @@ internal sealed class QuicNode
 
     /// <summary>What its clock shows.</summary>
     public TimeSpan LocalNow => ToLocal(_world.Loop.Now);
+
+    /// <summary>Whether an address is one of the relay.</summary>
+    public static bool IsRelayed(IPEndPoint address) => address.Port == RelayPort;
+
+    /// <summary>The node finds out where it is, and tells its peers.</summary>
+    public void TellAddresses()
+    {
+        if (_world.Relay is not { } relay)
+            return;
+        foreach (var connection in Core.Connections)
+            (connection.Listener as QuicEnd)?.Oracle.AllowProbe();
+        Core.SetOwnAddresses(LocalNow, relay.NamesMore[Index] ? [Nobody, Address, SecondAddress] : [Address]);
+        Poke();
+    }
 
     /// <summary>Dials a node and takes a turn.</summary>
     public QuicConnectionCore? Connect(QuicNode server, IPEndPoint address, out ConnectionOracle? oracle)
@@ -98,6 +120,8 @@ internal sealed class QuicNode
         Address = new IPEndPoint(
             isOtherNetwork ? IPAddress.Parse($"10.1.{_addressNumber}.{Index + 1}") : Address.Address, Address.Port + _addressNumber);
         _world.Network.Attach(Address, this);
+        if (_world.Relay is not null)
+            _world.Loop.Schedule(isOtherNetwork ? _world.Loop.Now : new[] { _world.Loop.Now + TimeSpan.FromSeconds(1), _world.FaultsEnd }.Min(), TellAddresses);
         if (!isOtherNetwork)
             return;   // nobody tells who is behind a NAT
         foreach (var connection in Core.Connections.ToArray())
@@ -119,6 +143,7 @@ internal sealed class QuicNode
         }
         _inbox.Clear();
         Core = new QuicEndpointCore(_settings);
+        TellAddresses();
     }
 
     /// <summary>The peer proved that it receives at the address (RFC 9000 §8.1, §8.2).</summary>
@@ -129,6 +154,9 @@ internal sealed class QuicNode
         if (chosen is not null)
             AccountOf(chosen).IsValidated = true;
     }
+
+    /// <summary>The peer says that it may be at an address: small challenges may go there.</summary>
+    public void OnNamed(IPEndPoint address) => AccountOf(address).IsNamed = true;
 
     private EndpointSettings CreateSettings(byte[] seed)
     {
@@ -156,6 +184,7 @@ internal sealed class QuicNode
                 CipherSuites = suites,
                 Groups = groups,
                 IdleTimeout = _plan.IdleTimeout,
+                IsRelayed = _world.Relay is null ? null : IsRelayed,
                 ConnectionReceiveWindow = _plan.ConnectionWindow,
                 StreamReceiveWindow = _plan.StreamWindow,
                 StreamSendBuffer = _plan.StreamSendBuffer,
@@ -234,6 +263,11 @@ internal sealed class QuicNode
                 _world.OnEvent(this, connection, e);
             }
         }
+        if (_world.Relay is not null)
+        {
+            foreach (var connection in Core.Connections)
+                (connection.Listener as QuicEnd)?.CheckCarrier();
+        }
         if (Core.NextTimeout is { } deadline)
             WakeAt(ToGlobal(deadline));
     }
@@ -267,14 +301,15 @@ internal sealed class QuicNode
         for (var at = 0; at < transmit.Length; at += transmit.SegmentSize)
         {
             var length = Math.Min(transmit.SegmentSize, transmit.Length - at);
-            account.Sent += length;
+            account.Sent += account.IsNamed && length == PathSet.SmallestUsefulDatagram ? 0 : length;
             if (!account.IsValidated && account.Sent > AmplificationFactor * account.Received)
             {
                 throw new InvariantViolationException("no amplification", $"n{Index} sent {account.Sent} bytes to {transmit.Path.Remote}, "
                     + $"which is not validated and sent {account.Received}");
             }
             // Who is asked at its second address has to answer from it.
-            var from = transmit.Path.Local is { } local && local.Equals(SecondAddress.Address) ? SecondAddress : Address;
+            var from = IsRelayed(transmit.Path.Remote) ? RelayAddress
+                : transmit.Path.Local is { } local && local.Equals(SecondAddress.Address) ? SecondAddress : Address;
             _world.Network.Send(this, from, transmit.Path.Remote, transmit.Ecn, _buffer.AsSpan(at, length));
         }
     }
@@ -321,5 +356,7 @@ internal sealed class QuicNode
         public long Sent { get; set; }
 
         public bool IsValidated { get; set; }
+
+        public bool IsNamed { get; set; }
     }
 }

@@ -4,11 +4,12 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Quic;
 
 /// <summary>
-/// The world <c>quic</c>: connection and endpoint cores under swarm faults.
+/// The world <c>quic</c>: connection and endpoint cores under swarm faults. In <c>quic/paths</c> all connections begin at a relay
+/// and look for a direct path through routers.
 /// </summary>
-internal sealed class QuicWorldKind : IWorld
+internal sealed class QuicWorldKind(bool hasRelay = false) : IWorld
 {
-    public string Name => "quic";
+    public string Name => hasRelay ? "quic/paths" : "quic";
 
     public int Plan => 4;
 
@@ -20,7 +21,7 @@ internal sealed class QuicWorldKind : IWorld
         Violation? violation = null;
         try
         {
-            new QuicWorld(loop).Run(options.Until is not null);
+            new QuicWorld(loop, hasRelay).Run(options.Until is not null);
         }
         catch (InvariantViolationException e)
         {
@@ -50,12 +51,13 @@ internal sealed class QuicWorld
     private readonly Dictionary<ulong, Conversation> _byClientId = [];
     private int _dialsLeft;
 
-    public QuicWorld(EventLoop loop)
+    public QuicWorld(EventLoop loop, bool hasRelay)
     {
         Loop = loop;
         _plan = new QuicPlan(loop.Random.Stream("plan"));
+        Relay = hasRelay ? new RelayPlan(loop.Random.Stream("relay"), _plan) : null;
         Workload = loop.Random.Stream("workload");
-        Network = new QuicNetwork(loop, _plan);
+        Network = new QuicNetwork(loop, _plan, Relay);
         var keys = loop.Random.Stream("keys");
         Judge = new CloseJudge(this);
         Nodes = [.. _plan.Nodes.Select((node, index) => new QuicNode(this, index, node, keys))];
@@ -63,10 +65,15 @@ internal sealed class QuicWorld
         {
             Network.Attach(node.Address, node);
             Network.Attach(node.SecondAddress, node);
+            Network.Attach(node.RelayAddress, node);
+            node.TellAddresses();
         }
     }
 
     public EventLoop Loop { get; }
+
+    /// <summary>The relay and the routers; null in a world without.</summary>
+    public RelayPlan? Relay { get; }
 
     public QuicNetwork Network { get; }
 
@@ -196,7 +203,8 @@ internal sealed class QuicWorld
         var conversation = new Conversation(dial, LargestStream(client.Plan, server.Plan));
         if (dial.ToSecondAddress)
             Loop.Faults.Count(FaultKind.SecondAddress);
-        var core = client.Connect(server, dial.ToSecondAddress ? server.SecondAddress : server.Address, out var oracle)
+        var address = Relay is not null ? server.RelayAddress : dial.ToSecondAddress ? server.SecondAddress : server.Address;
+        var core = client.Connect(server, address, out var oracle)
             ?? throw new InvariantViolationException("ends are explained", $"n{client.Index} refuses to dial");
         var end = new QuicEnd(this, conversation, client, core, oracle!, isServer: false);   // every connection has a trace
         oracle!.End = end;

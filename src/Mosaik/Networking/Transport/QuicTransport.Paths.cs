@@ -16,6 +16,8 @@ public sealed partial class QuicTransport
     private readonly CancellationTokenSource _stop = new();
     private readonly TaskSet _keeping;
     private readonly AddressProbe _addressProbe;
+    private readonly Lock _telling = new();
+    private IReadOnlyList<IPEndPoint> _outside = [];
 
     /// <summary>Where a peer may be by now, for connections that look for a better path.</summary>
     internal Func<PeerId, IReadOnlyList<TransportAddress>> KnownAddresses { get; set; } = static _ => [];
@@ -36,6 +38,31 @@ public sealed partial class QuicTransport
         var answers = await Task.WhenAll(
             _relays.AddressServers.Select(s => _addressProbe.AskAsync(_endpoint, s.Host, s.Port, stop))).ConfigureAwait(false);
         return [.. answers.OfType<IPEndPoint>().Distinct()];
+    }
+
+    /// <summary>Routers show this node at these addresses, which peers behind a relay are told first.</summary>
+    internal void SetOutsideAddresses(IReadOnlyList<IPEndPoint> outside)
+    {
+        Volatile.Write(ref _outside, outside);
+        TellAddresses();
+    }
+
+    /// <summary>One at a time, so that the newest list is told last.</summary>
+    private void TellAddresses()
+    {
+        if (_relays is null)
+            return;
+        lock (_telling)
+        {
+            var own = LocalAddresses;
+            var isLoopbackOnly = own.All(static e => IPAddress.IsLoopback(e.Address));
+            _endpoint.SetDirectAddresses(
+            [
+                .. Volatile.Read(ref _outside),
+                .. own.Where(e => !e.Address.IsIPv6LinkLocal && (isLoopbackOnly || !IPAddress.IsLoopback(e.Address)))
+                    .OrderBy(static e => DialOrder.IsPrivate(e.Address)),
+            ]);
+        }
     }
 
     private ILogger Logger => LoggerOf(_options);

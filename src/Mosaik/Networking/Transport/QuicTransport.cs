@@ -210,6 +210,7 @@ public sealed partial class QuicTransport : ITransport
             BusyPolling = options.BusyPolling,
             MaxDatagramSize = options.MaxDatagramSize,
             CongestionControl = options.CongestionControl,
+            IsRelayed = relays is null || options.RelayOnly ? null : static remote => remote is RelayEndPoint,
         };
 
     private void OnNetworkChanged()
@@ -234,6 +235,8 @@ public sealed partial class QuicTransport : ITransport
             _networks = networks;
             _addresses = addresses;
         }
+
+        TellAddresses();
     }
 
     /// <summary>Where sockets listen, on a machine with these addresses. One of IPv6 takes IPv4 too, unless that has a socket of its own.</summary>

@@ -22,7 +22,7 @@ public sealed class MovingTests
         Assert.IsType<TransportAddress.Ip>(server.Local.PathTo(client.Local.Id)); // both directions, or none
         var forwarded = world.Relays.ForwardedBy(First);
         await ChatAsync(world, link, seconds: 60);
-        Assert.Equal(forwarded, world.Relays.ForwardedBy(First));
+        Assert.InRange(world.Relays.ForwardedBy(First) - forwarded, 0, 60 / 5 * 4); // in reserve: a PING each way, and its answer
     });
 
     [Fact]

@@ -9,7 +9,8 @@ namespace Mosaik.Networking.Transport.Relay;
 
 /// <summary>
 /// Keeps a connection that this node has dialled on the best path there is: away from the relay when a direct address answers, and
-/// away from a path on which nothing is heard. Both ends move together, and whoever uses the connection notices nothing.
+/// away from a path on which nothing is heard. Both ends move together, and whoever uses the connection notices nothing. A
+/// connection with several paths does most of that by itself; it is told here of addresses that only the catalog has.
 /// </summary>
 /// <param name="connection">The connection.</param>
 /// <param name="peer">Whose addresses are tried.</param>
@@ -49,10 +50,18 @@ internal sealed class PathKeeper(
     {
         try
         {
+            var last = connection.RemoteEndPoint;
             while (connection.CloseInfo is null)
             {
+                if (connection.RemoteEndPoint is var at && !at.Equals(last))
+                {
+                    RelayLog.Moved(logger, peer, last, at);
+                    Moved?.Invoke();
+                    last = at;
+                }
+
                 var isSilent = connection.UnansweredProbes >= SilentProbes;
-                if (!isSilent && connection.RemoteEndPoint is not RelayEndPoint)
+                if (!isSilent && at is not RelayEndPoint)
                     await connection.WaitSilentAsync(SilentProbes, stop).ConfigureAwait(false);
                 else
                     await LookAsync(isSilent, stop).ConfigureAwait(false);
@@ -83,10 +92,7 @@ internal sealed class PathKeeper(
         using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, stop);
         try
         {
-            if (!await connection.TryMoveAsync(to!, either.Token).ConfigureAwait(false)) // there is one
-                return;
-            RelayLog.Moved(logger, peer, left, to!);
-            Moved?.Invoke();
+            await connection.TryMoveAsync(to!, either.Token).ConfigureAwait(false); // there is one
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested)
         {

@@ -1,0 +1,279 @@
+using System.Net;
+using Mosaik.Quic.Connection;
+using Mosaik.Quic.Connection.Multipath;
+using Mosaik.Quic.Crypto;
+using Mosaik.Quic.Paths;
+using Mosaik.Quic.Recovery;
+using Mosaik.Quic.Wire;
+
+namespace Mosaik.Quic.Tests.Connection;
+
+/// <summary>docs/protocol/paths.md</summary>
+public sealed class MultipathTests
+{
+    [Fact]
+    public void Two_behind_routers_are_direct_within_five_round_trips_and_keep_the_relay_in_reserve()
+    {
+        var pair = new RelayedPair();
+        pair.World.RunUntil(() => pair.IsDirect, (5 * RelayedPair.RoundTrip).TotalSeconds);
+        pair.World.RunFor(1);
+        var before = pair.Relayed;
+        pair.Transfer(pair.Client, 300_000);
+        pair.Transfer(pair.Server, 300_000);
+        Assert.Equal(before, pair.Relayed);
+        pair.World.RunFor(120);
+        Assert.Equal([0u, 1u], RelayedPair.OpenPaths(pair.Client));
+        Assert.Equal([0u, 1u], RelayedPair.OpenPaths(pair.Server));
+        Assert.InRange(pair.Relayed - before, 1, 120 / 5 * 4 * 50);     // a PING each way and its answer
+        Assert.True(pair.IsDirect);
+    }
+
+    [Fact]
+    public void A_connection_that_begins_on_a_direct_path_offers_nothing()
+    {
+        static ConnectionSettings WithRelays(ConnectionSettings settings) => settings with { IsRelayed = RelayedPair.IsRelayed };
+        var (_, _, _, client, server) = Scenarios.Connected(client: WithRelays, server: WithRelays);
+        Assert.True(client.Core.PathSlots.IsEmpty && server.Core.PathSlots.IsEmpty);
+    }
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void With_a_peer_that_knows_one_path_only_the_client_moves_as_ever(bool isClientOld)
+    {
+        static ConnectionSettings Old(ConnectionSettings settings) => settings with { IsRelayed = null };
+        var pair = new RelayedPair(isClientOld ? Old : null, isClientOld ? null : Old);
+        pair.Transfer(pair.Client, 10_000);
+        pair.World.RunFor(10);
+        Assert.Empty(pair.SentDirectly);
+        pair.World.Send(new Datagram(pair.ServerNode.Address, pair.ClientNode.Address, [0]));   // opens the server's router
+        pair.Client.Core.TryMove(pair.World.Now, new PathAddress(pair.ServerNode.Address));
+        pair.Direct().Transfer(pair.Server, 10_000);
+        Assert.True(pair.Client.Core.PathSlots.IsEmpty && pair.Server.Core.PathSlots.IsEmpty);
+    }
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void An_address_that_is_learnt_late_is_tried_at_once(bool isClientLast)
+    {
+        var pair = new RelayedPair(knowAddresses: false);
+        foreach (var node in isClientLast ? new[] { pair.ServerNode, pair.ClientNode } : [pair.ClientNode, pair.ServerNode])
+        {
+            pair.World.RunFor(100);
+            Assert.False(pair.IsDirect);
+            node.Core.SetOwnAddresses(pair.World.Now, [node.Address]);
+        }
+        pair.World.RunUntil(() => pair.IsDirect, seconds: 0.5);
+    }
+
+    [Fact]
+    public void A_server_whose_router_shows_it_at_another_port_is_found_where_its_probe_comes_from()
+    {
+        var pair = new RelayedPair(knowAddresses: false) { ServerSeenAt = IPEndPoint.Parse("10.0.0.2:51234"), ClientHasRouter = false };
+        pair.ClientNode.Core.SetOwnAddresses(pair.World.Now, [pair.ClientNode.Address]);
+        pair.Direct().Transfer(pair.Client, 10_000);
+        Assert.Equal(pair.ServerSeenAt, pair.Client.Core.Path.Remote);
+    }
+
+    [Fact]
+    public void Where_no_direct_way_exists_rounds_become_rare_and_one_finds_it_when_it_comes()
+    {
+        var pair = new RelayedPair { IsDirectWayCut = true };
+        pair.World.RunFor(300);
+        pair.SentDirectly.Clear();
+        pair.World.RunFor(600);
+        Assert.Equal(10 * 2 * PathProbes.MaxTries, pair.SentDirectly.Count);
+        Assert.All(pair.SentDirectly, static sent => Assert.Equal(PathSet.SmallestUsefulDatagram, sent.Length));
+        pair.IsDirectWayCut = false;
+        pair.World.RunUntil(() => pair.IsDirect, PathSearch.LongestPause.TotalSeconds + 1);
+    }
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void When_the_direct_way_is_cut_the_data_goes_through_the_relay_and_comes_back(bool clientSends)
+    {
+        var pair = new RelayedPair().Direct();
+        pair.IsDirectWayCut = true;
+        var begin = pair.World.Now;
+        pair.Transfer(clientSends ? pair.Client : pair.Server, 5000);
+        Assert.InRange(pair.World.Now - begin, RelayedPair.RoundTrip, 15 * RelayedPair.RoundTrip);
+        pair.IsDirectWayCut = false;
+        pair.World.RunUntil(() => pair.IsDirect, seconds: 2);
+        Assert.Equal([0u, 1u], RelayedPair.OpenPaths(pair.Client));
+    }
+
+    [Theory, InlineData(true, true), InlineData(true, false), InlineData(false, true), InlineData(false, false)]
+    public void A_host_that_changes_its_address_in_a_transfer_pauses_it_for_less_than_a_round_trip_and_a_half(bool clientMoves, bool clientSends)
+    {
+        var pair = new RelayedPair(profile: new NetworkProfile { Latency = RelayedPair.RoundTrip / 2, BytesPerSecond = 200_000 }).Direct();
+        var (from, to) = clientSends ? (pair.Client, pair.Server) : (pair.Server, pair.Client);
+        var (id, data) = (from.Open(bidirectional: false), Scenarios.Bytes(1_000_000));
+        var (read, readAt, longest) = (0L, pair.World.Now, TimeSpan.Zero);
+        // A steady flow that the line carries: what is measured is the change, and no queue.
+        for (var at = 0; at < data.Length; at += 1000)
+        {
+            if (at == data.Length / 2)
+            {
+                var node = clientMoves ? pair.ClientNode : pair.ServerNode;
+                node.Address = IPEndPoint.Parse("10.7.0.1:7000");
+                node.Core.SetOwnAddresses(pair.World.Now, [node.Address]);
+                longest = TimeSpan.Zero;
+            }
+            from.Write(id, data.AsSpan(at, 1000));
+            var next = pair.World.Now + TimeSpan.FromMilliseconds(10);
+            while (pair.World.Now < next)
+            {
+                pair.World.RunFor(0.002);
+                longest = pair.World.Now - readAt > longest ? pair.World.Now - readAt : longest;
+                (read, readAt) = (to.BytesRead, to.BytesRead > read ? pair.World.Now : readAt);
+            }
+        }
+        pair.World.RunUntil(() => to.BytesRead == data.Length);
+        Assert.Equal(data, to.Received[id]);
+        Assert.InRange(longest, TimeSpan.Zero, 1.5 * RelayedPair.RoundTrip);
+        Assert.True(pair.IsDirect);
+    }
+
+    [Fact]
+    public void A_relay_that_fails_is_given_up_and_the_direct_path_goes_on()
+    {
+        var pair = new RelayedPair().Direct();
+        pair.IsRelayDown = true;
+        pair.World.RunFor(40);
+        Assert.Equal([1u], RelayedPair.OpenPaths(pair.Client));
+        Assert.Equal([1u], RelayedPair.OpenPaths(pair.Server));
+        pair.Transfer(pair.Server, 10_000);
+
+        // Then a move is the way back to it.
+        (pair.IsRelayDown, pair.IsDirectWayCut) = (false, true);
+        pair.Client.Core.TryMove(pair.World.Now, new PathAddress(RelayedPair.ServerAtRelay));
+        pair.World.RunUntil(() => pair.Client.MovesEnded == 1, seconds: 1);
+        Assert.Equal(RelayedPair.ServerAtRelay, pair.Client.Core.Path.Remote);
+        pair.Transfer(pair.Server, 10_000);
+    }
+
+    [Fact]
+    public void Path_ids_are_replaced_so_that_a_connection_can_change_its_path_for_ever()
+    {
+        var pair = new RelayedPair().Direct();
+        for (var i = 1; i <= 3 * PathTable.MaxPaths; i++)
+        {
+            pair.Client.Core.TryMove(pair.World.Now, new PathAddress(RelayedPair.ServerAtRelay));
+            pair.World.RunUntil(() => pair.Client.MovesEnded == i, seconds: 1);
+            Assert.Equal(RelayedPair.ServerAtRelay, pair.Client.Core.Path.Remote);
+            pair.Direct().Transfer(i % 2 == 0 ? pair.Client : pair.Server, 5000);
+        }
+        Assert.Equal([0u, (3 * PathTable.MaxPaths) + 1], RelayedPair.OpenPaths(pair.Server));
+        Assert.Equal((int)PathTable.MaxPaths, pair.Server.Core.PathSlots.Length);
+    }
+
+    [Fact]
+    public void A_move_to_nobody_ends_and_changes_nothing()
+    {
+        var pair = new RelayedPair().Direct();
+        pair.Client.Core.TryMove(pair.World.Now, new PathAddress(IPEndPoint.Parse("10.99.0.1:9")));
+        pair.World.RunUntil(() => pair.Client.MovesEnded == 1, seconds: 9);
+        Assert.Equal(pair.ServerNode.Address, pair.Client.Core.Path.Remote);
+        Assert.Equal([0u, 1u], RelayedPair.OpenPaths(pair.Client));
+    }
+
+    [Fact]
+    public void Equal_packet_numbers_of_two_paths_have_different_nonces()
+    {
+        using var keys = PacketKeys.FromSecret(CipherSuite.Aes128GcmSha256, new byte[32]);
+        var packet = new byte[32];
+        keys.Seal(5, [], packet, path: 1);
+        Assert.False(keys.TryOpen(5, [], [.. packet]));
+        Assert.False(keys.TryOpen(5, [], [.. packet], path: 2));
+        Assert.True(keys.TryOpen(5, [], packet, path: 1));
+    }
+
+    [Fact]
+    public void Keys_are_updated_across_paths()
+    {
+        static ConnectionSettings Often(ConnectionSettings settings) => settings with { Knobs = new ConnectionKnobs { KeyUpdateAfterPackets = 20 } };
+        var pair = new RelayedPair(Often, Often).Direct();
+        for (var i = 0; i < 10; i++)
+        {
+            pair.IsDirectWayCut = i % 2 == 0;
+            pair.Transfer(pair.Client, 100_000);
+            pair.World.RunFor(2);
+        }
+        Assert.InRange(pair.Client.Core.OneRttKeys.WriteGeneration, 8ul, 100ul);
+        Assert.Equal(0ul, pair.Server.Core.Statistics.PacketsNotOpened);
+    }
+
+    [Fact]
+    public void After_the_end_no_id_of_any_path_leads_to_the_connection()
+    {
+        var pair = new RelayedPair().Direct();
+        var ids = pair.Server.Core.PathSlots.ToArray().Select(static slot => slot.Ids.Local[0]).ToArray();
+        pair.Client.Close();
+        pair.World.RunUntil(() => pair.Server.Drained);
+        foreach (var id in ids)
+        {
+            pair.ServerNode.Core.HandleDatagram(
+                pair.World.Now, new PathAddress(pair.ClientNode.Address), Ecn.NotEct, (byte[])[0x40, .. id.ToArray(), .. new byte[40]], out var found);
+            Assert.Null(found);
+        }
+    }
+
+    [Theory]
+    [InlineData("0.0.0.0:53"), InlineData("127.0.0.1:53"), InlineData("[::1]:53"), InlineData("[::ffff:127.0.0.1]:53"), InlineData("224.0.0.251:5353")]
+    [InlineData("255.255.255.255:67"), InlineData("[ff02::1]:9"), InlineData("[fe80::1]:9"), InlineData("[::]:9"), InlineData("10.0.0.7:0")]
+    public void What_cannot_be_the_address_of_a_peer_is_not_probed(string address)
+    {
+        var pair = new RelayedPair(knowAddresses: false);
+        FromClient(pair, (ref writer) => writer.TryWriteAddress(ExtensionFrames.ReachOut, 100, IPEndPoint.Parse(address)));
+        pair.World.RunFor(10);
+        Assert.Empty(pair.SentDirectly);
+        Assert.False(pair.Server.Closed);
+    }
+
+    [Fact]
+    public void A_client_that_names_addresses_without_end_gets_few_probes()
+    {
+        var pair = new RelayedPair(knowAddresses: false);
+        for (var round = 100ul; round < 200; round++)
+        {
+            FromClient(pair, (ref writer) =>
+            {
+                for (var port = 1; port <= 80; port++)
+                    writer.TryWriteAddress(ExtensionFrames.ReachOut, round, new IPEndPoint(IPAddress.Parse("10.0.0.7"), port));
+            });
+            pair.World.RunFor(0.01);
+        }
+        Assert.InRange(pair.SentDirectly.Count, 1, 2 * PathProbes.MaxPerSecond);
+        Assert.Equal(AddressExchange.MaxPeerAddresses, pair.SentDirectly.DistinctBy(static sent => sent.To).Count());
+    }
+
+    [Fact]
+    public void A_peer_that_abandons_the_only_path_ends_nothing_by_that()
+    {
+        var pair = new RelayedPair(knowAddresses: false);
+        FromClient(pair, static (ref writer) => writer.TryWriteExtension(ExtensionFrames.PathAbandon, 0, 0));
+        pair.World.RunFor(1);
+        Assert.Equal([0u], RelayedPair.OpenPaths(pair.Server));
+        Assert.False(pair.Server.Closed);
+    }
+
+    [Theory]
+    [InlineData("3e0300000000")]        // PATH_ACK for a path that was never opened
+    [InlineData("3e0800000000")]        // the same beyond the limit
+    [InlineData("7e750800")]            // PATH_ABANDON beyond the limit
+    [InlineData("7e760801")]            // PATH_STATUS_BACKUP likewise
+    [InlineData("7e790800")]            // PATH_RETIRE_CONNECTION_ID likewise
+    [InlineData("7e790309")]            // the same for an id that never was
+    [InlineData("803d7f9001cb0071140fa2")]  // ADD_ADDRESS from a client
+    public void What_no_honest_client_says_about_paths_ends_the_connection(string frames)
+    {
+        var pair = new RelayedPair(knowAddresses: false);
+        pair.World.Send(new Datagram(RelayedPair.ClientAtRelay, RelayedPair.ServerAtRelay, Forge.Packet(pair.Client, Convert.FromHexString(frames))));
+        pair.World.RunUntil(() => pair.Server.Closed);
+        Assert.Equal((false, (ulong)QuicError.ProtocolViolation), (pair.Server.CloseInfo!.IsRemote, pair.Server.CloseInfo.Code));
+    }
+
+    /// <summary>With a number that the client has taken for it, so that the server's acknowledgement is in order.</summary>
+    private static void FromClient(RelayedPair pair, FrameSource source)
+    {
+        var frames = default(SentFrameList);
+        var number = pair.Client.Core.Recovery.OnPacketSent(pair.World.Now, PacketSpaceId.Application, 100, true, false, ref frames);
+        pair.World.Send(new Datagram(RelayedPair.ClientAtRelay, RelayedPair.ServerAtRelay, Forge.Packet(pair.Client, Forge.Frames(source), number: number)));
+    }
+}

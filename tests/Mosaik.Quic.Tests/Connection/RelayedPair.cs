@@ -1,0 +1,112 @@
+using System.Net;
+using Mosaik.Quic.Connection;
+
+namespace Mosaik.Quic.Tests.Connection;
+
+/// <summary>
+/// A client that dials its server through a relay. Each is behind a router that lets in only whom it has written to, and knows its
+/// public address.
+/// </summary>
+internal sealed class RelayedPair
+{
+    private const int RelayPort = 3340;
+
+    private readonly HashSet<(IPEndPoint Inside, IPEndPoint Outside)> _openWays = [];
+
+    public RelayedPair(
+        Func<ConnectionSettings, ConnectionSettings>? client = null, Func<ConnectionSettings, ConnectionSettings>? server = null,
+        NetworkProfile? profile = null, bool knowAddresses = true)
+    {
+        World.Profile = profile ?? new NetworkProfile { Latency = RoundTrip / 2 };
+        World.Filter = Pass;
+        ClientNode = Add("10.0.0.1:1000", ClientAtRelay, client, knowAddresses);
+        ServerNode = Add("10.0.0.2:2000", ServerAtRelay, server, knowAddresses);
+        Client = ClientNode.Connect(ServerNode, address: ServerAtRelay);
+        World.RunUntil(() => Client.Confirmed && ServerNode.Peers is [{ Confirmed: true }], what: "connected");
+        Server = ServerNode.Peers[0];
+    }
+
+    public static TimeSpan RoundTrip { get; } = TimeSpan.FromMilliseconds(40);
+
+    public static IPEndPoint ClientAtRelay { get; } = new(IPAddress.Parse("10.9.0.1"), RelayPort);
+
+    public static IPEndPoint ServerAtRelay { get; } = new(IPAddress.Parse("10.9.0.2"), RelayPort);
+
+    public World World { get; } = new();
+
+    public Node ClientNode { get; }
+
+    public Node ServerNode { get; }
+
+    public Peer Client { get; }
+
+    public Peer Server { get; }
+
+    public bool IsDirectWayCut { get; set; }
+
+    public bool IsRelayDown { get; set; }
+
+    /// <summary>Where the server's router shows it to the client, if not at the port that it knows.</summary>
+    public IPEndPoint? ServerSeenAt { get; set; }
+
+    public bool ClientHasRouter { get; set; } = true;
+
+    /// <summary>Bytes that the relay has passed on.</summary>
+    public long Relayed { get; private set; }
+
+    /// <summary>Datagrams that were sent past the relay, whether they arrived or not.</summary>
+    public List<(IPEndPoint To, int Length)> SentDirectly { get; } = [];
+
+    public bool IsDirect => !IsRelayed(Client.Core.Path.Remote) && !IsRelayed(Server.Core.Path.Remote);
+
+    public static bool IsRelayed(IPEndPoint address) => address.Port == RelayPort;
+
+    public static uint[] OpenPaths(Peer peer) => [.. peer.Core.PathSlots.ToArray().Where(static s => s.Path is not null).Select(static s => s.Id)];
+
+    public RelayedPair Direct()
+    {
+        World.RunUntil(() => IsDirect, what: "direct");
+        World.RunFor(1);
+        return this;
+    }
+
+    /// <summary>Sends so many bytes from one end, and waits until they have arrived as they were.</summary>
+    public void Transfer(Peer from, int length)
+    {
+        var (to, id, data) = (from == Client ? Server : Client, from.Open(bidirectional: false), Scenarios.Bytes(length));
+        from.Write(id, data, finish: true);
+        World.RunUntil(() => to.Ended.Contains(id), what: "all has arrived");
+        Assert.Equal(data, to.Received[id]);
+    }
+
+    private Node Add(string address, IPEndPoint atRelay, Func<ConnectionSettings, ConnectionSettings>? configure, bool knowsAddress)
+    {
+        var node = World.Add(address, configureConnections: settings =>
+        {
+            settings = settings with { IsRelayed = IsRelayed, StreamSendBuffer = 8 << 20 };
+            return configure?.Invoke(settings) ?? settings;
+        });
+        node.Aliases.Add(atRelay);
+        if (knowsAddress)
+            node.Core.SetOwnAddresses(World.Now, [node.Address]);
+        return node;
+    }
+
+    private bool Pass(Datagram datagram)
+    {
+        if (IsRelayed(datagram.To))
+        {
+            datagram.From = datagram.To.Equals(ServerAtRelay) ? ClientAtRelay : ServerAtRelay;
+            Relayed += datagram.Bytes.Length;
+            return !IsRelayDown;
+        }
+        SentDirectly.Add((datagram.To, datagram.Bytes.Length));
+        if (ServerSeenAt is not null && datagram.From.Equals(ServerNode.Address))
+            datagram.From = ServerSeenAt;
+        _openWays.Add((datagram.From, datagram.To));
+        var isLetIn = _openWays.Contains((datagram.To, datagram.From)) || (!ClientHasRouter && datagram.To.Equals(ClientNode.Address));
+        if (datagram.To.Equals(ServerSeenAt))
+            datagram.To = ServerNode.Address;
+        return isLetIn && !IsDirectWayCut;
+    }
+}

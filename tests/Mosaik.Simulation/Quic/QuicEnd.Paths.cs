@@ -1,0 +1,43 @@
+using Mosaik.Quic.Connection.Multipath;
+
+namespace Mosaik.Simulation.Quic;
+
+// What holds for connections with several paths.
+internal sealed partial class QuicEnd
+{
+    private const string Invariant = "paths are found and kept";
+
+    /// <summary>After every turn: data does not wait on a silent path while another one answers.</summary>
+    public void CheckCarrier()
+    {
+        if (!core.IsOpen || !core.IsHandshakeConfirmed || core.UnansweredProbes <= PathManager.DoubtfulProbes)
+            return;
+        foreach (var slot in core.PathSlots)
+        {
+            Require(slot is not { IsAbandonedByPeer: false, Path: { IsHealthy: true, CanSend: true } }, Invariant,
+                $"path {core.Carrier.Id} is silent and carries the data, although path {slot.Id} works");
+        }
+    }
+
+    /// <summary>At rest both ends have the same books, and all ids that they may need.</summary>
+    private void CheckPaths(QuicEnd server)
+    {
+        Require(Books() == server.Books(), Invariant, $"its paths are {Books()}, those of the server {server.Books()}");
+        foreach (var end in (ReadOnlySpan<QuicEnd>)[this, server])
+        {
+            foreach (var slot in end.Core.PathSlots)
+            {
+                end.Require(slot is { IsAbandoned: false, IsAbandonedByPeer: false }, Invariant, $"path {slot.Id} is given up and not forgotten");
+                end.Require(slot.Ids.Remote is { Current.IsEmpty: false, RetirementCount: 0 }, Invariant, $"it lacks connection ids for path {slot.Id}");
+                end.Require(slot.Path is not { IsHealthy: false }, Invariant, $"path {slot.Id} works and is not trusted");
+            }
+            end.Require(end.Core.Carrier.Id == core.Carrier.Id, Invariant, $"it sends on path {end.Core.Carrier.Id}, the client on {core.Carrier.Id}");
+        }
+        if (!conversation.Plan.IsFinal)
+            return;
+        Require(!QuicNode.IsRelayed(core.Path.Remote), Invariant, "it is still relayed");
+        Require(core.PathSlots.ToArray().Count(static slot => slot.Path is not null) == 2, Invariant, $"not one path and one in reserve: {Books()}");
+    }
+
+    private string Books() => string.Join(' ', core.PathSlots.ToArray().Select(static slot => slot.Path is null ? $"{slot.Id}" : $"[{slot.Id}]"));
+}
