@@ -77,6 +77,8 @@ internal sealed class PeerClient(PeerOptions options)
                 return ExitCode.Ok;
             case Work.Ping:
                 return await PingAsync(connection) ? ExitCode.Ok : ExitCode.Lost;
+            case Work.Datagram:
+                return await DatagramWork.ExchangeAsync(connection, options.Streams, (int)options.Bytes.GetValueOrDefault());
         }
 
         var streams = new Task<bool>[options.Streams];

@@ -28,6 +28,7 @@ internal sealed class PeerEndpoint : IAsyncDisposable
                 : TimeSpan.FromSeconds(5),
             MaxBidirectionalStreams = options.MaxStreams,
             MaxUnidirectionalStreams = options.MaxStreams,
+            DatagramQueueLength = options.Work == Work.Datagram ? 1024 : 0,
             AllowKeyLogFromEnvironment = true,
             SocketFactory = OpenSocket,
             InitialVersion = options.Version,

@@ -16,6 +16,8 @@ internal enum Work
     Stop,
     Ping,
     Wait,
+    Datagram,
+    Paths,
 }
 
 /// <summary>The command line. The options are those of the independent peer, as far as they make sense here.</summary>
@@ -30,9 +32,11 @@ internal sealed class PeerOptions
                 --key-update-after N[:COUNT]  --idle MS  --timeout MS  --max-data N  --max-stream-data N
                 --max-streams N  --suites LIST  --groups LIST  --loss-in P  --loss-out P  --reorder P  --seed N  --portable
                 --mtu SIZE[:BYTES:THEN]  --max-datagram SIZE  --verbose
-        server: --mode echo|sink|source:N|hold  --push echo:N|uni:N  --once
-        client: --mode echo:N|multi:S:N|sink:N|source[:N]|uni:N|reset:N:CODE|stop:N:CODE|ping|wait
+        server: --mode echo|sink|source:N|hold|datagram  --push echo:N|uni:N  --once
+        client: --mode echo:N|multi:S:N|sink:N|source[:N]|uni:N|reset:N:CODE|stop:N:CODE|ping|wait|datagram:COUNT:N
                 --rebind  --move ADDR  --quic-version V  --sni is accepted and ignored: the name follows from the key
+        through a relay, with the transport of a node and an address of one's own (--listen) in both roles:
+                --relay URL  and on a client --mode paths:CHANGES, which ends after so many changes between relayed and direct
 
         suites: aes128, aes256, chacha20; groups: x25519, p256. Events, modes and exit codes are those of interop/quic-peer.
         """;
@@ -72,6 +76,8 @@ internal sealed class PeerOptions
 
     /// <summary>Another address of the server, at which the connection shall go on.</summary>
     public IPEndPoint? Move { get; private set; }
+
+    public string? Relay { get; private set; }
 
     public bool Portable { get; private set; }
 
@@ -180,7 +186,7 @@ internal sealed class PeerOptions
     {
         switch (name)
         {
-            case "--listen" when IsServer:
+            case "--listen":
             case "--connect" when !IsServer:
                 Address = IPEndPoint.TryParse(value, out var address)
                     ? address
@@ -191,6 +197,9 @@ internal sealed class PeerOptions
                 break;
             case "--peer":
                 Peer = ParseKey(value, name);
+                break;
+            case "--relay":
+                Relay = value;
                 break;
             case "--sni":
                 break;
@@ -292,12 +301,16 @@ internal sealed class PeerOptions
             ("stop", false) => (Work.Stop, 2, 2),
             ("ping", false) => (Work.Ping, 0, 0),
             ("wait", false) => (Work.Wait, 0, 0),
+            ("datagram", true) => (Work.Datagram, 0, 0),
+            ("datagram", false) => (Work.Datagram, 2, 2),
+            ("paths", false) => (Work.Paths, 1, 1),
             _ => throw new UsageException($"unknown mode: {text}"),
         };
         if (numbers.Length < min || numbers.Length > max)
             throw new UsageException($"wrong number of arguments: {text}");
-        Streams = Work == Work.Multi ? numbers[0] : 1;
-        Bytes = Work == Work.Multi ? numbers[1] : numbers.Length > 0 ? numbers[0] : null;
+        var hasCount = !IsServer && Work is Work.Multi or Work.Datagram;
+        Streams = hasCount ? numbers[0] : 1;
+        Bytes = hasCount ? numbers[1] : numbers.Length > 0 ? numbers[0] : null;
         if (Work is Work.Reset or Work.Stop)
             ErrorCode = (ulong)numbers[1];
     }

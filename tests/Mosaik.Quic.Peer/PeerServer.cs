@@ -83,6 +83,8 @@ internal sealed class PeerServer(PeerOptions options)
         {
             if (options.Push is { } push)
                 await PushAsync(peer, connection, push);
+            if (options.Work == Work.Datagram)
+                await DatagramWork.EchoAsync(connection);
         }
         catch (QuicException e)
         {

@@ -10,6 +10,8 @@ try
             using (var identity = Ed25519SigningKey.FromSeed(PeerOptions.ParseKey(seed, "--key")))
                 Console.WriteLine(Convert.ToHexStringLower(identity.PublicKey.Span));
             return (int)ExitCode.Ok;
+        case ["server" or "client", ..] when args.Contains("--relay"):
+            return (int)await new RelayedPeer(PeerOptions.Parse(args[0] == "server", args.AsSpan(1))).RunAsync();
         case ["server", ..]:
             return (int)await new PeerServer(PeerOptions.Parse(server: true, args.AsSpan(1))).RunAsync();
         case ["client", ..]:

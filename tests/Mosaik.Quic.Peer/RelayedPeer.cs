@@ -1,0 +1,107 @@
+using System.Diagnostics;
+using Mosaik.Networking;
+using Mosaik.Networking.Transport;
+using Mosaik.Primitives;
+
+namespace Mosaik.Quic.Peer;
+
+/// <summary>
+/// One connection through a relay, on the transport of a node. The client sends a piece after the other, the server sends each one back,
+/// and both tell on which path they are.
+/// </summary>
+internal sealed class RelayedPeer(PeerOptions options)
+{
+    private const int PieceLength = 3000;
+
+    /// <summary>Pieces after the last change: more packets than iroh sends before it updates its keys.</summary>
+    private const int LastPieces = 400;
+
+    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(10);
+
+    private readonly Stopwatch _clock = new();
+    private bool _isRelayed = true;
+    private int _changes;
+
+    public async Task<ExitCode> RunAsync()
+    {
+        using var deadline = new CancellationTokenSource(options.Timeout ?? Timeout.InfiniteTimeSpan);
+        var relay = options.Relay!;    // it is why this runs
+        await using var transport = QuicTransport.Bind(new TransportOptions
+        {
+            SecretKey = SecretKey.FromSeed(options.Seed),
+            BindAddresses = [options.Address],
+            Relay = RelayMode.Custom(relay),
+        });
+        try
+        {
+            transport.SetAcceptedAlpn(options.Alpn);
+            while (transport.HomeRelay is null)
+                await Task.Delay(Tick, deadline.Token);
+            transport.SetOutsideAddresses(await transport.AskRelaysAsync(deadline.Token));
+            JsonLine.Event("listening").With("address", transport.LocalEndPoints[0].ToString()).Print();
+            if (options.IsServer)
+                return await EchoAsync(await transport.AcceptAsync(deadline.Token), deadline.Token);
+            var connection = await transport.ConnectAsync(PeerId.FromRaw(options.Peer), [TransportAddress.Parse(relay)], options.Alpn[0], deadline.Token);
+            return await ExchangeAsync(connection, deadline.Token);
+        }
+        catch (Exception e) when (e is TransportException or OperationCanceledException)
+        {
+            JsonLine.Warn(e.Message);
+            return e is TransportException ? ExitCode.Lost : ExitCode.Timeout;
+        }
+    }
+
+    private async Task<ExitCode> EchoAsync(ITransportConnection connection, CancellationToken stop)
+    {
+        _clock.Start();
+        var stream = await connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional, stop);
+        var buffer = new byte[PieceLength];
+        while (await stream.ReadAsync(buffer, stop) is > 0 and var read)
+        {
+            await stream.WriteAsync(buffer.AsMemory(0, read), cancellationToken: stop);
+            Look(connection);
+        }
+        stream.CompleteWrites();
+        await connection.WaitClosedAsync(stop);
+        return ExitCode.Ok;
+    }
+
+    private async Task<ExitCode> ExchangeAsync(ITransportConnection connection, CancellationToken stop)
+    {
+        _clock.Start();
+        var stream = await connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, stop);
+        var piece = new byte[PieceLength];
+        var longest = TimeSpan.Zero;
+        for (var (offset, left) = (0L, LastPieces); left > 0; offset += PieceLength)
+        {
+            var sentAt = _clock.Elapsed;
+            Pattern.Fill(piece, stream.Id, offset);
+            await stream.WriteAsync(piece, cancellationToken: stop);
+            Array.Clear(piece);
+            for (var at = 0; at < PieceLength && await stream.ReadAsync(piece.AsMemory(at), stop) is > 0 and var read;)
+                at += read;
+            if (!Pattern.Matches(piece, stream.Id, offset))
+                return ExitCode.Data;
+            longest = _clock.Elapsed - sentAt > longest ? _clock.Elapsed - sentAt : longest;
+            Look(connection);
+            if (_changes >= options.Bytes)
+                left--;
+            else
+                await Task.Delay(Tick * 5, stop);
+        }
+        stream.CompleteWrites();
+        var rest = await stream.ReadAsync(piece, stop);
+        JsonLine.Event("done").With("relayed", _isRelayed).With("longest_ms", (long)longest.TotalMilliseconds).Print();
+        await connection.CloseAsync(CloseCode.None, "");
+        return rest == 0 ? ExitCode.Ok : ExitCode.Data;
+    }
+
+    private void Look(ITransportConnection connection)
+    {
+        var at = connection.RemoteAddress;
+        if (at is TransportAddress.Relay == _isRelayed)
+            return;
+        (_isRelayed, _changes) = (!_isRelayed, _changes + 1);
+        JsonLine.Event("path").With("relayed", _isRelayed).With("at", at.ToString()).With("ms", _clock.ElapsedMilliseconds).Print();
+    }
+}
