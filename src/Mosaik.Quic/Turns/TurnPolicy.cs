@@ -26,6 +26,12 @@ internal sealed class TurnPolicy
     private static readonly TimeSpan Lull = TimeSpan.FromMicroseconds(5);
 
     /// <summary>
+    /// So many writes in a row may each be sent by a writer who comes back at once. Where a call of the system takes longer than
+    /// <see cref="Lull"/>, his own sending would otherwise pass for a lull, and he would make a packet of each write for ever.
+    /// </summary>
+    private const int MostInARow = 8;
+
+    /// <summary>
     /// So many who have been told of received data and are still on their way are worth waiting for: most of them write an
     /// answer, and the last one sends all.
     /// </summary>
@@ -46,6 +52,8 @@ internal sealed class TurnPolicy
     public const int SpinLength = 10;
 
     private TimeSpan _lastWrite = -Lull;
+    private long _lastLeft = -Lull.Ticks - 1;
+    private int _inARow;
     private TimeSpan _lastTold;
     private bool _isGathering;
 
@@ -74,10 +82,14 @@ internal sealed class TurnPolicy
     /// <param name="hasWork">Whether there is anything to send.</param>
     public Departure AfterWrite(TimeSpan now, int length, int expected, bool hasWork)
     {
-        var isPrompt = length <= PromptBytes && now > _lastWrite + Lull && !IsGathering(now, expected);
+        _inARow = now.Ticks > Volatile.Read(ref _lastLeft) + Lull.Ticks ? 0 : Math.Min(_inARow + 1, MostInARow);
+        var isPrompt = length <= PromptBytes && now > _lastWrite + Lull && _inARow < MostInARow && !IsGathering(now, expected);
         _lastWrite = now;
         return !hasWork ? Departure.Leave : isPrompt ? Departure.Send : Departure.AskForTurn;
     }
+
+    /// <summary>A writer has done what <see cref="AfterWrite"/> said. He is outside by then: for any thread.</summary>
+    public void OnWriterLeft(TimeSpan now) => Volatile.Write(ref _lastLeft, now.Ticks);
 
     /// <summary>
     /// After a read, which may have made credit for the peer: that can wait for a turn which was coming before.

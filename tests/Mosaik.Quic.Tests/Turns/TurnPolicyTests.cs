@@ -43,6 +43,26 @@ public sealed class TurnPolicyTests
         Assert.Equal(expectedDeparture, policy.AfterWrite(At(now), length, expected, hasWork).ToString());
     }
 
+    /// <summary>Whatever a writer does takes 20 µs, as a call of some systems does.</summary>
+    [Theory]
+    [InlineData(1, 8)]
+    [InlineData(5, 8)]
+    [InlineData(6, 100)]
+    public void The_time_that_a_writer_spends_sending_is_no_lull(int pause, int sentAtOnce)
+    {
+        var (policy, now) = (new TurnPolicy(), 1000);
+        var departures = Enumerable.Range(0, 100).Select(_ => Write(pause)).ToArray();
+        Assert.Equal([.. Enumerable.Repeat(Departure.Send, sentAtOnce), .. Enumerable.Repeat(Departure.AskForTurn, 100 - sentAtOnce)], departures);
+        Assert.Equal(Departure.Send, Write(after: 6));
+
+        Departure Write(int after)
+        {
+            var departure = policy.AfterWrite(At(now += after), 64, 0, hasWork: true);
+            policy.OnWriterLeft(At(now += 20));
+            return departure;
+        }
+    }
+
     [Fact]
     public void The_last_one_of_many_who_answer_sends_for_all()
     {
