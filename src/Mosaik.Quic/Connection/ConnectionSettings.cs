@@ -109,7 +109,7 @@ internal sealed record ConnectionSettings
         {
             Identity = identity,
             Random = options.Random,
-            CipherSuites = [.. options.CipherSuites.Select(static suite => (CipherSuite)suite)],
+            CipherSuites = [.. options.CipherSuites.Select(static suite => (CipherSuite)suite).Where(static suite => suite.IsAvailable)],
             Groups = [.. options.Groups.Select(static group => (NamedGroup)group)],
             IdleTimeout = Limit(options.IdleTimeout),
             KeepAliveInterval = Limit(options.KeepAliveInterval),

@@ -28,6 +28,9 @@ internal static class CipherSuiteExtensions
         /// <summary>Whether the number is one of the three suites.</summary>
         internal bool IsKnown => suite is >= CipherSuite.Aes128GcmSha256 and <= CipherSuite.ChaCha20Poly1305Sha256;
 
+        /// <summary>Whether this system has it. Windows 10 and Server 2019 lack ChaCha20-Poly1305.</summary>
+        internal bool IsAvailable => suite != CipherSuite.ChaCha20Poly1305Sha256 || ChaCha20Poly1305.IsSupported;
+
         /// <summary>Length of the packet key and of the header-protection key in bytes.</summary>
         internal int KeyLength => suite == CipherSuite.Aes128GcmSha256 ? 16 : 32;
 

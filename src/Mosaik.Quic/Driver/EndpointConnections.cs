@@ -21,6 +21,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         var connection = new ConnectionDriver(driver, connectionCore);
         connectionCore.Listener = connection;
         connection.Place = _all.AddLast(connection);
+        driver.Turns.FineTimers.Need(true);
         return connection;
     }
 
@@ -76,6 +77,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
             _all.Remove(place);
         connection.Place = null;
         _ready.Remove(connection);
+        driver.Turns.FineTimers.Need(_all.Count > 0);
     }
 
     /// <summary>A connection was closed, and somebody waits until the close packet has left.</summary>
@@ -105,6 +107,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         _all.Clear();
         _ready.Clear();
         _sayingGoodbye.Clear();
+        driver.Turns.FineTimers.Need(false);
     }
 
     private void OnAccepted(QuicConnectionCore connectionCore) => core.OnAccepted(connectionCore);

@@ -1,3 +1,4 @@
+using Mosaik.Quic.Driver.Timers;
 using Mosaik.Quic.Turns;
 using Mosaik.Waiting;
 
@@ -40,7 +41,11 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         Scheduler = scheduler;
         _gate = new TurnGate(RunPosted, Schedule);
         _timer = new TurnTimer(clock, _gate.RequestTurn);
+        FineTimers = new FineTimers(clock);
     }
+
+    /// <summary>Inside: whether the timer has to be punctual.</summary>
+    public FineTimers FineTimers { get; }
 
     public TaskScheduler Scheduler { get; }
 
@@ -88,8 +93,11 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     public void LeaveRead(bool wasTurnComing) => Leave(TurnPolicy.AfterRead(wasTurnComing, _work.HasWork));
 
     /// <summary>Leaves after a write of so many bytes.</summary>
-    public void LeaveWritten(int length) =>
+    public void LeaveWritten(int length)
+    {
         Leave(_policy.AfterWrite(Now, length, Volatile.Read(ref _expected), _work.HasWork));
+        _policy.OnWriterLeft(_timer.Elapsed);
+    }
 
     /// <summary>
     /// Enters with received datagrams if nobody is inside, and does what was left over. Among it may be older ones, and packets

@@ -6,9 +6,12 @@ namespace Mosaik.Quic.Tls;
 /// <summary>What both roles of a handshake need.</summary>
 internal abstract record TlsSettings
 {
-    /// <summary>The suites of the profile in order of preference.</summary>
+    /// <summary>The suites of the profile in order of preference, as far as this system has them.</summary>
     internal static readonly IReadOnlyList<CipherSuite> DefaultCipherSuites =
-        [CipherSuite.Aes256GcmSha384, CipherSuite.Aes128GcmSha256, CipherSuite.ChaCha20Poly1305Sha256];
+    [
+        .. new[] { CipherSuite.Aes256GcmSha384, CipherSuite.Aes128GcmSha256, CipherSuite.ChaCha20Poly1305Sha256 }
+            .Where(static suite => suite.IsAvailable),
+    ];
 
     /// <summary>The groups of the profile in order of preference.</summary>
     internal static readonly IReadOnlyList<NamedGroup> DefaultGroups = [NamedGroup.X25519, NamedGroup.P256];

@@ -46,6 +46,8 @@ internal static class RelayServerCheck
             var hint = error.SocketErrorCode switch
             {
                 SocketError.AddressAlreadyInUse => "Another program uses the port: end that one, or choose another port.",
+                SocketError.AccessDenied when OperatingSystem.IsWindows() => "Another program has the port for itself, or Windows has reserved it "
+                    + $"(see 'netsh int ipv4 show excludedportrange {protocol.ToLowerInvariant()}'): choose another port.",
                 SocketError.AccessDenied => "Ports below 1024 are for administrators: choose another port, or give the program the right to use it.",
                 SocketError.AddressNotAvailable => "The machine has no such address.",
                 _ => error.Message,

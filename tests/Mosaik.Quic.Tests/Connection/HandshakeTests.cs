@@ -1,6 +1,7 @@
 using System.Net;
 using Mosaik.Quic.Connection;
 using Mosaik.Quic.Crypto;
+using Mosaik.Quic.Tests.Crypto;
 using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Tests.Connection;
@@ -56,6 +57,7 @@ public sealed class HandshakeTests
     [InlineData(0x1303)]
     public void Every_suite_carries_data(int suite)
     {
+        SystemCiphers.Need((CipherSuite)suite);
         (var world, _, var server, var peer, _) =
             Scenarios.Connected(client: s => s with { CipherSuites = [(CipherSuite)suite] });
         Scenarios.EchoAtEnd(server);

@@ -5,6 +5,7 @@ using Mosaik.Quic.Crypto;
 using Mosaik.Quic.Paths;
 using Mosaik.Quic.Recovery;
 using Mosaik.Quic.Streams;
+using Mosaik.Quic.Tests.Crypto;
 using Mosaik.Quic.Tests.Tls;
 using Mosaik.Quic.Tests.Traces;
 using Mosaik.Quic.Wire;
@@ -26,6 +27,7 @@ public sealed class TraceReplayTests
     [MemberData(nameof(Clients))]
     public void Client_core_talks_to_the_recorded_server(string name)
     {
+        SystemCiphers.Need(CipherSuite.ChaCha20Poly1305Sha256); // it was offered when they were recorded
         var trace = TraceFile.Get(name);
         var owner = new ReplayOwner(trace);
         var core = QuicConnectionCore.Connect(Settings(trace), owner, 1, TimeSpan.Zero, Path,

@@ -103,6 +103,7 @@ public sealed class HeaderProtectionTests
     [InlineData(CipherSuite.ChaCha20Poly1305Sha256)]
     internal void Packet_paths_allocate_nothing(CipherSuite suite)
     {
+        SystemCiphers.Need(suite);
         using var keys = PacketKeys.FromSecret(suite, new byte[suite.HashLength]);
         var packet = new byte[1200];
         Run(keys, packet, 64);
@@ -142,6 +143,7 @@ public sealed class HeaderProtectionTests
     [Fact]
     public void Limits_follow_the_suite()
     {
+        SystemCiphers.Need(CipherSuite.ChaCha20Poly1305Sha256);
         using var aes = PacketKeys.FromSecret(CipherSuite.Aes256GcmSha384, new byte[48]);
         using var chaCha = PacketKeys.FromSecret(CipherSuite.ChaCha20Poly1305Sha256, new byte[32]);
         Assert.Equal((1UL << 23, 1UL << 52), (aes.ConfidentialityLimit, aes.IntegrityLimit));

@@ -96,6 +96,7 @@ public sealed class Rfc9001Tests
     [Fact]
     public void Seals_the_smallest_chacha20_packet()
     {
+        SystemCiphers.Need(CipherSuite.ChaCha20Poly1305Sha256);
         const ulong PacketNumber = 654360564;
         using var keys = PacketKeys.FromSecret(
             CipherSuite.ChaCha20Poly1305Sha256,

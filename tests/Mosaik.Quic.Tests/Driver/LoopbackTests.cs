@@ -165,6 +165,15 @@ public sealed class LoopbackTests
     }
 
     [Fact]
+    public async Task An_endpoint_connects_whether_or_not_its_system_has_the_suite_that_it_prefers()
+    {
+        await using var server = Bind(1);
+        await using var client = QuicEndpoint.Bind(Options(2) with { CipherSuites = [0x1303, 0x1301] });
+        var connection = await client.ConnectAsync(server.LocalEndPoints[0], server.PublicKey, [Alpn]);
+        Assert.Equal(Alpn, connection.Alpn);
+    }
+
+    [Fact]
     public async Task An_address_of_each_family()
     {
         Assert.SkipUnless(System.Net.Sockets.Socket.OSSupportsIPv6, "no IPv6 on this machine");
@@ -195,7 +204,7 @@ public sealed class LoopbackTests
     [Fact]
     public async Task A_connection_leaves_from_the_address_that_the_system_would_choose()
     {
-        Assert.SkipUnless(OperatingSystem.IsLinux(), "127.0.0.2 is an address of Linux hosts alone");
+        Assert.SkipWhen(OperatingSystem.IsMacOS(), "127.0.0.2 is no address of a Mac");
         await using var server = Bind(1);
         await using var client = QuicEndpoint.Bind(Options(2) with
         {

@@ -1,4 +1,5 @@
 using Mosaik.Quic.Crypto;
+using Mosaik.Quic.Tests.Crypto;
 using Mosaik.Quic.Tls;
 
 namespace Mosaik.Quic.Tests.Tls;
@@ -20,6 +21,7 @@ public sealed class TlsHandshakeTests
     [InlineData(CipherSuite.Aes128GcmSha256, NamedGroup.P256, 1)]
     internal void Completes_and_agrees(CipherSuite suite, NamedGroup group, int pieceLength)
     {
+        SystemCiphers.Need(suite);
         using var client = TlsPair.StartClient(TlsPair.ClientSettings with
         {
             Random = new SeededRandom(11),
@@ -56,6 +58,7 @@ public sealed class TlsHandshakeTests
     [InlineData(CipherSuite.ChaCha20Poly1305Sha256, 9)]
     internal void Completes_after_a_hello_retry_request(CipherSuite suite, int pieceLength)
     {
+        SystemCiphers.Need(suite);
         using var client = TlsPair.StartClient(TlsPair.ClientSettings with { Random = new SeededRandom(11), CipherSuites = [suite] });
         using var server = TlsPair.StartServer(TlsPair.ServerSettings with { Random = new SeededRandom(12), Groups = [NamedGroup.P256] });
         Assert.True(client.Deliver(server, pieceLength));
@@ -112,6 +115,7 @@ public sealed class TlsHandshakeTests
     [Fact]
     public void Flights_have_the_sizes_of_the_profile()
     {
+        SystemCiphers.Need(CipherSuite.ChaCha20Poly1305Sha256); // it is among those offered
         using var client = TlsPair.StartClient(TlsPair.ClientSettings with
         {
             Random = new SeededRandom(1),
@@ -132,8 +136,23 @@ public sealed class TlsHandshakeTests
     }
 
     [Fact]
+    public void A_client_that_prefers_chacha20_gets_it_only_where_the_system_has_it()
+    {
+        using var client = TlsPair.StartClient(TlsPair.ClientSettings with
+        {
+            Random = new SeededRandom(1),
+            CipherSuites = [CipherSuite.ChaCha20Poly1305Sha256, CipherSuite.Aes128GcmSha256],
+        });
+        using var server = TlsPair.StartServer(TlsPair.ServerSettings with { Random = new SeededRandom(2) });
+        Run(client, server, int.MaxValue);
+        var isThere = System.Security.Cryptography.ChaCha20Poly1305.IsSupported;
+        Assert.Equal(isThere ? CipherSuite.ChaCha20Poly1305Sha256 : CipherSuite.Aes128GcmSha256, server.Core.CipherSuite);
+    }
+
+    [Fact]
     public void The_clients_order_of_suites_and_the_servers_order_of_protocols_win()
     {
+        SystemCiphers.Need(CipherSuite.ChaCha20Poly1305Sha256);
         using var client = TlsPair.StartClient(TlsPair.ClientSettings with
         {
             Random = new SeededRandom(1),

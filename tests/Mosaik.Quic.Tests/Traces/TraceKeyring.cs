@@ -1,4 +1,5 @@
 using Mosaik.Quic.Crypto;
+using Mosaik.Quic.Tests.Crypto;
 
 namespace Mosaik.Quic.Tests.Traces;
 
@@ -9,6 +10,7 @@ internal sealed class TraceKeyring : IDisposable
 
     internal TraceKeyring(TraceFile trace)
     {
+        SystemCiphers.Need(trace.Suite);
         var (client, server) = InitialKeys.Derive(trace.ConnectionIds.OriginalDestination);
         _keys[("client", "Initial", 0)] = client;
         _keys[("server", "Initial", 0)] = server;

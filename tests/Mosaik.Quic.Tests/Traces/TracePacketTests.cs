@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using Mosaik.Quic.Crypto;
+using Mosaik.Quic.Tests.Crypto;
 
 namespace Mosaik.Quic.Tests.Traces;
 
@@ -39,6 +40,7 @@ public sealed class TracePacketTests
     public void Derives_key_iv_and_header_protection_from_each_secret(string name)
     {
         var trace = TraceFile.Get(name);
+        SystemCiphers.Need(trace.Suite);
         foreach (var (suite, key) in AllKeys(trace))
         {
             Assert.Equal(key.Key, Expand(suite, key.Secret, "quic key"u8, suite.KeyLength));

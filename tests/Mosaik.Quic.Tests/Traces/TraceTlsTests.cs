@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using Mosaik.Quic.Crypto;
+using Mosaik.Quic.Tests.Crypto;
 using Mosaik.Quic.Tests.Tls;
 using Mosaik.Quic.Tls;
 
@@ -170,6 +171,8 @@ public sealed class TraceTlsTests
     {
         var trace = TraceFile.Get(name);
         var fixedInputs = trace.Deterministic!;
+        if (fixedInputs.Role == "client")
+            SystemCiphers.Need(CipherSuite.ChaCha20Poly1305Sha256); // it was offered when they were recorded
         using var identity = Ed25519SigningKey.FromSeed(trace.SideOf(fixedInputs.Role).IdentitySeed);
         var lines = new List<string>();
         using var core = CreateCore(trace, identity, lines.Add);
@@ -203,6 +206,7 @@ public sealed class TraceTlsTests
     public void Our_server_accepts_every_recorded_client_hello(string name)
     {
         var trace = TraceFile.Get(name);
+        SystemCiphers.Need(trace.Suite);
         using var identity = Ed25519SigningKey.FromSeed(trace.Server.IdentitySeed);
         using var core = TlsHandshakeCore.Server(new TlsServerSettings
         {

@@ -34,7 +34,7 @@ internal static class SystemSockets
     public static SystemSocket TakePortable(Socket socket) => new PortableSocket(
         socket,
         OperatingSystem.IsLinux() ? LinuxOption.NoFragments
-        : OperatingSystem.IsWindows() ? WindowsOption.NoFragments
+        : OperatingSystem.IsWindows() ? [.. WindowsOption.NoFragments, WindowsOption.Exclusive]
         : OperatingSystem.IsMacOS() ? AppleOption.NoFragments
         : []);
 }

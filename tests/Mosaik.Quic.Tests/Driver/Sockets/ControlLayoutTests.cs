@@ -43,6 +43,27 @@ public sealed class ControlLayoutTests
         AssertRead(WindowsMessages.Read, [Message(41, 50, [2, 0, 0, 0]), Message(41, 19, [.. Address, 9, 0, 0, 0])], 0, Ecn.Ect0, Address);
     }
 
+    /// <summary>What WSARecvMsg gave under Wine 10: on a socket of IPv4, and for each family on a dual-stack one.</summary>
+    [Theory]
+    [InlineData("0200d6667f0000010000000000000000", "180000000000000000000000130000007f00000201000000", "127.0.0.1:54886", "127.0.0.2")]
+    [InlineData(
+        "1700dc2a0000000000000000000000000000ffff7f00000100000000",
+        "2400000000000000290000001300000000000000000000000000ffff7f0000020100000000000000180000000000000000000000130000007f00000201000000",
+        "127.0.0.1:56362",
+        "127.0.0.2")]
+    [InlineData(
+        "1700b153000000000000000000000000000000000000000100000000",
+        "24000000000000002900000013000000000000000000000000000000000000010100000000000000",
+        "[::1]:45395",
+        "::1")]
+    public void Recorded_messages_of_windows(string name, string control, string sender, string local)
+    {
+        var addresses = new EndPointCache(WindowsMessages.Addresses);
+        Assert.True(addresses.TryGetEndPoint(Convert.FromHexString(name), out var remote));
+        Assert.Equal(IPEndPoint.Parse(sender), remote);
+        Assert.Equal(IPAddress.Parse(local), addresses.GetLocalAddress(WindowsMessages.Read(Convert.FromHexString(control)).LocalAddress));
+    }
+
     [Fact]
     public void Macos_tells_them()
     {

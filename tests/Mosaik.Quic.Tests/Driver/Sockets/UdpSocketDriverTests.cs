@@ -124,27 +124,42 @@ public sealed class UdpSocketDriverTests
 
     [Theory]
     [MemberData(nameof(Informed))]
-    public void Ecn_marks_and_the_local_address_are_seen(SocketKind kind)
+    public void Ecn_marks_are_seen(SocketKind kind)
     {
         using var a = Open(IPAddress.Loopback, kind);
         using var b = Open(IPAddress.Any, kind);
         var received = new Collector();
         b.Start(received);
-        foreach (var ecn in new[] { Ecn.Ect0, Ecn.Ce, Ecn.NotEct })
+        // Not CE, which is for routers: Windows refuses to send it.
+        foreach (var ecn in new[] { Ecn.Ect0, Ecn.Ect1, Ecn.NotEct })
         {
             var remote = new IPEndPoint(IPAddress.Loopback, b.LocalEndPoint.Port);
             Assert.Equal(DatagramSendResult.Sent, a.Send(new OutgoingDatagrams(Bytes(10), 10, remote, ecn)));
         }
         received.WaitFor(3);
-        Assert.Equal([Ecn.Ect0, Ecn.Ce, Ecn.NotEct], received.Datagrams.Select(static d => d.Ecn));
-        Assert.All(received.Datagrams, static d => Assert.Equal(IPAddress.Loopback, d.Local));
+        Assert.Equal([Ecn.Ect0, Ecn.Ect1, Ecn.NotEct], received.Datagrams.Select(static d => d.Ecn));
+    }
+
+    [Theory]
+    [MemberData(nameof(Ways))]
+    public void The_address_that_was_asked_is_seen(string bound, string peer, string asked, SocketKind kind)
+    {
+        Assert.SkipWhen(OperatingSystem.IsMacOS() && asked == "127.0.0.2", "127.0.0.2 is no address of a Mac");
+        Assert.SkipUnless(Socket.OSSupportsIPv6 || !bound.Contains(':'), "no IPv6 on this machine");
+        using var a = Open(IPAddress.Parse(peer), kind);
+        using var b = Open(IPAddress.Parse(bound), kind, dualStack: bound == "::");
+        var received = new Collector();
+        b.Start(received);
+        a.Send(new OutgoingDatagrams(Bytes(10), 10, new IPEndPoint(IPAddress.Parse(asked), b.LocalEndPoint.Port), Ecn.NotEct));
+        received.WaitFor(1);
+        Assert.Equal(IPAddress.Parse(asked), received.Datagrams[0].Local);
     }
 
     [Theory]
     [MemberData(nameof(Ways))]
     public void Answers_leave_from_the_address_that_was_asked(string bound, string peer, string asked, SocketKind kind)
     {
-        Assert.SkipUnless(OperatingSystem.IsLinux(), "127.0.0.2 is an address of Linux hosts alone");
+        Assert.SkipWhen(OperatingSystem.IsMacOS(), "127.0.0.2 is no address of a Mac");
         Assert.SkipUnless(Socket.OSSupportsIPv6 || !bound.Contains(':'), "no IPv6 on this machine");
         using var a = Open(IPAddress.Parse(peer), kind);
         using var b = Open(IPAddress.Parse(bound), kind, dualStack: bound == "::");
@@ -227,10 +242,43 @@ public sealed class UdpSocketDriverTests
         Assert.Empty(received.Datagrams);
     }
 
+    [Theory]
+    [InlineData(SocketKind.Own)]
+    [InlineData(SocketKind.Portable)]
+    public void No_other_socket_gets_the_port(SocketKind kind)
+    {
+        using var first = Open(IPAddress.Loopback, kind);
+        using var second = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
+        second.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
+        Assert.Throws<SocketException>(() => second.Bind(first.LocalEndPoint));
+    }
+
+    [Theory]
+    [InlineData(SocketKind.Own)]
+    [InlineData(SocketKind.Portable)]
+    public void Windows_is_told_that_the_port_is_exclusive(SocketKind kind)
+    {
+        Assert.SkipUnless(OperatingSystem.IsWindows(), "elsewhere it is so unless both sockets agree");
+        using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
+        (kind == SocketKind.Own ? SystemSockets.Take(socket) : SystemSockets.TakePortable(socket)).Prepare();
+        Assert.True(socket.ExclusiveAddressUse);
+    }
+
+    [Fact]
+    public void Whatever_ends_the_receiving_is_told()
+    {
+        var failure = new PlatformNotSupportedException();
+        using var socket = UdpSocketDriver.Open(
+            new IPEndPoint(IPAddress.Loopback, 0), dualStack: false, NullLogger.Instance, take: s => new DeafSocket(s, failure));
+        var received = new Collector();
+        socket.Start(received);
+        Assert.True(SpinWait.SpinUntil(() => received.Failure is not null, Patience));
+        Assert.Same(failure, received.Failure);
+    }
+
     [Fact]
     public void The_thread_waits_while_all_buffers_are_with_the_driver_and_loses_nothing()
     {
-        Assert.SkipUnless(OperatingSystem.IsLinux(), "the receive thread is the Linux path");
         using var a = Open(IPAddress.Loopback, SocketKind.Own);
         using var b = Open(IPAddress.Loopback, SocketKind.Own);
         var held = new Holder();
@@ -259,6 +307,19 @@ public sealed class UdpSocketDriverTests
     }
 
     private sealed record Datagram(byte[] Bytes, IPEndPoint Remote, IPAddress? Local, Ecn Ecn);
+
+    private sealed class DeafSocket(Socket socket, Exception failure) : SystemSocket(socket)
+    {
+        public override void Prepare()
+        {
+        }
+
+        public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool mayWait) => throw failure;
+
+        public override void Address(IPEndPoint remote, IPAddress? source, Ecn ecn) => throw new NotSupportedException();
+
+        public override SocketError Send(ReadOnlySpan<byte> payload) => throw new NotSupportedException();
+    }
 
     private sealed class Collector : IDatagramReceiver
     {

@@ -6,9 +6,16 @@ internal static class WindowsOption
     /// <summary>Neither this host nor a router may cut a datagram (RFC 9000 §14). An IPv6 socket may serve IPv4, too.</summary>
     public static readonly (int Level, int Name, int Value)[] NoFragments = [(LevelIp, DontFragment, 1), (LevelIpv6, DontFragment, 1)];
 
+    /// <summary>Otherwise another program can bind the same port, and take the datagrams.</summary>
+    public static readonly (int Level, int Name, int Value) Exclusive = (LevelSocket, ExclusiveAddressUse, 1);
+
     public const int LevelIp = 0;
     public const int LevelUdp = 17;
     public const int LevelIpv6 = 41;
+    private const int LevelSocket = 0xffff;
+
+    // LevelSocket
+    private const int ExclusiveAddressUse = ~4;
 
     // LevelIp and LevelIpv6
     public const int PacketInfo = 19;
