@@ -54,6 +54,7 @@ command.SetAction(async (given, end) =>
 using var stop = new CancellationTokenSource();
 using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Leave);
 using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Leave);
+using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Leave);
 try
 {
     var settings = new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null };
@@ -74,4 +75,6 @@ void Leave(PosixSignalContext signal)
 {
     signal.Cancel = true;
     stop.Cancel();
+    if (OperatingSystem.IsWindows() && signal.Signal != PosixSignal.SIGINT)
+        Thread.Sleep(TimeSpan.FromSeconds(4)); // Windows ends the process when this returns
 }

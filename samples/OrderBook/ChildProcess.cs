@@ -13,8 +13,10 @@ internal static class ChildProcess
     public static async Task RunAsync(
         string name, Exchange exchange, Action<string> say, CancellationToken allAreDone, CancellationToken cancellation)
     {
-        var start = new ProcessStartInfo("dotnet") { RedirectStandardInput = true, RedirectStandardOutput = true };
-        start.ArgumentList.Add(typeof(ChildProcess).Assembly.Location);
+        var program = Environment.ProcessPath ?? "dotnet";
+        var start = new ProcessStartInfo(program) { RedirectStandardInput = true, RedirectStandardOutput = true };
+        if (Path.GetFileNameWithoutExtension(program) == "dotnet")
+            start.ArgumentList.Add(typeof(ChildProcess).Assembly.Location);
         start.ArgumentList.Add("node");
         start.ArgumentList.Add(name);
         start.ArgumentList.Add(exchange.Network);

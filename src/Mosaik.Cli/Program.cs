@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.CommandLine.Help;
-using System.Runtime.InteropServices;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Commands;
+using Mosaik.Cli.Consoles;
 using Mosaik.Cli.Groups;
 using Mosaik.Primitives;
 using Mosaik.Quic;
@@ -62,6 +62,7 @@ internal static class Program
 
     private static async Task<int> Main(string[] args)
     {
+        SystemConsole.Own.Prepare();
         StandardOutput.Install();
         StandardError.Install();
         if (Inheritance.FirstDamaged(args) is { } word)
@@ -71,17 +72,13 @@ internal static class Program
             return ExitCode.Usage;
         }
 
-        // Ctrl+C, SIGTERM and a terminal that is closed ask for a graceful leave; the parser's own handling exits with 130.
-        using var stop = new CancellationTokenSource();
-        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Leave);
-        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Leave);
-        using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Leave);
-        return await RunAsync(args, Inheritance.Variables(), Console.Out, Console.Error, stop.Token);
-
-        void Leave(PosixSignalContext signal)
+        try
         {
-            signal.Cancel = true;
-            stop.Cancel();
+            return await RunAsync(args, Inheritance.Variables(), Console.Out, Console.Error, StopSignals.Listen());
+        }
+        finally
+        {
+            SystemConsole.Own.Restore();
         }
     }
 

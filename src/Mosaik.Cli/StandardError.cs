@@ -1,3 +1,5 @@
+using Mosaik.Cli.Consoles;
+
 namespace Mosaik.Cli;
 
 /// <summary>
@@ -29,7 +31,7 @@ internal sealed class StandardError(Stream stream) : Stream
         {
             Console.SetError(Inheritance.IsClosed(DescriptorOfErrors)
                 ? TextWriter.Null
-                : new StreamWriter(new StandardError(Console.OpenStandardError()), Console.Error.Encoding) { AutoFlush = true });
+                : new StreamWriter(new StandardError(Console.OpenStandardError()), SystemConsole.Own.ErrorEncoding) { AutoFlush = true });
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

@@ -1,5 +1,5 @@
 using System.Text;
-using Microsoft.Win32.SafeHandles;
+using Mosaik.Cli.Consoles;
 
 namespace Mosaik.Cli;
 
@@ -10,8 +10,6 @@ namespace Mosaik.Cli;
 internal static class StandardOutput
 {
     private const int DescriptorOfOutput = 1;
-    private const int BrokenPipe = 32; // EPIPE
-    private const int TerminalGone = 5; // EIO, where no file is involved
 
     /// <summary>The stream, unbuffered.</summary>
     /// <remarks>One that is closed fails when it is written to: commands that have no results do not need it.</remarks>
@@ -19,7 +17,7 @@ internal static class StandardOutput
     {
         try
         {
-            return Inheritance.IsClosed(DescriptorOfOutput) ? new Closed() : OpenPipe() ?? Console.OpenStandardOutput();
+            return Inheritance.IsClosed(DescriptorOfOutput) ? new Closed() : OpenPipe() ?? SystemConsole.Own.OpenOutput();
         }
         catch (Exception error) when (error is UnauthorizedAccessException or IOException)
         {
@@ -29,17 +27,16 @@ internal static class StandardOutput
 
     /// <summary>
     /// Has <see cref="Console"/> write to that stream if it is no terminal, and in UTF-8: the encoding of a terminal can be another one.
+    /// Lines end with a line feed alone, so that results are the same bytes on every system.
     /// </summary>
     public static void Install()
     {
         if (Console.IsOutputRedirected)
-            Console.SetOut(new StreamWriter(Open(), new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true });
+            Console.SetOut(new StreamWriter(Open(), new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true, NewLine = "\n" });
     }
 
     /// <summary>Whether a write failed because nobody reads any more.</summary>
-    public static bool HasNoReader(Exception error) =>
-        error is IOException { HResult: BrokenPipe }
-        || (error is IOException { HResult: TerminalGone } && !Console.IsOutputRedirected && !Console.IsInputRedirected);
+    public static bool HasNoReader(Exception error) => error is IOException failure && SystemConsole.Own.HasNoReader(failure);
 
     /// <summary>
     /// Null for what has no reader that can go. A file is among them: it may be shared with other programs, and a
@@ -47,9 +44,9 @@ internal static class StandardOutput
     /// </summary>
     private static FileStream? OpenPipe()
     {
-        if (OperatingSystem.IsWindows() || !Console.IsOutputRedirected)
+        if (!Console.IsOutputRedirected || SystemConsole.Own.OutputHandle() is not { IsInvalid: false } handle)
             return null;
-        var stream = new FileStream(new SafeFileHandle(DescriptorOfOutput, ownsHandle: false), FileAccess.Write, bufferSize: 0);
+        var stream = new FileStream(handle, FileAccess.Write, bufferSize: 0);
         return stream.CanSeek ? null : stream;
     }
 

@@ -19,7 +19,10 @@ public sealed partial class SystemTests
         ["src/Mosaik/Networking/Transport/LocalInterfaces.cs"] = "tells bridges from other interfaces, where a folder says so",
         ["src/Mosaik/Storage/Driver/SystemFiles.cs"] = "chooses how files are flushed, renamed and locked",
         ["src/Mosaik.Relay/Driver/RelayCertificate.cs"] = "stores a key where the system serves no other",
-        ["src/Mosaik.Cli/StandardOutput.cs"] = "writes to a console or a pipe",
+        ["src/Mosaik.Relay/Driver/RelayServerCheck.cs"] = "says why a port is denied",
+        ["src/Mosaik.Quic/Driver/Timers/FineTimers.cs"] = "chooses how fine timers are asked for",
+        ["src/Mosaik.Cli/Consoles/SystemConsole.cs"] = "chooses how the standard streams and signals are used",
+        ["src/Mosaik.Templates/templates/mosaik-node/Program.cs"] = "waits where the system would not",
     };
 
     [Fact]

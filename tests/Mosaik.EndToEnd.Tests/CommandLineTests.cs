@@ -103,7 +103,6 @@ public sealed class CommandLineTests
     [Fact]
     public async Task A_bootstrap_node_takes_every_option_from_the_environment_and_the_command_line_is_stronger()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "sends SIGINT");
         var peer = new string('0', 63) + "1";
         var id = await ToolCall.RunAsync("id", "--secret", "first");
         Assert.Equal(0, id.ExitCode);

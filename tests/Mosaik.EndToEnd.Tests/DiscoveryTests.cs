@@ -19,7 +19,6 @@ public sealed class DiscoveryTests
     [Fact]
     public async Task Twelve_processes_find_each_other_and_notice_who_goes_and_who_comes_back()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "sends SIGINT");
         var bootstrap = Bootstrap("127.0.0.1:0");
         var nodes = new List<ToolProcess>();
         var gone = new List<ToolProcess>();

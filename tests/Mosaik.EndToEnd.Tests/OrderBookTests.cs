@@ -13,7 +13,7 @@ public sealed class OrderBookTests
 
         // The streams of the two traders are not ordered among each other: whichever order was there first gives the price.
         string[] fills = ["Fill(bid=4, ask=1, ETH/USDC@300000, qty=10)", "Fill(bid=4, ask=1, ETH/USDC@300500, qty=10)"];
-        var lines = sample.Output.Split('\n');
+        var lines = sample.Output.Split(Environment.NewLine);
         var fill = Assert.Single(fills, f => lines.Contains($"matcher 0:   {f}"));
         Assert.Contains("matcher 0: 1 fills produced:", lines);
         Assert.Contains("matcher 0:   bids: 5 at 300500, 8 at 299000", lines);

@@ -159,7 +159,6 @@ public sealed class PubSubTests
     [Fact]
     public async Task Interrupted_nodes_leave_in_good_order()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "sends SIGINT");
         await using var subscriber = ToolProcess.Mosaik("sub", "--network", "e2e-int", "--stream", "lines");
         await using var publisher = ToolProcess.Mosaik(
             "pub", "--network", "e2e-int", "--stream", "lines", "--peer", await subscriber.AddressAsync());
@@ -173,7 +172,6 @@ public sealed class PubSubTests
     [Fact]
     public async Task A_publisher_that_waits_for_input_can_be_interrupted()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "sends SIGINT");
         await using var subscriber = ToolProcess.Mosaik("sub", "--network", "e2e-stdin", "--stream", "lines");
         await using var publisher = ToolProcess.Mosaik(
             "pub", "--network", "e2e-stdin", "--stream", "lines", "--peer", await subscriber.AddressAsync());
@@ -186,7 +184,6 @@ public sealed class PubSubTests
     [Fact]
     public async Task A_subscriber_whose_output_nobody_reads_can_be_interrupted()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "sends SIGINT");
         await using var subscriber = ToolProcess.MosaikUnread("sub", "--network", "e2e-unread", "--stream", "lines");
         await using var publisher = ToolProcess.Mosaik(
             "pub", "--network", "e2e-unread", "--stream", "lines", "--peer", await subscriber.AddressAsync());

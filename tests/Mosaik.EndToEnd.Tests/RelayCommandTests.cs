@@ -53,7 +53,6 @@ public sealed class RelayCommandTests
     [Fact]
     public async Task A_relay_prints_its_address_and_leaves_in_good_order()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "sends SIGINT");
         await using var relay = ToolProcess.Mosaik(
             new Dictionary<string, string> { ["MOSAIK_RELAY_TOKEN"] = "secret" }, "relay", "--listen", "127.0.0.1:0", "--no-stun");
         await relay.ErrorsContainAsync("Open to: nodes with the token");

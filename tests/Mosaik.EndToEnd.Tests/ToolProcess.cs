@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
+using System.Text;
 
 namespace Mosaik.EndToEnd.Tests;
 
@@ -21,6 +22,7 @@ internal sealed class ToolProcess : IAsyncDisposable
     private const int SignalTerminate = 15;
 
     private static readonly TimeSpan Deadline = BusyMachine.Patience;
+    private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false);
 
     private readonly Process _process;
     private readonly ConcurrentQueue<string> _errors = new();
@@ -40,6 +42,7 @@ internal sealed class ToolProcess : IAsyncDisposable
         var published = assembly == Tool ? Environment.GetEnvironmentVariable(PublishedTool) : null;
         string[] command = published is not null
             ? [published, .. arguments]
+            : OperatingSystem.IsWindows() ? [Path.ChangeExtension(PathOf(assembly), ".exe"), .. arguments]
             : ["dotnet", PathOf(assembly), .. arguments];
         if (reader is not null)
             command = ["sh", "-c", $"{{ \"$@\"; echo exit code $? >&2; }} | {reader}", "sh", .. command];
@@ -48,6 +51,8 @@ internal sealed class ToolProcess : IAsyncDisposable
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
+            StandardInputEncoding = Utf8,
+            StandardErrorEncoding = Utf8,
         };
         foreach (var (name, value) in environment ?? new Dictionary<string, string>())
             start.Environment[name] = value;
@@ -73,7 +78,7 @@ internal sealed class ToolProcess : IAsyncDisposable
     public string Errors => string.Join('\n', _errors);
 
     /// <summary>The first bytes of stdout, as text.</summary>
-    public string Output => System.Text.Encoding.UTF8.GetString(_head.ToArray());
+    public string Output => Utf8.GetString(_head.ToArray());
 
     /// <summary>SHA-256 of all of stdout; call after <see cref="ExitAsync"/>.</summary>
     public string Sha256 => Convert.ToHexStringLower(_hash.GetHashAndReset());
@@ -103,6 +108,22 @@ internal sealed class ToolProcess : IAsyncDisposable
 
     /// <summary>Completes when a <see cref="MosaikUnread"/> has begun to write.</summary>
     public Task FirstByteAsync() => Within(_stdout, "its output");
+
+    /// <summary>What a <see cref="MosaikUnread"/> writes behind its first byte, up to and with some text.</summary>
+    public async Task<byte[]> ReadUpToAsync(string end)
+    {
+        var (read, next) = (new List<byte>(), new byte[1]);
+        while (!CollectionsMarshal.AsSpan(read).EndsWith(Utf8.GetBytes(end)))
+        {
+            await Within(_process.StandardOutput.BaseStream.ReadExactlyAsync(next).AsTask(), $"'{end}' on stdout");
+            read.Add(next[0]);
+        }
+
+        return [.. read];
+    }
+
+    /// <summary>The reader of a <see cref="MosaikUnread"/> goes.</summary>
+    public void CloseOutput() => _process.StandardOutput.Close();
 
     /// <summary>Completes when so many lines were written to stdout.</summary>
     public Task LinesAsync(long count)
@@ -178,14 +199,24 @@ internal sealed class ToolProcess : IAsyncDisposable
 
     /// <summary>
     /// SIGINT, as Ctrl+C sends it; SIGTERM where this process, and hence its children, were started with SIGINT ignored,
-    /// as shells do with jobs in the background.
+    /// as shells do with jobs in the background. Ctrl+Break on Windows.
     /// </summary>
     public void Interrupt()
     {
         if (OperatingSystem.IsWindows())
-            throw new PlatformNotSupportedException();
-        if (SendSignal(_process.Id, IsInterruptIgnored() ? SignalTerminate : SignalInterrupt) != 0)
+            Raise(ConsoleEvent.ControlBreak);
+        else if (SendSignal(_process.Id, IsInterruptIgnored() ? SignalTerminate : SignalInterrupt) != 0)
             throw new InvalidOperationException($"kill failed: {Marshal.GetLastPInvokeError()}");
+    }
+
+    /// <summary>Windows: an event of the console. After all but a key the process is ended as soon as its handlers return.</summary>
+    public void Raise(ConsoleEvent what)
+    {
+        using var handlers = ConsoleEvents.Raise(_process, what);
+        if (what == ConsoleEvent.ControlBreak)
+            return;
+        Assert.True(handlers.WaitOne(Deadline), $"the process does not end after {what}");
+        _process.Kill();
     }
 
     public async ValueTask DisposeAsync()

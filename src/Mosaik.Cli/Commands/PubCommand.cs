@@ -2,10 +2,10 @@ using System.Buffers;
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
-using System.IO.Pipelines;
 using System.Text;
 using System.Text.Unicode;
 using System.Threading.Channels;
+using Mosaik.Cli.Consoles;
 using Mosaik.Streams;
 
 namespace Mosaik.Cli.Commands;
@@ -150,7 +150,7 @@ internal static class PubCommand
     private static async IAsyncEnumerable<byte[]> ReadLinesAsync(
         [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellation)
     {
-        var input = PipeReader.Create(Console.OpenStandardInput(), new StreamPipeReaderOptions(bufferSize: 64 * 1024));
+        var input = SystemConsole.Own.OpenInput();
         while (true)
         {
             // A read of a terminal or pipe cannot be cancelled; Ctrl+C leaves it behind, and it ends with the process.
@@ -172,6 +172,8 @@ internal static class PubCommand
         if (buffer.PositionOf((byte)'\n') is { } end)
         {
             line = buffer.Slice(0, end).ToArray();
+            if (SystemConsole.Own.EndsLinesWithReturn && line is [.., (byte)'\r'])
+                line = line[..^1];
             buffer = buffer.Slice(buffer.GetPosition(1, end));
             return true;
         }

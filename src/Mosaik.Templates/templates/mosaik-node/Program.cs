@@ -8,10 +8,11 @@ using Mosaik;
 using Mosaik.Primitives;
 using PolyType;
 
-// Ctrl+C, and SIGTERM of a service manager: the node says goodbye before the program ends.
+// Ctrl+C, SIGTERM of a service manager, a window that is closed: the node says goodbye before the program ends.
 using var stop = new CancellationTokenSource();
 using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Leave);
 using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Leave);
+using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Leave);
 
 var (data, members) = args is ["--data", var directory, .. var rest] ? (directory, rest) : (null, args);
 await using var network = await Network.StartAsync("MosaikNode1", new NetworkOptions { DataDirectory = data });
@@ -36,6 +37,8 @@ void Leave(PosixSignalContext signal)
 {
     signal.Cancel = true;
     stop.Cancel();
+    if (OperatingSystem.IsWindows() && signal.Signal != PosixSignal.SIGINT)
+        Thread.Sleep(TimeSpan.FromSeconds(4)); // Windows ends the process when this returns
 }
 
 [GenerateShape]

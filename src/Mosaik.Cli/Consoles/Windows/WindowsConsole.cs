@@ -1,0 +1,102 @@
+using System.IO.Pipelines;
+using System.Runtime.InteropServices;
+using System.Text;
+using Microsoft.Win32.SafeHandles;
+
+namespace Mosaik.Cli.Consoles.Windows;
+
+/// <summary>The console of Windows.</summary>
+/// <remarks>
+/// Text goes to and comes from a console as UTF-16. Its code page, which may lack most characters, then plays no part, and is not changed
+/// for the other programs that share it. Files and pipes get UTF-8.
+/// </remarks>
+internal sealed partial class WindowsConsole : SystemConsole
+{
+    private const int StandardOutput = -11;
+    private const uint ProcessesEscapes = 0x1 | 0x4; // ENABLE_PROCESSED_OUTPUT, ENABLE_VIRTUAL_TERMINAL_PROCESSING
+    private const int BrokenPipe = unchecked((int)0x8007006D);
+    private const int PipeIsClosing = unchecked((int)0x800700E8);
+    private const int PipeIsNotConnected = unchecked((int)0x800700E9);
+    private const char ControlZ = '\u001a';
+
+    private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false);
+    private static readonly UnicodeEncoding Utf16 = new(bigEndian: false, byteOrderMark: false);
+
+    private uint? _foundMode;
+
+    /// <summary>Ctrl+Break comes as SIGQUIT, a window that is closed as SIGHUP, a shutdown as SIGTERM.</summary>
+    public override IReadOnlyList<PosixSignal> StopSignals => [.. base.StopSignals, PosixSignal.SIGQUIT];
+
+    public override bool EndsLinesWithReturn => true;
+
+    public override Encoding ErrorEncoding => Console.IsErrorRedirected ? Utf8 : Utf16;
+
+    public override void Prepare()
+    {
+        Console.OutputEncoding = Utf16;
+        if (!Console.IsInputRedirected)
+            Console.InputEncoding = Utf16;
+    }
+
+    public override void Restore()
+    {
+        if (_foundMode is { } mode)
+            SetConsoleMode(GetStdHandle(StandardOutput), mode); // fails if the window has gone
+    }
+
+    public override bool TryUseEscapes()
+    {
+        var output = GetStdHandle(StandardOutput);
+        if (!GetConsoleMode(output, out var mode))
+            return false;
+        if ((mode & ProcessesEscapes) == ProcessesEscapes)
+            return true;
+        _foundMode = mode;
+        return SetConsoleMode(output, mode | ProcessesEscapes);
+    }
+
+    public override bool EndsAfterHandler(PosixSignal signal) => signal is PosixSignal.SIGHUP or PosixSignal.SIGTERM;
+
+    public override PipeReader OpenInput()
+    {
+        if (Console.IsInputRedirected)
+            return base.OpenInput();
+        var typed = new Pipe();
+        new Thread(() => CopyTyped(typed.Writer)) { IsBackground = true, Name = "typed lines" }.Start();
+        return typed.Reader;
+    }
+
+    public override Stream OpenOutput() =>
+        Console.IsOutputRedirected ? base.OpenOutput() : Encoding.CreateTranscodingStream(base.OpenOutput(), Utf16, Utf8);
+
+    public override SafeFileHandle OutputHandle() => new(GetStdHandle(StandardOutput), ownsHandle: false);
+
+    public override bool HasNoReader(IOException error) => error.HResult is BrokenPipe or PipeIsClosing or PipeIsNotConnected;
+
+    /// <summary>Up to a line that begins with Ctrl+Z. The system takes that for the end only where it is asked for bytes.</summary>
+    private static void CopyTyped(PipeWriter target)
+    {
+        try
+        {
+            using var bytes = target.AsStream(leaveOpen: true);
+            while (Console.ReadLine() is { } line && !line.StartsWith(ControlZ))
+                bytes.Write(Utf8.GetBytes(line + "\r\n"));
+            target.Complete();
+        }
+        catch (IOException error)
+        {
+            target.Complete(error);
+        }
+    }
+
+    [LibraryImport("kernel32")]
+    private static partial nint GetStdHandle(int which);
+
+    [LibraryImport("kernel32")]
+    [return: MarshalAs(UnmanagedType.Bool)]
+    private static partial bool GetConsoleMode(nint console, out uint mode);
+
+    [LibraryImport("kernel32")]
+    [return: MarshalAs(UnmanagedType.Bool)]
+    private static partial bool SetConsoleMode(nint console, uint mode);
+}

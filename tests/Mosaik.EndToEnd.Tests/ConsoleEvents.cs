@@ -1,0 +1,34 @@
+using System.ComponentModel;
+using System.Diagnostics;
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace Mosaik.EndToEnd.Tests;
+
+/// <summary>What Windows tells the programs of a console.</summary>
+public enum ConsoleEvent
+{
+    ControlBreak = 1,
+    WindowClosed = 2,
+    Shutdown = 6,
+}
+
+/// <summary>
+/// Tells one child process of such an event. Windows has a call only for keys, and only for all programs of a console: so this does what
+/// the system does, and starts a thread in the process that runs its handlers.
+/// </summary>
+internal static class ConsoleEvents
+{
+    /// <summary>Returns the thread, which is signalled when the handlers have returned or the process has ended.</summary>
+    public static WaitHandle Raise(Process child, ConsoleEvent what)
+    {
+        // The libraries of the system have the same address in all processes.
+        var routine = NativeLibrary.GetExport(NativeLibrary.Load("kernelbase.dll"), "CtrlRoutine");
+        var thread = CreateRemoteThread(child.SafeHandle, 0, 0, routine, (nint)what, 0, 0);
+        return thread.IsInvalid ? throw new Win32Exception() : new ManualResetEvent(false) { SafeWaitHandle = thread };
+    }
+
+    [DllImport("kernel32", SetLastError = true)]
+    private static extern SafeWaitHandle CreateRemoteThread(
+        SafeProcessHandle process, nint attributes, nuint stackSize, nint routine, nint argument, uint flags, nint id);
+}
