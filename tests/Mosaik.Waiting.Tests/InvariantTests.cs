@@ -2,6 +2,7 @@ namespace Mosaik.Waiting.Tests;
 
 public sealed class InvariantTests
 {
+#if CHECKED
     [Fact]
     public void A_broken_invariant_names_its_rule()
     {
@@ -11,6 +12,15 @@ public sealed class InvariantTests
 
         Assert.Contains("committed <= last", thrown.Message, StringComparison.Ordinal);
     }
+#else
+    [Fact]
+    public void A_release_does_not_even_ask()
+    {
+        var asked = 0;
+        Invariant.Holds(++asked < 0);
+        Assert.Equal(0, asked);
+    }
+#endif
 
     [Fact]
     public void One_that_holds_says_nothing() => Invariant.Holds(2 + 2 == 4);
