@@ -13,7 +13,7 @@ public sealed class CompletionTests
     {
         Assert.SkipWhen(!File.Exists("/bin/bash"), "uses bash");
         var script = $$"""
-            mosaik() { dotnet '{{Path.Combine(AppContext.BaseDirectory, "Mosaik.Cli.dll")}}' "$@"; }
+            mosaik() { dotnet '{{Programs.Tool}}' "$@"; }
             source <(mosaik completion bash)
             COMP_LINE='{{line}}' COMP_POINT={{line.Length}} COMP_WORDS=({{line}}) COMP_CWORD={{line.Count(' ')}}
             _mosaik

@@ -15,7 +15,7 @@ internal sealed partial class GroupProcess : IAsyncDisposable
         var start = new ProcessStartInfo("dotnet") { RedirectStandardInput = true, RedirectStandardOutput = true };
         start.Environment["DOTNET_TieredPGO"] = "0"; // lives for seconds: most of its time is compiling
         start.Environment["MEMBER_DATA"] = data;
-        start.ArgumentList.Add(Path.Combine(AppContext.BaseDirectory, "Mosaik.EndToEnd.Member.dll"));
+        start.ArgumentList.Add(Programs.PathOf("Mosaik.EndToEnd.Member"));
         foreach (var argument in arguments)
             start.ArgumentList.Add(argument);
         _process = Process.Start(start) ?? throw new InvalidOperationException("cannot start a member");

@@ -59,7 +59,7 @@ public sealed class ScriptTests
     public async Task What_is_wrong_with_its_start_is_told_in_one_line(string command, int exitCode, string line)
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "needs /dev/full and /proc");
-        var tool = Path.Combine(AppContext.BaseDirectory, "Mosaik.Cli.dll");
+        var tool = Programs.Tool;
         using var process = Process.Start(new ProcessStartInfo("sh", ["-c", $"dotnet \"$0\" {command}", tool]) { RedirectStandardError = true })!; // sh exists
         var errors = await process.StandardError.ReadToEndAsync().WaitAsync(BusyMachine.Patience);
         await process.WaitForExitAsync();

@@ -42,8 +42,8 @@ internal sealed class ToolProcess : IAsyncDisposable
         var published = assembly == Tool ? Environment.GetEnvironmentVariable(PublishedTool) : null;
         string[] command = published is not null
             ? [published, .. arguments]
-            : OperatingSystem.IsWindows() ? [Path.ChangeExtension(PathOf(assembly), ".exe"), .. arguments]
-            : ["dotnet", PathOf(assembly), .. arguments];
+            : OperatingSystem.IsWindows() ? [Path.ChangeExtension(Programs.PathOf(assembly), ".exe"), .. arguments]
+            : ["dotnet", Programs.PathOf(assembly), .. arguments];
         if (reader is not null)
             command = ["sh", "-c", $"{{ \"$@\"; echo exit code $? >&2; }} | {reader}", "sh", .. command];
         var start = new ProcessStartInfo(command[0], command[1..])
@@ -59,16 +59,6 @@ internal sealed class ToolProcess : IAsyncDisposable
         _process = Process.Start(start) ?? throw new InvalidOperationException($"cannot start {assembly}");
         _stdout = isRead ? ReadOutputAsync() : _process.StandardOutput.BaseStream.ReadAsync(new byte[1]).AsTask();
         _stderr = ReadErrorsAsync();
-    }
-
-    /// <summary>Beside the tests, or in the folder of its own project next to theirs.</summary>
-    private static string PathOf(string assembly)
-    {
-        var folder = AppContext.BaseDirectory.TrimEnd(Path.DirectorySeparatorChar);
-        var beside = Path.Combine(folder, assembly + ".dll");
-        return File.Exists(beside)
-            ? beside
-            : Path.GetFullPath(Path.Combine(folder, "..", "..", assembly, Path.GetFileName(folder), assembly + ".dll"));
     }
 
     /// <summary>Lines written to stdout so far.</summary>

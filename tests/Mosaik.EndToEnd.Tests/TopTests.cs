@@ -60,7 +60,7 @@ public sealed class TopTests
             "map", "watch", "prices", "--member", "--network", network, "--listen", "127.0.0.1:0", "--peer", address);
         await member.AddressAsync();
         await using var terminal = await Terminal.OpenAsync(
-            width, "dotnet", Path.Combine(AppContext.BaseDirectory, "Mosaik.Cli.dll"), "top", "--network", network, "--listen", "127.0.0.1:0", "--peer", address);
+            width, "dotnet", Programs.Tool, "top", "--network", network, "--listen", "127.0.0.1:0", "--peer", address);
         await terminal.ShowsAsync("Map<String", "COLLECTIONS", " 0");
         await using var write = ToolProcess.Mosaik(
             "map", "set", "prices", "ETH", "1", "--network", network, "--listen", "127.0.0.1:0", "--peer", address, "--wait", "300s");
@@ -83,7 +83,7 @@ public sealed class TopTests
         // The system tells the shell alone, and that its jobs; a wait that the signal ends is begun again.
         var script = $"{run} & job=$!; trap \"kill -HUP $job\" HUP; "
             + $"until wait $job; code=$?; [ $code -ne 129 ]; do :; done; echo code $code > {code}";
-        var tool = Path.Combine(AppContext.BaseDirectory, "Mosaik.Cli.dll");
+        var tool = Programs.Tool;
         await using (var terminal = await Terminal.OpenAsync(80, "sh", "-c", script, tool))
             await terminal.ShowsAsync(command == "top" ? "network" : "@127.0.0.1:");
         var began = Stopwatch.GetTimestamp();
@@ -103,7 +103,7 @@ public sealed class TopTests
     {
         await using var node = await StartAsync();
         var script = $"TERM=dumb dotnet \"$0\" {command} --wait 300s -n '{Places}' -l 127.0.0.1:0 -p {node.Local.Address}; echo ended with $?; read line";
-        await using var terminal = await Terminal.OpenAsync(120, "sh", "-c", script, Path.Combine(AppContext.BaseDirectory, "Mosaik.Cli.dll"));
+        await using var terminal = await Terminal.OpenAsync(120, "sh", "-c", script, Programs.Tool);
         await terminal.ShowsAsync(text, node.Local.Id.ToString("S"));
     }
 
@@ -116,7 +116,7 @@ public sealed class TopTests
         await using var terminal = await Terminal.OpenAsync(
             120, 6,
             [
-                "dotnet", Path.Combine(AppContext.BaseDirectory, "Mosaik.Cli.dll"), "peers", "--watch", "--network", Places,
+                "dotnet", Programs.Tool, "peers", "--watch", "--network", Places,
                 "--listen", "127.0.0.1:0", "--peer", first.Local.Address.ToString(),
             ]);
         await terminal.ShowsAsync("3 peers of", "(2 shown)", "ADDRESS");

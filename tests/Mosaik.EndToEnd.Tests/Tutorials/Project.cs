@@ -58,7 +58,7 @@ internal sealed class Project(string folder, bool isWeb)
         var problems = compilation.Emit(program).Diagnostics.Where(static d => d.Severity >= DiagnosticSeverity.Warning).ToArray();
         Assert.True(problems.Length == 0, string.Join<Diagnostic>('\n', problems));
         foreach (var library in own)
-            File.Copy(library, Path.Combine(output, Path.GetFileName(library)));
+            File.Copy(Path.Combine(Programs.Folder, Path.GetFileName(library)), Path.Combine(output, Path.GetFileName(library)));
         File.WriteAllText(
             Path.Combine(output, "program.runtimeconfig.json"),
             $$"""{ "runtimeOptions": { "framework": { "name": "Microsoft.{{(isWeb ? "AspNetCore" : "NETCore")}}.App", "version": "{{Environment.Version.Major}}.0.0" } } }""");

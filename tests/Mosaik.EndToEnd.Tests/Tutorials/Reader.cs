@@ -135,7 +135,7 @@ internal sealed partial class Reader : IAsyncDisposable
         }
     }
 
-    private static string[] Tool(string[] arguments) => ["dotnet", Path.Combine(AppContext.BaseDirectory, "Mosaik.Cli.dll"), .. arguments];
+    private static string[] Tool(string[] arguments) => ["dotnet", Programs.Tool, .. arguments];
 
     private Terminal Start(string[] command, Dictionary<string, string>? environment = null)
     {
