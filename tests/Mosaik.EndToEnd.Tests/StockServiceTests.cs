@@ -8,6 +8,16 @@ public sealed class StockServiceTests
     private const int Apples = 90;
 
     [Fact]
+    public async Task A_replica_that_is_told_to_end_while_its_node_starts_does_not_crash()
+    {
+        await using var replica = ToolProcess.Sample(
+            "StockService", "1", "--HttpPort", $"{FreePorts.Tcp(3)}", "--UdpPort", $"{FreePorts.Udp(3)}", "--Logging:LogLevel:Mosaik=Information");
+        await replica.OutputAsync(static text => text.Contains("Listening on", StringComparison.Ordinal), "the port of its node");
+        replica.Interrupt();
+        Assert.Equal(0, await replica.ExitAsync());
+    }
+
+    [Fact]
     public async Task What_is_sold_was_there_although_a_replica_is_killed()
     {
         await using var shop = new Shop();

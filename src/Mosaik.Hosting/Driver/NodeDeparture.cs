@@ -22,7 +22,14 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     /// <inheritdoc/>
     public Task StartingAsync(CancellationToken cancellationToken)
     {
-        _onStopping = provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping.Register(WatchTime) ?? default;
+        if (provider.GetService<IHostApplicationLifetime>() is not { } lifetime)
+            return Task.CompletedTask;
+        _onStopping = lifetime.ApplicationStopping.Register(() =>
+        {
+            if (!lifetime.ApplicationStarted.IsCancellationRequested)
+                AbandonedStart.Excuse(cancellationToken);
+            WatchTime();
+        });
         return Task.CompletedTask;
     }
 
