@@ -11,4 +11,10 @@ internal static class ExitCode
 
     /// <summary>The command line is wrong; one line on stderr says how.</summary>
     public const int Usage = 2;
+
+    /// <summary>Of <c>status</c>: the network works, but something is wrong.</summary>
+    public const int Impaired = 3;
+
+    /// <summary>Of <c>status</c>: something in the network does not do its work.</summary>
+    public const int Broken = 4;
 }

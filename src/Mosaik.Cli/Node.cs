@@ -56,6 +56,8 @@ internal sealed class Node
             using var logging = Cli.Logging.Create(settings.LogLevel, settings.Quieter);
             var options = new NetworkOptions
             {
+                Name = settings.Name,
+                DefaultName = $"{FirstWordOf(parsed.CommandResult.Command)}@{Environment.MachineName}",
                 SecretKey = settings.Secret is { } secret ? SecretKey.FromText(secret) : null,
                 DataDirectory = settings.DataDirectory,
                 BindAddresses = settings.Listen,
@@ -91,6 +93,9 @@ internal sealed class Node
             throw new ToolException(cause.Message);
         }
     }
+
+    private static string FirstWordOf(Command command) =>
+        command.Parents.OfType<Command>().FirstOrDefault() is { } parent and not RootCommand ? FirstWordOf(parent) : command.Name;
 
     private async Task TellAddressAsync(CancellationToken end)
     {

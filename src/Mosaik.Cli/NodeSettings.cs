@@ -14,6 +14,9 @@ internal sealed record NodeSettings
     /// <summary>The network.</summary>
     public required NetworkId Network { get; init; }
 
+    /// <summary>What it is called; null = as the command and the host.</summary>
+    public string? Name { get; init; }
+
     /// <summary>The identity as text; null = a new key.</summary>
     public string? Secret { get; init; }
 
@@ -66,6 +69,7 @@ internal sealed record NodeSettings
     public static NodeSettings Of(ParseResult parsed) => new()
     {
         Network = NetworkId.From(parsed.GetRequiredValue(NodeOptions.Network)),
+        Name = parsed.GetValue(NodeOptions.Name),
         Secret = NodeOptions.Secret.ValueOf(parsed),
         DataDirectory = parsed.GetValue(NodeOptions.Data),
         Listen = parsed.GetValue(NodeOptions.Listen) ?? [],

@@ -1,74 +1,95 @@
 using System.Globalization;
+using Mosaik.Cli.Watching;
 using Mosaik.Discovery;
 using Mosaik.Hosting.Settings;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>Peers as people read them: one line each, columns as wide as needed.</summary>
-internal static class PeerTable
+/// <summary>Peers as people and scripts read them: what their entries say, and what asking them has shown.</summary>
+/// <param name="local">Knows the paths.</param>
+/// <param name="picture">Knows the names, and who answers.</param>
+internal sealed class PeerTable(LocalNode local, Picture picture)
 {
-    private static readonly string[] Head = ["ID", "TAGS", "STREAMS", "GROUPS", "RTT", "AGE", "ADDRESS", "PATH"];
-
-    public static string Of(IEnumerable<PeerInfo> peers, LocalNode local, DateTimeOffset now)
-    {
-        string[][] rows =
-        [
-            Head,
-            .. peers.Select(peer => (string[])
-            [
-                peer.Id.ToString("S"),
-                Ids(peer.Tags.Select(static t => t.ToString("S"))),
-                Ids(peer.Streams.Select(static s => s.ToString("S"))),
-                Ids(peer.Groups.Select(static g => g.ToString("S"))),
-                peer.Rtt is { } rtt ? DurationText.Of(rtt) : "-",
-                DurationText.Of(AgeOf(peer, now)),
-                peer.Address.EndPoints.FirstOrDefault()?.ToString() ?? "-",
-                KindOf(local.PathTo(peer.Id)) ?? "-",
-            ]),
-        ];
-        var widths = Enumerable.Range(0, Head.Length).Select(column => rows.Max(row => row[column].Length)).ToArray();
-        return string.Join('\n', rows.Select(
-            row => string.Join("  ", row.Select((cell, column) => cell.PadRight(widths[column]))).TrimEnd()));
-    }
-
-    /// <summary>The same as one JSON object; ids are whole.</summary>
-    public static string JsonOf(PeerInfo peer, LocalNode local, DateTimeOffset now, string? happened = null) => JsonLine.Of(
-        ("event", happened),
-        ("id", peer.Id),
-        ("tags", peer.Tags.Select(static t => t.ToString())),
-        ("streams", peer.Streams.Select(static s => s.ToString())),
-        ("groups", peer.Groups.Select(static g => g.ToString())),
-        ("addresses", peer.Address.Addresses.Select(static a => a.ToString())),
-        ("started", peer.StartedAt.ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture)),
-        ("rttMs", peer.Rtt is { } rtt ? Math.Round(rtt.TotalMilliseconds, 3) : null),
-        ("ageMs", (long)AgeOf(peer, now).TotalMilliseconds),
-        ("path", KindOf(local.PathTo(peer.Id))),
-        ("pathAddress", local.PathTo(peer.Id)?.ToString()));
+    private readonly Dictionary<PeerId, NodeView> _nodes = picture.Nodes.ToDictionary(static node => node.Id);
+    private readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
 
     /// <summary>A peer that is gone.</summary>
     public static string JsonOfRemoved(PeerId id) => JsonLine.Of(("event", "removed"), ("id", id));
 
-    /// <summary>Time since it last published its entry; another clock may be ahead of ours.</summary>
-    private static TimeSpan AgeOf(PeerInfo peer, DateTimeOffset now) =>
-        now > peer.UpdatedAt ? now - peer.UpdatedAt : TimeSpan.Zero;
-
-    /// <summary>Whether datagrams go directly or through a relay.</summary>
-    public static string? KindOf(TransportAddress? path) => path switch
+    /// <summary>One line each, columns as wide as needed.</summary>
+    public string Of(IEnumerable<PeerInfo> peers)
     {
-        null => null,
-        TransportAddress.Relay => "relayed",
-        _ => "direct",
+        var table = new TextTable(("ID", 0), ("NAME", 0), ("TAGS", 0), ("STREAMS", 0), ("GROUPS", 0), ("RTT", 0), ("AGE", 0), ("ADDRESS", 0), ("PATH", 0));
+        var (streams, groups) = (picture.Streams.ToDictionary(static s => s.Id, static s => s.Name), picture.Groups.ToDictionary(static g => g.Id, static g => g.Name));
+        foreach (var peer in peers)
+        {
+            var node = _nodes.GetValueOrDefault(peer.Id);
+            table.Add(
+                peer.Id.ToString("S"),
+                NameOf(peer.Id) ?? "-",
+                Few(node?.Tags.Select(static t => t.Name) ?? peer.Tags.Select(static t => t.ToString("S"))),
+                Few(peer.Streams.Select(s => streams.GetValueOrDefault(s) ?? s.ToString("S"))),
+                Few(peer.Groups.Select(g => groups.GetValueOrDefault(g) ?? g.ToString("S"))),
+                RttOf(peer) is { } rtt ? DurationText.Of(rtt) : "-",
+                DurationText.Of(AgeOf(peer)),
+                peer.Address.EndPoints.FirstOrDefault()?.ToString() ?? "-",
+                node?.Silence is not null ? Screen.StateOf(node, _now) : PictureJson.NameOf(PathTo(peer.Id)) ?? "-");
+        }
+
+        return string.Join('\n', table.Lines(int.MaxValue, table.Count));
+    }
+
+    /// <summary>The same as one JSON object; ids are whole.</summary>
+    public string JsonOf(PeerInfo peer, string? happened = null) => JsonLine.Of(
+        ("event", happened),
+        ("id", peer.Id),
+        ("label", NameOf(peer.Id)),
+        ("tags", peer.Tags.Select(static t => t.ToString())),
+        ("streams", peer.Streams.Select(static s => s.ToString())),
+        ("groups", peer.Groups.Select(static g => g.ToString())),
+        ("addresses", peer.Address.Addresses.Select(static a => a.ToString())),
+        ("started", PictureJson.TextOf(peer.StartedAt)),
+        ("rttMs", RttOf(peer) is { } rtt ? Math.Round(rtt.TotalMilliseconds, 3) : null),
+        ("ageMs", (long)AgeOf(peer).TotalMilliseconds),
+        ("path", PictureJson.NameOf(PathTo(peer.Id))),
+        ("pathAddress", PathTo(peer.Id)?.ToString()),
+        ("silentSince", PictureJson.TextOf(SilenceOf(peer.Id)?.Since)),
+        ("why", SilenceOf(peer.Id) is { } silence ? Words.Reason(silence.Why) : null));
+
+    /// <summary>What a peer is called and how it is reached, or why it is not; null while that is not known.</summary>
+    public string? WayTo(PeerId peer) => _nodes.GetValueOrDefault(peer) switch
+    {
+        null or { State: NodeState.Unknown } => null,
+        { Silence: { } silence } node => $"{node.Name} does not answer: {Words.Reason(silence.Why)}",
+        { Path: TransportAddress.Relay relay } node => $"{node.Name} is reached through the relay {SettingText.Visible(relay.Url)}",
+        { Path: { } direct } node => $"{node.Name} is reached directly, at {direct}",
+        _ => null,
     };
 
-    private static string Ids(IEnumerable<string> ids)
+    private static string Few(IEnumerable<string> names)
     {
         const int shown = 3;
-        var all = ids.ToList();
+        var all = names.ToList();
         var text = string.Join(",", all.Take(shown));
         return all.Count == 0 ? "-"
             : all.Count > shown ? text + string.Create(CultureInfo.InvariantCulture, $",+{all.Count - shown}")
             : text;
     }
+
+    private string? NameOf(PeerId peer) => picture.NameOf(peer) is var name && name != peer.ToString("S") ? name : null;
+
+    private (DateTimeOffset Since, Silence Why)? SilenceOf(PeerId peer) => _nodes.GetValueOrDefault(peer)?.Silence;
+
+    private TimeSpan? RttOf(PeerInfo peer) => SilenceOf(peer.Id) is null ? peer.Rtt : null;
+
+    private TransportAddress? PathTo(PeerId peer) => SilenceOf(peer) is null ? local.PathTo(peer) : null;
+
+    /// <summary>Time since it last published its entry; another clock may be ahead of ours.</summary>
+    private TimeSpan AgeOf(PeerInfo peer) => _now > peer.UpdatedAt ? _now - peer.UpdatedAt : TimeSpan.Zero;
 }

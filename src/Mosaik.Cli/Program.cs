@@ -92,6 +92,8 @@ internal static class Program
             BootstrapCommand.Create(),
             RelayCommand.Create(),
             PeersCommand.Create(),
+            NetworkStatusCommand.Create(),
+            EventsCommand.Create(),
             TopCommand.Create(),
             UiCommand.Create(),
             GroupCommands.Create(),

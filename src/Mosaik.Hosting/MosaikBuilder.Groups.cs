@@ -1,6 +1,7 @@
 using Mosaik.Groups;
 using Mosaik.Hosting.Driver;
 using Mosaik.Hosting.Settings;
+using Mosaik.Primitives;
 
 namespace Mosaik.Hosting;
 
@@ -12,7 +13,7 @@ public sealed partial class MosaikBuilder
     /// the settings <c>Mosaik:Groups:NAME:Key</c> and <c>Safety</c> (<c>Available</c>, <c>Majority:3</c>); with <c>Mosaik:DataDirectory</c> it is
     /// kept on disk.
     /// </summary>
-    /// <param name="name">Names the group in this program and its settings; other nodes do not see it.</param>
+    /// <param name="name">Names the group in this program, its settings and <c>mosaik top</c>; it is no part of the group's id.</param>
     /// <param name="machine">Makes the machine in its initial state; called again when the state is rebuilt.</param>
     /// <param name="configure">Changes the options that the settings gave; null = nothing.</param>
     /// <param name="key">The group's key where the settings have none.</param>
@@ -80,6 +81,7 @@ public sealed partial class MosaikBuilder
         var (section, options) = (SectionOf(starter, name), new GroupOptions());
         options = options with
         {
+            Name = RecentNames.IsName(name) ? name : null,
             Safety = section.Value("Safety", SafetyText.Parse, options.Safety),
             IsStored = IsStored(starter, section),
             MayFound = section.Value("MayFound", SwitchText.Parse, options.MayFound),

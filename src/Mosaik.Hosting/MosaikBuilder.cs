@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Mosaik.Hosting.Driver;
 
@@ -48,6 +49,22 @@ public sealed partial class MosaikBuilder
         Services.TryAddKeyedSingleton(part, (provider, _) => new LeaderDuty(provider, part));
         Services.AddSingleton<IHostedService>(provider => new LeaderOnlyService(
             provider, part, typeof(TService).Name, static scope => ActivatorUtilities.CreateInstance<TService>(scope)));
+        return this;
+    }
+
+    /// <summary>
+    /// Adds the health check <c>mosaik-network</c>, with the tag <c>network</c>: it says of the whole network what <c>mosaik status</c> says.
+    /// Degraded is "everything works, but"; unhealthy is a group or stream that does not do its work, on whichever node.
+    /// </summary>
+    /// <remarks>
+    /// It is for alerts, not for probes that restart or take out a replica. While it is asked, and for ten minutes after that, this node asks all
+    /// others twice a second: add it to one or two nodes of a large network. Its description names nodes and groups.
+    /// </remarks>
+    /// <returns>This builder.</returns>
+    public MosaikBuilder AddNetworkHealthCheck()
+    {
+        Services.AddHealthChecks().Add(
+            new HealthCheckRegistration(_plan.HealthName + "-network", provider => new NetworkHealth(provider, _plan), null, ["network"]));
         return this;
     }
 

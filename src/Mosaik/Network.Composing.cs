@@ -172,8 +172,12 @@ public sealed partial class Network
 
     private void AddMonitor()
     {
-        var source = new FiguresSource(_options.TimeProvider, Discovery, Streams, Groups, Collections);
-        _monitor = new NetworkMonitor(source, new FiguresClient(Local));
+        var acquaintances = new Acquaintances(Local);
+        var source = new FiguresSource(Discovery, Streams, Groups, Collections, acquaintances);
+        var hasSockets = _options is { TransportFactory: null, SocketFactory: null, RelayOnly: false };
+        _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, hasSockets ? PortKnock.IsClosedAsync : null));
+        if (_options.Name is not null)
+            Local.PartnerMet = acquaintances.Meet;
         if (_options.SharesFigures)
             Local.Router.Register(WireProtocol.Figures, new FiguresHandler(NetworkId, source, Local.Links));
     }

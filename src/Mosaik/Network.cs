@@ -66,7 +66,10 @@ public sealed partial class Network : IAsyncDisposable
             _transport = Bind(options, secretKey, _loggers);
         _boundAt = options.TimeProvider.GetTimestamp();
         var links = new LinkContext(options.TimeProvider, options.Scheduler, metrics, _logger, _termination.Token);
-        Local = new LocalNode(networkId, secretKey, _transport, links, _termination, Fail) { Name = options.Name ?? Environment.MachineName };
+        Local = new LocalNode(networkId, secretKey, _transport, links, _termination, Fail)
+        {
+            Name = options.Name ?? options.DefaultName ?? Environment.MachineName,
+        };
         if (options.Name is { } name)
             Local.Id.Call(name);
     }

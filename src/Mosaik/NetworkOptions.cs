@@ -172,6 +172,9 @@ public sealed record NetworkOptions
     /// <summary>How relays are reached; null = over WebSockets. Tests have relays in memory.</summary>
     internal IRelayNetwork? RelayNetwork { get; init; }
 
+    /// <summary>What the node is called without a <see cref="Name"/>; null = as its host.</summary>
+    internal string? DefaultName { get; init; }
+
     /// <summary>How names of hosts are looked up. Tests have names of their own.</summary>
     internal Func<string, CancellationToken, Task<IPAddress[]>> HostLookup { get; init; } = Dns.GetHostAddressesAsync;
 

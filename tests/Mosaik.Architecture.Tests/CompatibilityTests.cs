@@ -7,7 +7,7 @@ public sealed class CompatibilityTests
 {
     public static TheoryData<string> Assemblies =>
         ["Mosaik", "Mosaik.Quic", "Mosaik.Postcard", "Mosaik.Waiting", "Mosaik.Testing", "Mosaik.Hosting", "Mosaik.Relay", "Mosaik.Tickets",
-        "Mosaik.AspNetCore"];
+        "Mosaik.AspNetCore", "Mosaik.Ui"];
 
     [Theory, MemberData(nameof(Assemblies))]
     public void What_was_public_is_there_and_unchanged(string assembly)

@@ -58,9 +58,10 @@ internal static class Rooms
         ["Mosaik.Hosting"] =
         [
             "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups", "Mosaik.Collections", "Mosaik",
-            "Mosaik.Quic",  // an option of the node has a type of it
+            "Mosaik.Monitoring", "Mosaik.Quic",  // an option of the node has a type of it
         ],
         ["Mosaik.AspNetCore"] = ["Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Groups", "Mosaik.Collections"],
+        ["Mosaik.Ui"] = ["Mosaik.Networking", "Mosaik.Monitoring", "Mosaik"],
         ["Mosaik.Tickets"] =
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Diagnostics", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik",
@@ -125,6 +126,7 @@ internal static class Rooms
             System.Reflection.Assembly.Load("Mosaik"),
             System.Reflection.Assembly.Load("Mosaik.Hosting"),
             System.Reflection.Assembly.Load("Mosaik.AspNetCore"),
+            System.Reflection.Assembly.Load("Mosaik.Ui"),
             System.Reflection.Assembly.Load("Mosaik.Tickets"),
             System.Reflection.Assembly.Load("Mosaik.Testing"))
         .Build());

@@ -8,6 +8,7 @@ using Mosaik.Cli.Folders;
 using Mosaik.Cli.Watching;
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Monitoring.Protocol.Showing;
 using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Tests;
@@ -93,9 +94,8 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         var stuck = await StatusAsync(static call => call.Errors.Contains(why, StringComparison.Ordinal));
         Assert.Equal(1, stuck.ExitCode);
         Assert.Contains($"cannot write: {why}", stuck.Output, StringComparison.Ordinal);
-        await using (var live = new LiveNetwork(_running[1], TimeSpan.FromMilliseconds(100), new Painter([])))
+        await using (var live = _running[1].Monitor.Watch(new() { Interval = TimeSpan.FromMilliseconds(100) }))
         {
-            live.Start();
             await UntilAsync(() => Screen.Lines(live.Picture, 80, 24).Any(static line => line.Contains(why, StringComparison.Ordinal))
                 && PictureJson.Of(live.Picture).Contains($"\"cannotWrite\":\"{why}", StringComparison.Ordinal));
         }

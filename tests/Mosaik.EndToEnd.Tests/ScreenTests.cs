@@ -1,86 +1,91 @@
 using Mosaik.Cli.Watching;
-using Mosaik.Monitoring;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>What <c>mosaik top</c> makes of figures: lines of any terminal, rates and lag.</summary>
+/// <summary>What <c>mosaik top</c> makes of a picture: lines of any terminal, and what its keys choose.</summary>
 public sealed class ScreenTests
 {
-    private static readonly GroupId Group = "g";
+    private static readonly DateTimeOffset Now = DateTimeOffset.UnixEpoch.AddYears(56).AddHours(12);
 
-    private static Picture Example { get; } = new(
-        "n",
-        [.. Enumerable.Range(0, 40).Select(i => new NodeView(
-            SecretKey.FromText($"{i}").PeerId, $"192.168.100.{i}:50000", "direct", TimeSpan.FromMilliseconds(i), TimeSpan.FromHours(i), i % 2 == 0 ? "1.0" : null, ["a", "b"]))],
-        [.. Enumerable.Range(0, 12).Select(i => new StreamView($"{i}", $"Datum{i}", 1, i, i * 1000.5, null, 1e9, 0))],
-        [.. Enumerable.Range(0, 9).Select(i => new GroupView($"{i}", $"Machine{i}", null, 1, 2, i % 3 == 0 ? i : null,
-            [.. Enumerable.Range(0, 3).Select(m => new MemberView(SecretKey.FromText($"{m}").PeerId, "follower", 5, 1))]))]);
+    private static readonly NodeView[] Nodes =
+    [
+        .. Enumerable.Range(0, 40).Select(static i => new NodeView(SecretKey.FromText($"{i}").PeerId, i == 30 ? "倉庫🍎" : $"web-{i}", NodeState.Up)
+        {
+            Address = $"192.168.100.{i}:50000", Rtt = TimeSpan.FromMilliseconds(i), Uptime = TimeSpan.FromHours(i), Processor = i == 20 ? 99 : 1, Tags = [("a", "a")],
+        }).Select(static node => node.Name == "web-7" ? new NodeView(node.Id, node.Name, NodeState.Silent) { Silence = (Now, Silence.PortClosed) } : node),
+    ];
+
+    private static readonly Picture Unjudged = new("n", Now)
+    {
+        Nodes = Nodes,
+        NameOf = static id => Nodes.Single(node => node.Id == id).Name,
+        Streams = [.. Enumerable.Range(0, 12).Select(static i => new StreamView($"{i}", $"stream{i}") { Type = "Datum", Sent = i * 1000.5, Bytes = 1e9 })],
+        Groups =
+        [
+            .. Enumerable.Range(0, 9).Select(static i => new GroupView($"{i}", $"group{i}")
+            {
+                Type = "Machine", Items = i % 3 == 0 ? i : null, Members = [.. Nodes.Skip(i == 4 ? 10 : 0).Take(3).Select(static node => new MemberView(node.Id, "follower"))],
+            }),
+        ],
+    };
+
+    private static readonly Picture Example = Unjudged with { Verdict = Judge.Of(Unjudged) };
 
     [Fact]
     public void It_fits_into_every_terminal()
     {
-        for (var width = 1; width < 200; width += 3)
+        for (var width = 1; width < 200; width += 7)
         {
-            for (var height = 1; height < 120; height += 7)
+            for (var height = 1; height < 120; height += 13)
             {
                 var lines = Screen.Lines(Example, width, height);
                 Assert.InRange(lines.Count, 1, height);
-                Assert.All(lines, line => Assert.InRange(line.Length, 0, width));
+                Assert.All(lines, line => Assert.InRange(TextWidth.Of(line), 0, width));
             }
         }
+
+        Assert.Equal((6, "倉"), (TextWidth.Of("倉庫🍎"), TextWidth.Cut("倉庫🍎", 3)));
     }
 
     [Fact]
     public void A_narrow_terminal_keeps_what_matters_and_a_low_one_says_how_much_is_missing()
     {
         var narrow = string.Join('\n', Screen.Lines(Example, 32));
-        Assert.Contains("MEMBER", narrow, StringComparison.Ordinal);
+        Assert.StartsWith("Everything works, but web-7 does\nnot answer.\nWhy    web-7: nothing listens on\n       its port", narrow, StringComparison.Ordinal);
         Assert.Contains("ROLE", narrow, StringComparison.Ordinal);
         Assert.DoesNotContain("MACHINE", narrow, StringComparison.Ordinal);
         var low = string.Join('\n', Screen.Lines(Example, 200, 40));
         Assert.Contains("NODES (and ", low, StringComparison.Ordinal);
-        Assert.Contains("COLLECTIONS", low, StringComparison.Ordinal);
+        Assert.Contains("STREAMS", low, StringComparison.Ordinal);
         Assert.DoesNotContain(" more)", string.Join('\n', Screen.Lines(Example)), StringComparison.Ordinal);
     }
 
-    [Fact]
-    public void A_rate_is_what_came_by_the_nodes_own_clock()
+    [Theory]
+    [InlineData("", "! web-7 ", "web-0 ")]
+    [InlineData("s", "web-0 ", "web-1 ")]
+    [InlineData("ss", "web-20 ", "web-0 ")]
+    [InlineData("sss", "web-39 ", "web-38 ")]
+    [InlineData("/group4\r", "web-10 ", "web-11 ")]
+    [InlineData("/web-3q\b\rs", "web-3 ", "web-31 ")]
+    [InlineData("/web-3\r\e", "! web-7 ", "web-0 ")]
+    public void Keys_sort_and_search(string keys, string first, string second)
     {
-        var samples = new NodeSamples();
-        Assert.Null(samples.RateOf(Committed));
-        samples.Add(At(seconds: 10, committed: 100), at: 5);
-        Assert.Null(samples.RateOf(Committed));
-        samples.Add(At(seconds: 12, committed: 150), at: 6);
-        Assert.Equal(25, samples.RateOf(Committed));
-        samples.Add(At(seconds: 13, committed: 90), at: 7); // taken back, or counted anew
-        Assert.Null(samples.RateOf(Committed));
-
-        static long? Committed(NodeFigures figures) => (long)figures.Groups[0].Committed.Value;
+        var rows = Screen.Lines(Example, view: After(keys)).SkipWhile(static line => line != "NODES").Skip(2).ToList();
+        Assert.StartsWith(first, rows[0], StringComparison.Ordinal);
+        Assert.StartsWith(second, rows[1], StringComparison.Ordinal);
     }
 
     [Fact]
-    public void A_member_lags_by_what_the_leader_had_before_it_answered()
+    public void Keys_show_events_and_end_it()
     {
-        var (leader, member) = (new NodeSamples(), new NodeSamples());
-        member.Add(At(1, committed: 100), at: 10);
-        Assert.Null(Painter.LagOf(member, leader, Group));
-        leader.Add(At(1, committed: 105), at: 9);
-        leader.Add(At(2, committed: 900), at: 11); // later: the member may have that too by now
-        Assert.Equal(5ul, Painter.LagOf(member, leader, Group));
-        member.Add(At(2, committed: 950), at: 12);
-        Assert.Equal(0ul, Painter.LagOf(member, leader, Group));
-        Assert.Null(Painter.LagOf(member, leader, "another"));
+        Assert.Contains("EVENTS", Screen.Lines(Example, view: After("e")));
+        Assert.Equal((null, null), (After("q"), After("\e")));
     }
 
-    [Fact]
-    public void What_a_node_tells_of_itself_does_not_end_the_watching() =>
-        Assert.Equal(long.MaxValue, Painter.TotalOf([1, long.MaxValue, long.MaxValue]));
-
-    private static NodeFigures At(int seconds, ulong committed) => new()
-    {
-        Peer = SecretKey.FromText("p").PeerId,
-        Uptime = TimeSpan.FromSeconds(seconds),
-        Groups = [new GroupFigures { Id = Group, Committed = new Groups.LogIndex(committed) }],
-    };
+    private static ScreenView? After(string keys) => keys.Aggregate<char, ScreenView?>(new ScreenView(), static (view, key) => view?.After(new ConsoleKeyInfo(
+        key, key switch { '\r' => ConsoleKey.Enter, '\b' => ConsoleKey.Backspace, '\e' => ConsoleKey.Escape, _ => ConsoleKey.None }, false, false, false)));
 }

@@ -98,11 +98,11 @@ public sealed class ScriptTests
         await using var node = await Network.StartAsync("e2e-paths", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
         await using var other = await Network.StartAsync("e2e-paths", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
         await node.SyncWithAsync(other.Local.Address);
-        var isRelayed = true;
-        var (changes, peers) = (new Cli.PeerChanges(_ => isRelayed), node.Discovery.Catalog.Peers);
-        Assert.True(Assert.Single(changes.Of(peers)).IsNew);
-        Assert.Empty(changes.Of(peers));
-        isRelayed = false;
-        Assert.False(Assert.Single(changes.Of(peers)).IsNew);
+        var (changes, peers) = (new Cli.PeerChanges(), node.Discovery.Catalog.Peers);
+        Assert.True(Assert.Single(changes.Of(peers, static _ => "relayed")).IsNew);
+        Assert.Empty(changes.Of(peers, static _ => "relayed"));
+        Assert.Empty(changes.Of(peers, static _ => null));
+        var (_, isNew, hasOtherEntry, way) = Assert.Single(changes.Of(peers, static _ => "direct"));
+        Assert.Equal((false, false, "direct"), (isNew, hasOtherEntry, way));
     }
 }

@@ -1,8 +1,6 @@
 using System.Diagnostics;
 using System.Net;
 using System.Text.Json;
-using Mosaik.Cli.Watching;
-using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Tests;
 
@@ -31,6 +29,7 @@ public sealed class TopTests
         Assert.Contains(own.Split('@')[0], ids);
         var map = Assert.Single(picture.RootElement.GetProperty("collections").EnumerateArray());
         Assert.Equal(("prices: Map<String, String>", 1), (map.GetProperty("name").GetString(), map.GetProperty("items").GetInt32()));
+        Assert.Equal("prices", map.GetProperty("label").GetString());
         Assert.Equal(own.Split('@')[0], map.GetProperty("leader").GetString());
 
         await using var text = ToolProcess.Mosaik(Top(address));
@@ -61,12 +60,14 @@ public sealed class TopTests
         await member.AddressAsync();
         await using var terminal = await Terminal.OpenAsync(
             width, "dotnet", Programs.Tool, "top", "--network", network, "--listen", "127.0.0.1:0", "--peer", address);
-        await terminal.ShowsAsync("Map<String", "COLLECTIONS", " 0");
+        await terminal.ShowsAsync("All is well.", "COLLECTIONS", "prices      0");
         await using var write = ToolProcess.Mosaik(
             "map", "set", "prices", "ETH", "1", "--network", network, "--listen", "127.0.0.1:0", "--peer", address, "--wait", "300s");
         Assert.Equal(0, await write.ExitAsync());
-        var screen = await terminal.ShowsAsync("Map<String, String>      1");
+        var screen = await terminal.ShowsAsync("prices      1");
         Assert.All(screen.Split('\n'), line => Assert.InRange(line.Length, 0, width));
+        await terminal.PressAsync("e");
+        await terminal.ShowsAsync("EVENTS", " leads prices");
         await terminal.PressAsync("q");
         await terminal.EndsAsync();
     }
@@ -123,43 +124,41 @@ public sealed class TopTests
     }
 
     [Fact]
-    public async Task Who_found_no_place_among_those_that_are_asked_gets_that_of_one_who_leaves()
+    public async Task Status_events_and_peers_tell_of_a_node_whose_process_has_ended()
     {
-        await using var watcher = await StartAsync();
-        var others = new Dictionary<PeerId, Network>();
-        for (var i = 0; i < 2; i++)
-        {
-            var other = await StartAsync();
-            others.Add(other.Local.Id, other);
-            await watcher.SyncWithAsync(other.Local.Address, TestContext.Current.CancellationToken);
-        }
+        await using Network first = await StartAsync("first"), second = await StartAsync("<second>");
+        await second.SyncWithAsync(first.Local.Address, TestContext.Current.CancellationToken);
+        string[] options = ["--network", Places, "--listen", "127.0.0.1:0", "--peer", first.Local.Address.ToString(), "--wait", "300s"];
+        await UntilAsync(["status", .. options], 0, "All is well.");
+        await using var events = ToolProcess.Mosaik(["events", "--follow", "--node-name", "listener", .. options]);
+        await events.OutputAsync(static output => output.Contains("<second> joined.", StringComparison.Ordinal), "an event from before it began");
 
-        await using (var live = new LiveNetwork(watcher, TimeSpan.FromMilliseconds(100), new Painter([]), maxAsked: 1))
-        {
-            live.Start();
-            var first = await AnsweredAsync(live, others.Keys);
-            await others[first].DisposeAsync();
-            others.Remove(first);
-            await AnsweredAsync(live, others.Keys);
-        }
+        second.Abort();
+        await second.Completion;
+        await events.OutputAsync(static output => output.Contains("! <second> does not answer.", StringComparison.Ordinal), "the silence");
+        var status = await UntilAsync(["status", "--json", .. options], 3, "so the process has ended");
+        using var verdict = JsonDocument.Parse(status.Output);
+        Assert.Equal("Everything works, but <second> does not answer.", verdict.RootElement.GetProperty("sentence").GetString());
+        await using var peers = ToolProcess.Mosaik(["peers", .. options]);
+        Assert.Equal(0, await peers.ExitAsync());
+        Assert.Matches($"{second.Local.Id:S} +<second> +- +- +- +- .* silent since ", peers.Output);
 
-        await others.Values.Single().DisposeAsync();
-
-        static async Task<PeerId> AnsweredAsync(LiveNetwork live, IEnumerable<PeerId> peers)
+        // On a busy machine others are late for a moment, and are named too.
+        static async Task<ToolCall> UntilAsync(string[] arguments, int code, string text)
         {
             var began = Stopwatch.GetTimestamp();
             while (true)
             {
-                if (live.Picture.Nodes.FirstOrDefault(n => n.Version is not null && peers.Contains(n.Id)) is { } node)
-                    return node.Id;
-                Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Patience, "nobody has told figures");
-                await Task.Delay(50, TestContext.Current.CancellationToken);
+                var call = await ToolCall.RunAsync(arguments);
+                if (call.ExitCode == code && call.Output.Contains(text, StringComparison.Ordinal) && !call.Output.Contains("nothing comes back", StringComparison.Ordinal))
+                    return call;
+                Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Patience, $"still {call}");
             }
         }
     }
 
-    private static ValueTask<Network> StartAsync() => Network.StartAsync(
-        Places, new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] }, TestContext.Current.CancellationToken);
+    private static ValueTask<Network> StartAsync(string? name = null) => Network.StartAsync(
+        Places, new NetworkOptions { Name = name, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] }, TestContext.Current.CancellationToken);
 
     private static string[] Top(string address, params string[] options) =>
         ["top", "--network", "e2e-top", "--listen", "127.0.0.1:0", "--peer", address, "--wait", "300s", .. options];

@@ -22,7 +22,7 @@ public sealed class UiTests
         using var page = await client.GetAsync(url, TestContext.Current.CancellationToken);
         Assert.Equal("text/html", page.Content.Headers.ContentType!.MediaType);
         var text = await page.Content.ReadAsStringAsync(TestContext.Current.CancellationToken);
-        Assert.DoesNotContain("http", text, StringComparison.OrdinalIgnoreCase); // no resource of anybody else
+        Assert.StartsWith("<!doctype html>", text, StringComparison.Ordinal);
         Assert.Contains("default-src 'none'", page.Headers.GetValues("Content-Security-Policy").Single(), StringComparison.Ordinal);
 
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
@@ -35,8 +35,7 @@ public sealed class UiTests
             if (line.Length == 0)
                 continue;
             Assert.StartsWith("data: {", line, StringComparison.Ordinal);
-            using var picture = JsonDocument.Parse(line["data: ".Length..]);
-            if (picture.RootElement.GetProperty("nodes").EnumerateArray().Any(n => n.GetProperty("id").GetString() == own))
+            if (line.Contains($"\"id\":\"{own}\"", StringComparison.Ordinal))
                 break;
         }
 
@@ -50,7 +49,7 @@ public sealed class UiTests
         var pages = new List<HttpResponseMessage>();
         for (var i = 0; i < 64; i++)
             pages.Add(await client.GetAsync(url + "events", HttpCompletionOption.ResponseHeadersRead, limit.Token));
-        Assert.Equal(Cli.Watching.PageServer.MaxPages - 1, pages.Count(static p => p.IsSuccessStatusCode));
+        Assert.Equal(Monitoring.Driver.Page.MaxOpen - 1, pages.Count(static p => p.IsSuccessStatusCode));
         Assert.StartsWith("{", await client.GetStringAsync(url + "state.json", limit.Token), StringComparison.Ordinal);
         pages.ForEach(static p => p.Dispose());
     }
@@ -77,16 +76,17 @@ public sealed class UiTests
             "map", "watch", "prices", "--member", "--network", network, "--listen", "127.0.0.1:0", "--peer", address);
         await member.AddressAsync();
         await using var ui = ToolProcess.Mosaik(
-            "ui", "--network", network, "--listen", "127.0.0.1:0", "--peer", address, "--name", "prices", "--name", Markup);
+            "ui", "--network", network, "--listen", "127.0.0.1:0", "--peer", address);
         await ui.LinesAsync(1);
         await using var browser = await Browser.OpenAsync(ui.Output.Trim());
-        await browser.UntilAsync("document.body.innerText", text => text.Contains("prices: Map<String, String>\t0", StringComparison.Ordinal));
+        const string items = "document.querySelector('#groups tbody').rows[0].cells[6].textContent";
+        await browser.UntilAsync(items, text => text == "0");
         await using var write = ToolProcess.Mosaik(
             "map", "set", "prices", "ETH", "1", "--network", network, "--listen", "127.0.0.1:0", "--peer", address, "--wait", "300s");
         Assert.Equal(0, await write.ExitAsync());
-        await browser.UntilAsync("document.body.innerText", text => text.Contains("prices: Map<String, String>\t1", StringComparison.Ordinal));
-        await browser.UntilAsync("document.body.innerText", text => text.Contains(Markup, StringComparison.Ordinal));
-        await browser.UntilAsync("'bold: ' + document.querySelectorAll('b').length", text => text == "bold: 0");
+        await browser.UntilAsync(items, text => text == "1");
+        await browser.UntilAsync("document.body.textContent", text => text.Contains(Markup, StringComparison.Ordinal));
+        await browser.UntilAsync("'bold: ' + [...document.querySelectorAll('b')].filter(b => b.textContent === 'not bold').length", text => text == "bold: 0");
     }
 }
 

@@ -48,7 +48,7 @@ internal static class BootstrapCommand
         var command = new Command(
             Name, "Runs a node for others to contact first. Every option can also be set as MOSAIK_BOOTSTRAP_<OPTION>.")
         {
-            Network, Peers, Tags, NodeOptions.Listen, NodeOptions.Data, NoRelay,
+            Network, Peers, Tags, NodeOptions.Listen, NodeOptions.Name, NodeOptions.Data, NoRelay,
         };
         NodeOptions.Secret.AddTo(command);
         Verbosity.AddTo(command);
@@ -67,6 +67,7 @@ internal static class BootstrapCommand
         Network = parsed.GetValue(Network) is { } network
             ? NetworkId.From(network)
             : (NetworkId)UniqueId.Random(RandomSource.Cryptographic),
+        Name = parsed.GetValue(NodeOptions.Name),
         Secret = NodeOptions.Secret.ValueOf(parsed),
         DataDirectory = parsed.GetValue(NodeOptions.Data),
         Listen = parsed.GetValue(NodeOptions.Listen) ?? [],

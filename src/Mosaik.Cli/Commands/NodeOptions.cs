@@ -130,12 +130,21 @@ internal static class NodeOptions
         CustomParser = ParseNames,
     };
 
+    public static readonly Option<string?> Name = new("--node-name")
+    {
+        HelpName = "TEXT",
+        Description = "What people call this node, in top, ui and logs. Default: the command and the host, such as sub@web-1.",
+        CustomParser = static result => Read(result, result.Tokens[0].Value, static text => SettingText.Read(text) is var name && RecentNames.IsName(name)
+            ? name
+            : throw new FormatException($"takes up to {RecentNames.MaxLength} characters, and no invisible ones")),
+    };
+
     /// <summary>Adds the options of a node to a command, but for <see cref="Network"/>, which comes first.</summary>
     /// <param name="command">The command.</param>
     /// <param name="keepsData">False where <c>--data</c> would be taken for the directory of another node.</param>
     public static void AddTo(Command command, bool keepsData = true)
     {
-        foreach (var option in (Option[])[Peers, Listen, Tags, Json, Verbose])
+        foreach (var option in (Option[])[Peers, Listen, Name, Tags, Json, Verbose])
             command.Options.Add(option);
         if (keepsData)
             command.Options.Add(Data);

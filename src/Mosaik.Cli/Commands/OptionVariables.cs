@@ -22,6 +22,7 @@ internal static partial class OptionVariables
         OfValue("PEERS", BootstrapCommand.Peers),
         OfValue("TAGS", BootstrapCommand.Tags),
         OfValue("LISTEN", NodeOptions.Listen),
+        OfValue("NODE_NAME", NodeOptions.Name),
         OfValue("DATA", NodeOptions.Data),
         OfValue("PURGE_AFTER", NodeOptions.PurgeAfter),
         OfValue("ANNOUNCE_INTERVAL", NodeOptions.AnnounceInterval),

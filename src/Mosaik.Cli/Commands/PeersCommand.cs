@@ -1,14 +1,16 @@
 using System.CommandLine;
 using System.Globalization;
+using Mosaik.Cli.Watching;
+using Mosaik.Diagnostics;
 using Mosaik.Discovery;
-using Mosaik.Primitives;
+using Mosaik.Monitoring.Driver;
 
 namespace Mosaik.Cli.Commands;
 
 /// <summary><c>mosaik peers</c>: joins a network and shows who is there.</summary>
 internal static class PeersCommand
 {
-    private static readonly TimeSpan Quiet = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan Refresh = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
 
@@ -32,59 +34,29 @@ internal static class PeersCommand
         return command;
     }
 
-    private static Task<int> RunAsync(Node node, CancellationToken cancellation) =>
-        !node.Parsed.GetValue(Watch) ? ListAsync(node, cancellation)
-        : node.Json || !Terminal.CanDraw ? FollowAsync(node, cancellation)
-        : ShowAsync(node, cancellation);
+    private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
+    {
+        var stays = node.Parsed.GetValue(Watch);
+        await using var watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = stays ? Refresh : Look, Probes = false });
+        return await (!stays ? ListAsync(node, watcher, cancellation)
+            : node.Json || !Terminal.CanDraw ? FollowAsync(node, watcher, cancellation)
+            : ShowAsync(node, watcher, cancellation)).ConfigureAwait(false);
+    }
 
     /// <summary>Looks for a while, prints what there is.</summary>
-    private static async Task<int> ListAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> ListAsync(Node node, Watcher watcher, CancellationToken cancellation)
     {
-        var discovery = node.Network.Discovery;
-        var wait = node.Parsed.GetValue(Wait) ?? DefaultWait;
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(wait);
-        var started = TimeProvider.System.GetTimestamp();
-        try
-        {
-            await foreach (var update in discovery.WatchCatalogAsync(limit.Token).ConfigureAwait(false))
-            {
-                // The first peer may take all the time there is; after each one there is a new second of patience.
-                var left = wait - TimeProvider.System.GetElapsedTime(started);
-                if (update.Added.Count > 0 && left > Quiet)
-                    limit.CancelAfter(Quiet);
-            }
-        }
-        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
-        {
-            // Time is up, or nothing new came.
-        }
-
-        var peers = discovery.Catalog.Peers.ToList();
-        if (peers.Count == 0)
-            throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation).ConfigureAwait(false);
-
-        Print(node, peers);
+        var picture = await WatchOptions.SettleAsync(node, watcher, node.Parsed.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
+        var (table, peers) = (new PeerTable(node.Network.Local, picture), node.Network.Discovery.Catalog.Peers);
+        foreach (var line in node.Json ? peers.Select(peer => table.JsonOf(peer)) : [table.Of(peers)])
+            Console.WriteLine(line);
         return ExitCode.Success;
     }
 
-    private static void Print(Node node, List<PeerInfo> peers)
-    {
-        if (!node.Json)
-        {
-            Console.WriteLine(PeerTable.Of(peers, node.Network.Local, DateTimeOffset.UtcNow));
-            return;
-        }
-
-        foreach (var peer in peers)
-            Console.WriteLine(PeerTable.JsonOf(peer, node.Network.Local, DateTimeOffset.UtcNow));
-    }
-
     /// <summary>One line per change. Paths are no part of the catalog, and are looked at from time to time.</summary>
-    private static async Task<int> FollowAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> FollowAsync(Node node, Watcher watcher, CancellationToken cancellation)
     {
-        var local = node.Network.Local;
-        var changes = new PeerChanges(id => node.Json && local.PathTo(id) is TransportAddress.Relay); // only JSON has the path
+        var changes = new PeerChanges();
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         await using var updates = node.Network.Discovery.WatchCatalogAsync(end.Token).GetAsyncEnumerator(end.Token);
         var next = updates.MoveNextAsync().AsTask();
@@ -97,7 +69,7 @@ internal static class PeersCommand
                 if (TimeProvider.System.GetElapsedTime(lookedAt) >= Refresh / 2 && catalog is not null)
                 {
                     lookedAt = TimeProvider.System.GetTimestamp();
-                    Tell(changes.Of(catalog.Peers));
+                    Tell(catalog.Peers);
                 }
 
                 if (!next.IsCompleted)
@@ -108,7 +80,7 @@ internal static class PeersCommand
                 catalog = update.Catalog;
                 foreach (var id in update.Removed.Where(changes.Forget))
                     Console.WriteLine(node.Json ? PeerTable.JsonOfRemoved(id) : $"- {id}");
-                Tell(changes.Of(update.Added.Union(update.Updated).Select(update.Catalog.Get).OfType<PeerInfo>()));
+                Tell(update.Added.Union(update.Updated).Select(update.Catalog.Get).OfType<PeerInfo>());
                 next = updates.MoveNextAsync().AsTask();
             }
         }
@@ -118,31 +90,40 @@ internal static class PeersCommand
             await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        void Tell(IEnumerable<(PeerInfo Peer, bool IsNew)> peers)
+        void Tell(IEnumerable<PeerInfo> peers)
         {
-            foreach (var (peer, isNew) in peers)
+            var table = new PeerTable(node.Network.Local, watcher.Picture);
+            foreach (var (peer, isNew, hasOtherEntry, newWay) in changes.Of(peers, table.WayTo))
             {
-                Console.WriteLine(node.Json
-                    ? PeerTable.JsonOf(peer, local, DateTimeOffset.UtcNow, isNew ? "added" : "updated")
-                    : $"{(isNew ? '+' : '*')} {PeerText.Of(peer.Address)}");
+                if (node.Json)
+                    Console.WriteLine(table.JsonOf(peer, isNew ? "added" : "updated"));
+                if (!node.Json && hasOtherEntry)
+                    Console.WriteLine($"{(isNew ? '+' : '*')} {PeerText.Of(peer.Address)}");
+                if (!node.Json && newWay is not null)
+                    Console.WriteLine($"~ {peer.Id:S} {newWay}");
             }
         }
     }
 
     /// <summary>A table that is drawn again every second; what is more than the terminal has lines would scroll, and is counted.</summary>
-    private static async Task<int> ShowAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> ShowAsync(Node node, Watcher watcher, CancellationToken cancellation)
     {
         const string homeAndClear = "\e[H\e[J", cutLines = "\e[?7l", wrapLines = "\e[?7h"; // a table that wraps is none
         const int around = 4; // the first line, an empty one, the heads of the columns, and the line of the cursor
+        const int mostNews = 8; // below the table, where there is room: ways that have changed
         using var timer = new PeriodicTimer(Refresh);
         do
         {
             var peers = node.Network.Discovery.Catalog.Peers.ToList();
             var room = Console.WindowHeight is var height and > 0 ? Math.Max(0, height - around) : int.MaxValue;
+            var picture = watcher.Picture;
+            var moves = picture.Events.Where(static item => item.What.Kind is >= HappeningKind.Silent and <= HappeningKind.Direct)
+                .Take(Math.Clamp(room - peers.Count - 1, 0, mostNews)).Select(item => $"\n{VerdictText.Of(item, picture.At)}").ToList();
+            var news = moves.Count == 0 ? "" : $"\n{string.Concat(moves)}";
             var more = peers.Count > room ? string.Create(CultureInfo.InvariantCulture, $" ({room} shown)") : "";
             Console.WriteLine(
                 $"{homeAndClear}{cutLines}{peers.Count} peers of {node.Network.NetworkId:S}{more}, this is {node.Network.Local.Id:S}\n\n"
-                + PeerTable.Of(peers.Take(room), node.Network.Local, DateTimeOffset.UtcNow) + wrapLines);
+                + new PeerTable(node.Network.Local, picture).Of(peers.Take(room)) + news + wrapLines);
         }
         while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false));
         return ExitCode.Success;

@@ -1,6 +1,9 @@
 using System.CommandLine;
 using System.Text;
 using Mosaik.Cli.Watching;
+using Mosaik.Monitoring.Driver;
+using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Showing;
 
 namespace Mosaik.Cli.Commands;
 
@@ -8,7 +11,7 @@ namespace Mosaik.Cli.Commands;
 internal static class TopCommand
 {
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan Refresh = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan Refresh = TimeSpan.FromMilliseconds(100);
 
     private static readonly Option<bool> Once = new("--once")
     {
@@ -20,7 +23,7 @@ internal static class TopCommand
 
     public static Command Create()
     {
-        var command = new Command("top", "Shows a running network: nodes, rates of streams, leaders and lag of groups, sizes of collections.")
+        var command = new Command("top", "Shows a running network: what is wrong, nodes, rates of streams, leaders and lag of groups, sizes of collections.")
         {
             NodeOptions.Network, Once, Wait,
         };
@@ -34,40 +37,43 @@ internal static class TopCommand
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
-        await using var live = WatchOptions.Watch(node);
+        await using var watcher = WatchOptions.Watch(node);
         if (IsOnce(node.Parsed))
         {
-            var wait = node.Parsed.GetValue(Wait) ?? DefaultWait;
-            if (!await live.SettleAsync(wait, cancellation).ConfigureAwait(false))
-                throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation).ConfigureAwait(false);
+            var picture = await WatchOptions.SettleAsync(node, watcher, node.Parsed.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
             var width = Console.IsOutputRedirected ? int.MaxValue : Size().Width;
-            Console.WriteLine(node.Json ? PictureJson.Of(live.Picture) : string.Join('\n', Screen.Lines(live.Picture, width)));
+            Console.WriteLine(node.Json ? PictureJson.Of(picture) : string.Join('\n', Screen.Lines(picture, width)));
             return ExitCode.Success;
         }
 
         if (!node.Json)
-            return await ShowAsync(live, cancellation).ConfigureAwait(false);
+            return await ShowAsync(watcher, cancellation).ConfigureAwait(false);
         using var timer = new PeriodicTimer(WatchOptions.IntervalOf(node.Parsed));
         while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false))
-            Console.WriteLine(PictureJson.Of(live.Picture));
+            Console.WriteLine(PictureJson.Of(watcher.Picture));
         return ExitCode.Success;
     }
 
     /// <summary>Draws over what was there, on a page of its own, so that the terminal is afterwards as it was.</summary>
-    private static async Task<int> ShowAsync(LiveNetwork live, CancellationToken cancellation)
+    private static async Task<int> ShowAsync(Watcher watcher, CancellationToken cancellation)
     {
         const string begin = "\e[?1049h\e[?25l\e[?7l", end = "\e[?7h\e[?25h\e[?1049l";
-        var isBold = Environment.GetEnvironmentVariable("NO_COLOR") is null or "";
+        var isStyled = Environment.GetEnvironmentVariable("NO_COLOR") is null or "";
         Console.Write(begin);
         try
         {
             using var timer = new PeriodicTimer(Refresh);
-            do
+            object? drawn = null;
+            for (var view = new ScreenView(); view is not null && await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false); view = AfterKeys(view))
             {
-                var (width, height) = Size();
-                Console.Write(Frame(Screen.Lines(live.Picture, width, height), isBold));
+                var (picture, (width, height)) = (watcher.Picture, Size());
+                if ((picture.At, view, width, height).Equals(drawn))
+                    continue;
+                drawn = (picture.At, view, width, height);
+                var lines = Screen.Lines(picture, width, Math.Max(1, height - 1), view);
+                Console.Write(Frame(lines, isStyled ? picture.Verdict.Level : null) + (height > 1 ? $"\e[{height};1H{TextWidth.Cut(view.Keys, width)}" : ""));
             }
-            while (!HasQuit() && await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false));
+
             return ExitCode.Success;
         }
         finally
@@ -76,13 +82,21 @@ internal static class TopCommand
         }
     }
 
-    private static string Frame(IReadOnlyList<string> lines, bool isBold)
+    /// <param name="lines">What to show.</param>
+    /// <param name="level">Gives the sentence its colour; null = no colours, and nothing bold.</param>
+    private static string Frame(IReadOnlyList<string> lines, Level? level)
     {
         var frame = new StringBuilder("\e[H");
         for (var i = 0; i < lines.Count; i++)
         {
-            var isTitle = isBold && i > 0 && lines[i - 1].Length == 0;
-            frame.Append(isTitle ? "\e[1m" : "").Append(lines[i]).Append(isTitle ? "\e[0m" : "").Append("\e[K");
+            var style = (level, i) switch
+            {
+                (null, _) => null,
+                (Level.Impaired, 0) => "1;33",
+                (Level.Broken, 0) => "1;31",
+                _ => i == 0 || lines[i - 1].Length == 0 ? "1" : null,
+            };
+            frame.Append(style is null ? lines[i] : $"\e[{style}m{lines[i]}\e[0m").Append("\e[K");
             if (i + 1 < lines.Count)
                 frame.Append("\r\n");
         }
@@ -97,14 +111,11 @@ internal static class TopCommand
         return width > 0 && height > 0 ? (width, height) : (usualWidth, usualHeight);
     }
 
-    private static bool HasQuit()
+    /// <summary>Null = somebody has quit.</summary>
+    private static ScreenView? AfterKeys(ScreenView? view)
     {
-        while (!Console.IsInputRedirected && Console.KeyAvailable)
-        {
-            if (Console.ReadKey(intercept: true).Key is ConsoleKey.Q or ConsoleKey.Escape)
-                return true;
-        }
-
-        return false;
+        while (view is not null && !Console.IsInputRedirected && Console.KeyAvailable)
+            view = view.After(Console.ReadKey(intercept: true));
+        return view;
     }
 }

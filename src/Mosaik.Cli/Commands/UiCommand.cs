@@ -24,8 +24,8 @@ internal static class UiCommand
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
-        await using var live = WatchOptions.Watch(node);
-        await using var page = new PageServer(live, WatchOptions.IntervalOf(node.Parsed), node.Parsed.GetValue(Port) ?? 0);
+        await using var watcher = WatchOptions.Watch(node);
+        await using var page = new PageServer(watcher, PeerText.Of(node.Network.Local.Address), node.Parsed.GetValue(Port) ?? 0);
         Console.WriteLine(page.Url);
         await Task.Delay(Timeout.Infinite, cancellation).ConfigureAwait(false);
         return ExitCode.Success;

@@ -1,9 +1,10 @@
 using System.CommandLine;
-using Mosaik.Cli.Watching;
+using Mosaik.Monitoring.Driver;
+using Mosaik.Monitoring.Protocol.Watching;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary>What <c>mosaik top</c> and <c>mosaik ui</c> have in common.</summary>
+/// <summary>What the commands have in common that watch a network.</summary>
 internal static class WatchOptions
 {
     private static readonly TimeSpan DefaultInterval = TimeSpan.FromMilliseconds(500);
@@ -14,19 +15,19 @@ internal static class WatchOptions
     private static readonly Option<string[]> Names = new("--name")
     {
         HelpName = "TEXT",
-        Description = "The name of a stream, a collection or a tag, which is shown instead of its id. May be given several times.",
+        Description = "The name of a stream, a collection or a tag that no node tells, to be shown instead of its id. May be given several times.",
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
         AllowMultipleArgumentsPerToken = false,
         CustomParser = NodeOptions.ParseNames,
     };
 
-    /// <summary>Adds the options to a command.</summary>
-    public static void AddTo(Command command)
+    /// <inheritdoc cref="NodeOptions.AddTo"/>
+    public static void AddTo(Command command, bool keepsData = true)
     {
         command.Options.Add(Interval);
         command.Options.Add(Names);
-        NodeOptions.AddTo(command);
+        NodeOptions.AddTo(command, keepsData);
         command.Validators.Add(static result =>
         {
             if (NodeOptions.Given(result, Interval) < TimeSpan.FromMilliseconds(100))
@@ -38,10 +39,13 @@ internal static class WatchOptions
     public static TimeSpan IntervalOf(ParseResult parsed) => parsed.GetValue(Interval) ?? DefaultInterval;
 
     /// <summary>Begins to watch.</summary>
-    public static LiveNetwork Watch(Node node)
-    {
-        var live = new LiveNetwork(node.Network, IntervalOf(node.Parsed), new Painter(node.Parsed.GetValue(Names) ?? []));
-        live.Start();
-        return live;
-    }
+    public static Watcher Watch(Node node) =>
+        node.Network.Monitor.Watch(new WatchSettings { Interval = IntervalOf(node.Parsed), Names = node.Parsed.GetValue(Names) ?? [] });
+
+    /// <summary>The picture of a command that shows one and ends.</summary>
+    /// <exception cref="ToolException">Nobody was found.</exception>
+    public static async Task<Picture> SettleAsync(Node node, Watcher watcher, TimeSpan wait, CancellationToken cancellation) =>
+        await watcher.SettleAsync(wait, cancellation) is { Nodes.Count: > 0 } picture
+            ? picture
+            : throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation);
 }

@@ -4,6 +4,9 @@ using Mosaik.Cli.Folders;
 using Mosaik.Cli.Watching;
 using Mosaik.Hosting.Settings;
 using Mosaik.Monitoring;
+using Mosaik.Monitoring.Driver;
+using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Groups;
@@ -39,18 +42,16 @@ internal static class StatusCommand
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
         var (word, wait) = (node.Parsed.GetValue(Group) is { Length: > 0 } given ? given : null, node.Parsed.GetValue(Wait) ?? DefaultWait);
-        await using var live = new LiveNetwork(node.Network, Interval, new Painter(word is null ? [] : [word]));
-        live.Start();
-        if (!await live.SettleAsync(wait, cancellation))
-            throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation);
-        var groups = live.Picture.Groups.Where(group => word is null || GroupWord.Begins(group.Id, word) || group.Name == word
-            || group.Name.StartsWith($"{word}: ", StringComparison.Ordinal)).ToList();
+        await using var watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = Interval, Probes = false, Names = word is null ? [] : [word] });
+        var picture = await WatchOptions.SettleAsync(node, watcher, wait, cancellation);
+        var groups = picture.Groups.Where(group => word is null || GroupWord.Begins(group.Id, word) || group.Name == word || group.Type == word
+            || group.Store == StoreId.From(word)).ToList();
         if (groups.Count == 0)
             throw new ToolException(word is null ? "no node that was found has a group" : $"no node that was found has a group '{word}': leave it out to see all");
         foreach (var group in groups)
         {
-            var members = MembersOf(group, live);
-            foreach (var line in node.Json ? JsonOf(group, members) : TextOf(group, members, isFirst: group == groups[0]))
+            var members = MembersOf(group);
+            foreach (var line in node.Json ? JsonOf(group, members, picture) : TextOf(group, members, picture, isFirst: group == groups[0]))
                 await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(line);
         }
 
@@ -64,22 +65,21 @@ internal static class StatusCommand
         group.MissingVoters ?? (group is { Leader: null, Committed: not null } ? "it has no leader" : null);
 
     /// <summary>Those that were found, then the voters that were not.</summary>
-    private static List<Member> MembersOf(GroupView group, LiveNetwork live)
-    {
-        var members = group.Members
-            .Select(m => new Member(m.Node, m.Role, live.FiguresOf(m.Node)?.Groups.FirstOrDefault(g => g.Id == group.Id))).ToList();
-        var voters = members.MaxBy(static m => m.Figures?.Committed.Value)?.Keeping?.Voters ?? [];
-        return [.. members, .. voters.Except(members.Select(static m => m.Node)).Select(static voter => new Member(voter, "absent", null))];
-    }
+    private static List<Member> MembersOf(GroupView group) =>
+    [
+        .. group.Members.Select(static m => new Member(m.Node, m.Role, m.Figures)),
+        .. group.Voters.Except(group.Members.Select(static m => m.Node)).Select(static voter => new Member(voter, "absent", null)),
+    ];
 
-    private static IEnumerable<string> JsonOf(GroupView group, List<Member> members) => members.Select(m => JsonLine.Of(
-        ("group", group.Id), ("name", group.Name), ("leader", group.Leader), ("cannotWrite", ObstacleOf(group)), ("node", m.Node), ("role", m.Role),
+    private static IEnumerable<string> JsonOf(GroupView group, List<Member> members, Picture picture) => members.Select(m => JsonLine.Of(
+        ("group", group.Id), ("name", PictureJson.NameOf(group, picture)), ("leader", group.Leader), ("cannotWrite", ObstacleOf(group)), ("node", m.Node), ("role", m.Role),
         ("voter", m.IsVoter), ("committed", m.Figures?.Committed.Value), ("last", m.Figures?.LogEnd.Value), ("diskBytes", m.Keeping?.Disk?.Bytes),
-        ("flushes", m.Keeping?.Disk?.Flushes), ("flushMs", m.MeanFlush?.TotalMilliseconds)));
+        ("flushes", m.Keeping?.Disk?.Flushes), ("flushMs", m.MeanFlush?.TotalMilliseconds),
+        ("label", group.Name), ("nodeLabel", picture.NameOf(m.Node))));
 
-    private static IEnumerable<string> TextOf(GroupView group, List<Member> members, bool isFirst)
+    private static IEnumerable<string> TextOf(GroupView group, List<Member> members, Picture picture, bool isFirst)
     {
-        var table = new TextTable(("MEMBER", 0), ("ROLE", 0), ("VOTER", 0), ("COMMITTED", 0), ("LAST", 0), ("DISK", 0), ("FLUSHES", 0), ("FLUSH", 0));
+        var table = new TextTable(("MEMBER", 0), ("ROLE", 0), ("VOTER", 0), ("COMMITTED", 0), ("LAST", 0), ("DISK", 0), ("FLUSHES", 0), ("FLUSH", 0), ("NAME", 0));
         foreach (var member in members)
         {
             var disk = member.Keeping?.Disk;
@@ -87,13 +87,13 @@ internal static class StatusCommand
                 member.Node.ToString("S"), member.Role, member.IsVoter switch { true => "yes", false => "no", null => Unknown },
                 member.Figures?.Committed.ToString() ?? Unknown, member.Figures?.LogEnd.ToString() ?? Unknown,
                 disk is null ? Unknown : GroupCommands.SizeOf(disk.Bytes), disk?.Flushes.ToString() ?? Unknown,
-                member.MeanFlush is { } mean ? DurationText.Of(mean) : Unknown);
+                member.MeanFlush is { } mean ? DurationText.Of(mean) : Unknown, picture.NameOf(member.Node));
         }
 
         var state = ObstacleOf(group) is { } obstacle ? $"cannot write: {obstacle}"
             : group.Leader is { } leader ? $"is led by {leader:S}"
             : "has no member that tells figures";
-        var title = $"group {group.Id:S} {(group.Name.Length > 0 ? $"({group.Name}) " : "")}{state}";
+        var title = $"group {group.Id:S} {(group.Type.Length == 0 ? "" : group.Name == group.Type ? $"({group.Type}) " : $"({group.Name}: {group.Type}) ")}{state}";
         return [.. isFirst ? (string[])[] : [""], title, .. table.Lines(int.MaxValue, table.Count)];
     }
 

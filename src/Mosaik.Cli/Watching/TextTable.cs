@@ -18,16 +18,17 @@ internal sealed class TextTable(params (string Title, int Rank)[] columns)
     public IEnumerable<string> Lines(int width, int rows)
     {
         string[][] all = [[.. columns.Select(static c => c.Title)], .. _rows.Take(rows)];
-        var widths = columns.Select((_, column) => all.Max(row => row[column].Length)).ToArray();
+        var widths = columns.Select((_, column) => all.Max(row => TextWidth.Of(row[column]))).ToArray();
         var shown = Enumerable.Range(0, columns.Length).ToList();
         while (shown.Sum(c => widths[c] + Gap.Length) - Gap.Length > width && shown.MaxBy(c => columns[c].Rank) is var least && columns[least].Rank > 0)
             shown.Remove(least);
+        var isNumber = columns.Select((_, column) => IsNumber(column)).ToArray();
         foreach (var row in all)
-        {
-            var line = string.Join(Gap, shown.Select(c => IsNumber(c) ? row[c].PadLeft(widths[c]) : row[c].PadRight(widths[c]))).TrimEnd();
-            yield return line.Length <= width ? line : line[..width];
-        }
+            yield return TextWidth.Cut(string.Join(Gap, shown.Select(c => Pad(row[c], widths[c], isNumber[c]))).TrimEnd(), width);
     }
+
+    private static string Pad(string cell, int width, bool isNumber) =>
+        isNumber ? new string(' ', width - TextWidth.Of(cell)) + cell : cell + new string(' ', width - TextWidth.Of(cell));
 
     private bool IsNumber(int column) => _rows.All(
         row => row[column] is "" or "-" || double.TryParse(row[column], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out _));

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
+using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Driver;
 
@@ -78,6 +79,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             HostingLog.OtherNetwork(provider.Logger, plan.Section);
         var options = new NetworkOptions
         {
+            Name = settings.Name ?? (RecentNames.IsName(Environment.MachineName) ? Environment.MachineName : null), // given, so that it learns those of others
             SecretKey = settings.Secret,
             DataDirectory = DataDirectoryOf(settings),
             BindAddresses = settings.Listen,

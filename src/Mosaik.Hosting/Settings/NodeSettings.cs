@@ -9,10 +9,13 @@ namespace Mosaik.Hosting.Settings;
 /// <summary>What the configuration says about a node.</summary>
 internal sealed record NodeSettings
 {
-    private const string Names = "Network, Secret, Listen, Peers, Mdns, DhtNodes, Relays, RelayToken, RelayOnly, Tags, ShutdownTimeout, MaxDatagramSize, CongestionControl, DataDirectory, Groups, Collections, Networks";
+    private const string Names = "Network, Secret, Listen, Peers, Mdns, DhtNodes, Relays, RelayToken, RelayOnly, Tags, ShutdownTimeout, MaxDatagramSize, CongestionControl, DataDirectory, Name, Groups, Collections, Networks";
 
     /// <summary>The network's name; null = not set.</summary>
     public string? Network { get; init; }
+
+    /// <summary>What people call the node; null = as its host.</summary>
+    public string? Name { get; init; }
 
     /// <summary>The identity; null = a new one.</summary>
     public SecretKey? Secret { get; init; }
@@ -61,6 +64,7 @@ internal sealed record NodeSettings
         return new NodeSettings
         {
             Network = section.Value<string?>(nameof(Network), SettingText.Read, null),
+            Name = section.Value<string?>(nameof(Name), ReadName, null),
             Secret = section.Value(nameof(Secret), static text => SecretKey.FromText(text), null),
             Listen = section.List(nameof(Listen), NetworkOptions.ParseBindAddress),
             Peers = section.List(nameof(Peers), ReadPeer, ListText.SplitPeers),
@@ -84,6 +88,10 @@ internal sealed record NodeSettings
         "BBR" => Quic.CongestionControl.Bbr,
         _ => throw new FormatException("write Cubic or Bbr"),
     };
+
+    private static string ReadName(string text) => SettingText.Read(text) is var name && RecentNames.IsName(name)
+        ? name
+        : throw new FormatException($"write up to {RecentNames.MaxLength} characters, and no invisible ones");
 
     private static string ReadPeer(string text) =>
         EndpointAddress.IsResolvable(text, out var problem) ? text : throw new FormatException(problem);

@@ -17,6 +17,9 @@ internal sealed class Chronicle
     private readonly List<Happening> _kept = [];
     private ulong _serial;
 
+    /// <summary>Whether an event is one of those that give way first.</summary>
+    public static bool IsRoutine(Happening item) => item.Kind is HappeningKind.Joined or HappeningKind.Left or HappeningKind.NewLeader;
+
     /// <summary>Notes an event that has its time.</summary>
     public void Add(Happening item)
     {
@@ -42,8 +45,6 @@ internal sealed class Chronicle
         lock (_lock)
             return serial >= _serial ? [] : [.. _kept.Where(item => item.Serial > serial)];
     }
-
-    private static bool IsRoutine(Happening item) => item.Kind is HappeningKind.Joined or HappeningKind.Left or HappeningKind.NewLeader;
 
     private static bool IsPresence(HappeningKind kind) => kind <= HappeningKind.Back;
 

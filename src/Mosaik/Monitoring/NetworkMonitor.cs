@@ -15,10 +15,20 @@ public sealed class NetworkMonitor
     private readonly FiguresSource _source;
     private readonly FiguresClient _client;
 
-    internal NetworkMonitor(FiguresSource source, FiguresClient client) => (_source, _client) = (source, client);
+    internal NetworkMonitor(LocalNode node, FiguresSource source, Func<WatchSettings, Watcher> watch)
+    {
+        (_source, _client, Watch) = (source, new FiguresClient(node), watch);
+        Shared = new SharedWatcher(node, watch);
+    }
 
     /// <summary>The figures of this node.</summary>
     public NodeFigures Here => _source.Read();
+
+    /// <summary>Begins to watch the whole network; the caller disposes the watcher.</summary>
+    internal Func<WatchSettings, Watcher> Watch { get; }
+
+    /// <summary>The watcher of an application, for its pages and health checks.</summary>
+    internal SharedWatcher Shared { get; }
 
     /// <summary>Asks another node once.</summary>
     /// <param name="peer">The node; a bare <see cref="PeerId"/> is looked up.</param>
@@ -81,11 +91,11 @@ public sealed class NetworkMonitor
             var link = await _client.OpenAsync(peer, cancellationToken).ConfigureAwait(false);
             await using (link.ConfigureAwait(false))
             {
-                yield return await _client.AskAsync(link, cancellationToken).ConfigureAwait(false);
+                yield return await _client.AskAsync(link, default, cancellationToken).ConfigureAwait(false);
                 while (interval < FiguresClient.LongestSilence)
                 {
                     await _client.PauseAsync(interval, cancellationToken).ConfigureAwait(false);
-                    yield return await _client.AskAsync(link, cancellationToken).ConfigureAwait(false);
+                    yield return await _client.AskAsync(link, default, cancellationToken).ConfigureAwait(false);
                 }
             }
 

@@ -1,13 +1,17 @@
 using System.Collections.ObjectModel;
+using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring;
 
-/// <summary>What a node tells about its work at one moment: figures and names of types, never content.</summary>
+/// <summary>What a node tells about its work at one moment: figures and names, never content.</summary>
 public sealed record NodeFigures
 {
     /// <summary>The node.</summary>
     public required PeerId Peer { get; init; }
+
+    /// <summary>What people call it (<see cref="NetworkOptions.Name"/>); empty where it does not tell.</summary>
+    public string Name { get; init; } = "";
 
     /// <summary>
     /// How long it has been running. It dates the figures by the node's own clock: the difference of a counter in two of them, divided
@@ -30,4 +34,7 @@ public sealed record NodeFigures
 
     /// <summary>How many streams and groups found no place in the lists.</summary>
     public int Omitted { get; init; }
+
+    /// <summary>Null where they were not asked for, or the node does not tell them.</summary>
+    internal NodeDetails? Details { get; init; }
 }

@@ -20,6 +20,10 @@ public sealed partial class LocalNode
     /// <summary>Something has happened now.</summary>
     internal void Note(Happening item) => Chronicle.Add(item with { At = Now });
 
+    /// <summary>A peer is reached so now; the chronicle knows whether that is news.</summary>
+    internal void NotePath(PeerId peer, TransportAddress path) =>
+        Note(new Happening(path is TransportAddress.Relay ? HappeningKind.Relayed : HappeningKind.Direct, peer) { Text = path.ToString() });
+
     /// <summary>The peers with a connection for gossip, a stream or a group; ascending.</summary>
     internal IReadOnlyList<PeerId> Partners()
     {
@@ -45,7 +49,4 @@ public sealed partial class LocalNode
         if (connection.CloseInfo?.Kind == TransportCloseKind.TimedOut && TryGetRtt(connection.RemoteId) is null)
             Note(new Happening(HappeningKind.Silent, connection.RemoteId));
     }
-
-    private void NotePath(PeerId peer, TransportAddress path) =>
-        Note(new Happening(path is TransportAddress.Relay ? HappeningKind.Relayed : HappeningKind.Direct, peer) { Text = path.ToString() });
 }

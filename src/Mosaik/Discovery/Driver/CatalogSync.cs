@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Discovery.Protocol.Catalog;
 using Mosaik.Discovery.Protocol.Entries;
 using Mosaik.Discovery.Protocol.Syncing;
@@ -47,12 +48,12 @@ internal static class CatalogSync
             }
             catch (LinkException e) when (e.RemoteCode == CloseCode.DifferentNetwork)
             {
-                throw DiscoveryException.DifferentNetwork(driver.Node.NetworkId, default);
+                throw InOtherNetwork(driver, start.Peer, default);
             }
             if (scan.SenderNetwork is { } network && network != driver.Node.NetworkId)
             {
                 await CloseAsync(link).ConfigureAwait(false);
-                throw DiscoveryException.DifferentNetwork(driver.Node.NetworkId, network);
+                throw InOtherNetwork(driver, start.Peer, network);
             }
             var changed = await MergeAsync(driver, scan, start.Peer, EntrySource.OwnSync(start.SyncId), deadline).ConfigureAwait(false);
             if (link.Rtt is { } rtt)
@@ -179,5 +180,11 @@ internal static class CatalogSync
         {
             // It closed first; everything had been received.
         }
+    }
+
+    private static DiscoveryException InOtherNetwork(DiscoveryDriver driver, PeerId peer, NetworkId network)
+    {
+        driver.Node.Note(new Happening(HappeningKind.OtherNetwork, peer));
+        return DiscoveryException.DifferentNetwork(driver.Node.NetworkId, network);
     }
 }

@@ -1,4 +1,5 @@
 using Mosaik.Monitoring.Protocol;
+using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
@@ -21,10 +22,10 @@ internal sealed class FiguresClient(LocalNode node)
         token => node.OpenLinkAsync(WireProtocol.Figures, peer, node.Termination, token), cancellationToken);
 
     /// <summary>One question and its answer.</summary>
-    public async ValueTask<NodeFigures> AskAsync(Link link, CancellationToken cancellationToken)
+    public async ValueTask<NodeFigures> AskAsync(Link link, Question question, CancellationToken cancellationToken)
     {
         using var deadline = new Deadline(node.Links.TimeProvider, Limit, "Figures", link.RemoteId, null, cancellationToken);
-        await link.SendRawAsync(node.NetworkId.ToByteArray(), deadline).ConfigureAwait(false);
+        await link.SendRawAsync(question.Encode(node.NetworkId), deadline).ConfigureAwait(false);
         var answer = await link.ReceiveAsync(deadline).ConfigureAwait(false);
         return FiguresCodec.TryDecode(answer.Span, link.RemoteId, out var figures)
             ? figures

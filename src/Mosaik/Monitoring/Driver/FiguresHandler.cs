@@ -1,6 +1,8 @@
 using Mosaik.Monitoring.Protocol;
+using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 
@@ -26,7 +28,7 @@ internal sealed class FiguresHandler(NetworkId network, FiguresSource source, Li
         using var first = inbound.StartDeadline(termination);
         var link = await inbound.AcceptLinkAsync(first, termination).ConfigureAwait(false);
         await using var closing = link.ConfigureAwait(false);
-        link.Receiver.MaxPayload = 2 * UniqueId.Length; // a question is one id, and what later versions may add
+        link.Receiver.MaxPayload = 2 * UniqueId.Length; // one id, and a few bytes
         var question = await link.ReceiveAsync(first).ConfigureAwait(false);
         var pause = new Signal(context.Scheduler, context.TimeProvider);
         while (true)
@@ -38,10 +40,26 @@ internal sealed class FiguresHandler(NetworkId network, FiguresSource source, Li
             }
 
             using var deadline = new Deadline(context.TimeProvider, Patience, "A question for figures", link.RemoteId, null, termination);
-            await link.SendRawAsync(CurrentAnswer(), deadline).ConfigureAwait(false);
+            await link.SendRawAsync(AnswerTo(Question.Read(question.Span[UniqueId.Length..])), deadline).ConfigureAwait(false);
             await pause.WaitAsync(Pace, termination).ConfigureAwait(false);
             question = await link.ReceiveAsync(deadline).ConfigureAwait(false);
         }
+    }
+
+    private byte[] AnswerTo(Question question) => question.Depth switch
+    {
+        QuestionDepth.Name => FiguresCodec.Encode(source.ReadName()),
+        QuestionDepth.Details => Fitted(source.ReadDetails(question)),
+        _ => CurrentAnswer(),
+    };
+
+    /// <summary>A node with very much to tell leaves out the details of its streams and groups, then all details.</summary>
+    private static byte[] Fitted(NodeFigures figures)
+    {
+        var bytes = FiguresCodec.Encode(figures);
+        if (bytes.Length > WireProtocol.Figures.MaxInboundPayload && figures.Details is { } details)
+            bytes = FiguresCodec.Encode(figures with { Details = details with { Streams = [], Groups = [] } });
+        return bytes.Length > WireProtocol.Figures.MaxInboundPayload ? FiguresCodec.Encode(figures with { Details = null }) : bytes;
     }
 
     private byte[] CurrentAnswer()

@@ -1,8 +1,12 @@
 using System.Reflection;
 using Mosaik.Collections;
+using Mosaik.Diagnostics;
 using Mosaik.Discovery;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver.Telling;
+using Mosaik.Monitoring.Protocol;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Streams;
 
@@ -10,19 +14,20 @@ namespace Mosaik.Monitoring.Driver;
 
 /// <summary>Puts together what a node tells: nothing is counted for it.</summary>
 internal sealed class FiguresSource(
-    TimeProvider timeProvider, NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkCollections collections)
+    NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkCollections collections, Acquaintances acquaintances)
 {
     private static readonly string Version =
         typeof(FiguresSource).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+')[0] ?? "";
 
-    private readonly long _startedAt = timeProvider.GetTimestamp();
+    private readonly LocalNode _node = discovery.Driver.Node;
+    private readonly Prober _prober = new(discovery, streams, acquaintances);
+
+    /// <summary>That the node is there, and what it is called.</summary>
+    public NodeFigures ReadName() => new() { Peer = _node.Id, Name = _node.Name, Uptime = _node.Now, Version = Version };
 
     /// <summary>The figures of this moment.</summary>
-    public NodeFigures Read() => new()
+    public NodeFigures Read() => ReadName() with
     {
-        Peer = discovery.Driver.Node.Id,
-        Uptime = timeProvider.GetElapsedTime(_startedAt),
-        Version = Version,
         Streams =
         [
             .. streams.Tallies().Select(static t => new StreamFigures
@@ -40,10 +45,50 @@ internal sealed class FiguresSource(
         Bonds = discovery.Driver.Local.Entry.Groups.ToDictionary(static id => id, BondsOf),
     };
 
+    /// <summary>The same for a watcher.</summary>
+    public NodeFigures ReadDetails(Question question)
+    {
+        var figures = Read();
+        var isReal = ReferenceEquals(_node.Links.TimeProvider, TimeProvider.System); // a simulated node has no process of its own
+        return figures with
+        {
+            Details = new NodeDetails
+            {
+                ProcessorTime = isReal ? Environment.CpuUsage.TotalTime / Environment.ProcessorCount : default,
+                Memory = isReal ? Environment.WorkingSet : 0,
+                Tags = [.. discovery.Driver.Local.Entry.Tags.Select(static tag => (tag, Name: tag.Name ?? "")).Where(static tag => tag.Name.Length > 0)],
+                Streams = [.. figures.Streams.Take(FiguresCodec.MaxListed).Select(DetailsOf)],
+                Groups = [.. figures.Groups.Take(FiguresCodec.MaxListed).Select(DetailsOf)],
+                Contacts = _prober.Keep(question.ProbeFor),
+                Events = EventsAfter(question.EventsAfter),
+            },
+        };
+    }
+
+    /// <summary>The events of this node behind a place, with the names that it knows by now.</summary>
+    public IReadOnlyList<Happening> EventsAfter(ulong serial) =>
+        [.. _node.Chronicle.After(serial).Select(item => item.Peer is { } peer ? item with { PeerName = acquaintances.NameOf(peer) } : item)];
+
     /// <summary>The other nodes whose entries list a group.</summary>
     public IEnumerable<PeerId> MembersOf(GroupId id) => discovery.Catalog.PeersOf(id).Select(static peer => peer.Id);
 
     private IReadOnlyList<PeerId> BondsOf(GroupId id) => [.. groups.Find(id)?.Bonds.Select(static bond => bond.PeerId) ?? []];
+
+    private StreamDetails DetailsOf(StreamFigures stream) => new(
+        stream.Id.Name ?? "",
+        stream.IsProducer
+            ? [.. streams.LagsOf(stream.Id).Select(static lag => new ConsumerDetails(lag.Peer, lag.Behind, lag.Missed, lag.MissingFor, lag.MissedAgo))]
+            : []);
+
+    private GroupDetails DetailsOf(GroupFigures figures)
+    {
+        if (groups.Find(figures.Id) is not { } group)
+            return new GroupDetails("", 0, 0, 0, default, 0, default, 0); // it was left a moment ago
+        var (attendance, account) = (group.Status.Current.Core.Attendance, group.Account);
+        var (writes, time) = account.Writes;
+        return new GroupDetails(
+            account.Name ?? collections.ToldNameOf(figures.Id) ?? "", attendance.Needed, attendance.Present, attendance.Forgetful, account.LeaderAge, writes, time, group.LogBytes);
+    }
 
     private GroupFigures? Describe(GroupId id)
     {

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using Mosaik.Groups;
+using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -44,6 +45,7 @@ internal static class FiguresCodec
                 + Math.Max(0, figures.Streams.Count - MaxListed) + Math.Max(0, figures.Groups.Count - MaxListed)));
             BondsCodec.Write(ref writer, figures);
             KeepingCodec.Write(ref writer, figures);
+            DetailsCodec.Write(ref writer, figures);
             return writer.Written.ToArray();
         }
         finally
@@ -77,11 +79,13 @@ internal static class FiguresCodec
         }
 
         if (!reader.TryReadUInt32(out var omitted) || !BondsCodec.TryRead(ref reader, groups, out var bonds)
-            || !KeepingCodec.TryRead(ref reader, groups))
+            || !KeepingCodec.TryRead(ref reader, groups) || !DetailsCodec.TryRead(reader.Unread, out var name, out var details))
             return false;
         figures = new NodeFigures
         {
             Peer = peer,
+            Name = name,
+            Details = details,
             Uptime = TimeSpan.FromMilliseconds(uptimeMs),
             Version = version,
             Streams = streams,
@@ -206,8 +210,11 @@ internal static class FiguresCodec
         return true;
     }
 
+    /// <summary>A text that is not longer than allowed, and ends with a whole character.</summary>
+    public static string Shorten(string text, int longest = MaxName) => text.Length <= longest
+        ? text
+        : string.Concat(text.AsSpan(0, longest - (char.IsHighSurrogate(text[longest - 4]) ? 4 : 3)), "...");
+
     private static bool IsHarmless(char c) => c is >= ' ' and < '\x7f'
         || char.GetUnicodeCategory(c) is UnicodeCategory.UppercaseLetter or UnicodeCategory.LowercaseLetter;
-
-    private static string Shorten(string name) => name.Length <= MaxName ? name : string.Concat(name.AsSpan(0, MaxName - 3), "...");
 }

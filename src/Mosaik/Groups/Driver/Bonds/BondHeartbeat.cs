@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
@@ -62,8 +63,10 @@ internal sealed class BondHeartbeat
 
         if (action == HeartbeatCore.Action.Ping)
             _bond.Send(BondMessage.PingFrame, FrameKind.Message);
-        else if (action == HeartbeatCore.Action.GiveUp)
-            _bond.Close(CloseCode.Timeout);
+        if (action != HeartbeatCore.Action.GiveUp)
+            return;
+        _context.Node.Note(new Happening(HappeningKind.Silent, _bond.PeerId));
+        _bond.Close(CloseCode.Timeout);
     }
 
     /// <summary>The bond has ended.</summary>

@@ -97,6 +97,8 @@ internal sealed class GroupTeller
             IsOnline = false,
             IsRosterComplete = false,
         }));
+        if (error.InnerException is { } cause)
+            _context.Account.OnFailed(cause);
         Status.Fail(error);
         Divergences.End(error);
     }

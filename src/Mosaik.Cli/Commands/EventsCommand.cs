@@ -1,0 +1,68 @@
+using System.CommandLine;
+using System.Text.Json;
+using Mosaik.Cli.Watching;
+using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Monitoring.Protocol.Watching;
+
+namespace Mosaik.Cli.Commands;
+
+/// <summary><c>mosaik events</c>: what has happened in a network, and why.</summary>
+internal static class EventsCommand
+{
+    /// <summary>An event waits for so many pictures: the name of a node that has joined comes after the news.</summary>
+    private const int Ripening = 3;
+
+    private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
+
+    private static readonly Option<bool> Follow = new("--follow", "-f") { Description = "Stays, and prints each new event." };
+
+    private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
+        "--wait", "How long to look for nodes; ends earlier when all have answered. Default: 5s.");
+
+    public static Command Create()
+    {
+        var command = new Command("events", "Prints what has happened in a network, with reasons: the last 200 events that its nodes remember.")
+        {
+            NodeOptions.Network, Follow, Wait,
+        };
+        WatchOptions.AddTo(command, keepsData: false);
+        command.SetAction(static (parsed, cancellation) => Node.RunAsync(
+            parsed, NodeSettings.Of(parsed) with { ShowsAddress = false, Goal = parsed.GetValue(Follow) ? null : "the events were listed" }, RunAsync, cancellation));
+        return command;
+    }
+
+    private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
+    {
+        await using var watcher = WatchOptions.Watch(node);
+        var (wait, follows) = (node.Parsed.GetValue(Wait) ?? DefaultWait, node.Parsed.GetValue(Follow));
+        var picture = follows ? await watcher.SettleAsync(wait, cancellation) : await WatchOptions.SettleAsync(node, watcher, wait, cancellation);
+        var printed = LastOf(picture);
+        await PrintAsync(node, picture, 0, printed);
+        var learnt = new Queue<long>();
+        while (follows)
+        {
+            picture = await watcher.NextAsync(cancellation);
+            learnt.Enqueue(LastOf(picture));
+            if (learnt.Count < Ripening)
+                continue;
+            var ripe = Math.Max(printed, learnt.Dequeue());
+            await PrintAsync(node, picture, printed, ripe);
+            printed = ripe;
+        }
+
+        return ExitCode.Success;
+    }
+
+    private static long LastOf(Picture picture) => picture.Events.Select(static item => item.Number).DefaultIfEmpty().Max();
+
+    private static async Task PrintAsync(Node node, Picture picture, long after, long upTo)
+    {
+        foreach (var item in picture.Events.Where(item => item.Number > after && item.Number <= upTo).Reverse())
+            await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(node.Json ? JsonOf(item) : VerdictText.Of(item, picture.At));
+    }
+
+    private static string JsonOf(EventView item) => JsonLine.Of(
+        ("at", PictureJson.TextOf(item.At)), ("kind", JsonNamingPolicy.CamelCase.ConvertName(item.What.Kind.ToString())), ("level", PictureJson.NameOf(item.Level)),
+        ("text", item.Text), ("why", item.Why.Length > 0 ? item.Why : null), ("node", item.What.Peer), ("subject", item.What.Subject),
+        ("toldBy", item.Witnesses.Select(static witness => witness.ToString())));
+}

@@ -1,0 +1,47 @@
+using System.Globalization;
+using System.Text;
+
+namespace Mosaik.Cli.Watching;
+
+/// <summary>How many cells of a terminal a text takes: accents none, ideographs and pictures two.</summary>
+internal static class TextWidth
+{
+    public static int Of(string text) => Ascii.IsValid(text) ? text.Length : text.EnumerateRunes().Sum(Of);
+
+    /// <summary>The whole characters that fit.</summary>
+    public static string Cut(string text, int width)
+    {
+        var length = 0;
+        foreach (var rune in text.EnumerateRunes())
+        {
+            if ((width -= Of(rune)) < 0)
+                break;
+            length += rune.Utf16SequenceLength;
+        }
+
+        return text[..length];
+    }
+
+    /// <summary>Lines that break between words: the first behind a label, the others below its end.</summary>
+    public static IEnumerable<string> Wrap(string label, string text, int width)
+    {
+        var line = label;
+        foreach (var word in text.Split(' '))
+        {
+            if (line.Length > label.Length && Of(line) + 1 + Of(word) > width)
+            {
+                yield return Cut(line, width);
+                line = new string(' ', label.Length);
+            }
+
+            line += line.Length > label.Length ? $" {word}" : word;
+        }
+
+        yield return Cut(line, width);
+    }
+
+    private static int Of(Rune rune) => Rune.GetUnicodeCategory(rune) is UnicodeCategory.NonSpacingMark or UnicodeCategory.EnclosingMark ? 0
+        : rune.Value is (>= 0x1100 and <= 0x115f) or (>= 0x2e80 and <= 0xa4cf) or (>= 0xac00 and <= 0xd7a3) or (>= 0xf900 and <= 0xfaff)
+            or (>= 0xff00 and <= 0xff60) or (>= 0x1f300 and <= 0x1faff) or (>= 0x20000 and <= 0x3fffd) ? 2
+        : 1;
+}

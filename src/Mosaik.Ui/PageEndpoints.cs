@@ -1,0 +1,113 @@
+using System.Net;
+using Microsoft.AspNetCore.Authorization;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Mosaik.Monitoring.Driver;
+using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Networking;
+
+namespace Mosaik.Ui;
+
+/// <summary>Answers the three requests of the page.</summary>
+/// <param name="key">Of the node among the services.</param>
+internal sealed class PageEndpoints(string? key)
+{
+    private static readonly TimeSpan FirstLook = TimeSpan.FromSeconds(5);
+
+    /// <summary>What a proxy on this machine adds: its clients are elsewhere.</summary>
+    private static readonly string[] OfProxies = ["Forwarded", "X-Forwarded-For", "X-Original-For", "X-Real-IP", "Via"];
+
+    private readonly Page _page = new(typeof(PageEndpoints).Assembly);
+    private int _open;
+
+    public static async Task TellStateAsync(HttpContext context, SharedWatcher shared)
+    {
+        var picture = await shared.Use().SettleAsync(FirstLook, context.RequestAborted).ConfigureAwait(false);
+        context.Response.ContentType = "application/json";
+        await context.Response.WriteAsync(PictureJson.Of(picture), context.RequestAborted).ConfigureAwait(false);
+    }
+
+    /// <summary>An answer for those who may have it.</summary>
+    public RequestDelegate Guarded(Func<HttpContext, SharedWatcher, Task> answer) => async context =>
+    {
+        (context.Response.Headers.CacheControl, context.Response.Headers.XContentTypeOptions) = ("no-store", "nosniff");
+        if (!await IsDecidedAsync(context).ConfigureAwait(false) && !IsLocal(context))
+        {
+            await RefuseAsync(
+                context, StatusCodes.Status403Forbidden, "This page is for this machine, as localhost. For others add RequireAuthorization to MapMosaikUi.").ConfigureAwait(false);
+            return;
+        }
+
+        try
+        {
+            await answer(context, context.RequestServices.GetRequiredKeyedService<Network>(key).Monitor.Shared).ConfigureAwait(false);
+        }
+        catch (NetworkClosedException)
+        {
+            if (!context.Response.HasStarted)
+                await RefuseAsync(context, StatusCodes.Status503ServiceUnavailable, "The node has stopped.").ConfigureAwait(false);
+        }
+    };
+
+    public async Task ShowAsync(HttpContext context, SharedWatcher shared)
+    {
+        shared.Use(); // so that there is something to show when the page asks
+        context.Response.ContentType = "text/html; charset=utf-8";
+        (context.Response.Headers.ContentSecurityPolicy, context.Response.Headers["Referrer-Policy"]) = (_page.Policy, "no-referrer");
+        await context.Response.Body.WriteAsync(_page.Bytes, context.RequestAborted).ConfigureAwait(false);
+    }
+
+    /// <summary>A message per picture, until the page is closed. An open page does not hold up a host that stops.</summary>
+    public async Task FollowAsync(HttpContext context, SharedWatcher shared)
+    {
+        var stopping = context.RequestServices.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
+        try
+        {
+            if (Interlocked.Increment(ref _open) > Page.MaxOpen)
+            {
+                await RefuseAsync(context, StatusCodes.Status503ServiceUnavailable, "Too many pages are open: close one.").ConfigureAwait(false);
+                return;
+            }
+
+            var watcher = shared.Use();
+            var feed = new PageFeed(watcher.History);
+            (context.Response.ContentType, context.Response.Headers["X-Accel-Buffering"]) = ("text/event-stream", "no"); // or nginx holds it back
+            context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
+            for (var picture = watcher.Picture; ; picture = await shared.Use().NextAsync(end.Token).ConfigureAwait(false))
+            {
+                await context.Response.Body.WriteAsync(Page.EventOf(feed.Next(picture)), end.Token).ConfigureAwait(false);
+                await context.Response.Body.FlushAsync(end.Token).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException) when (end.IsCancellationRequested)
+        {
+            // The page is closed, or says that it is cut off.
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _open);
+        }
+    }
+
+    /// <summary>
+    /// Whether the application has said who may see it. ASP.NET Core refuses to run an endpoint with such a rule unless the rule was applied;
+    /// a fallback policy has no such guard, so a user must have signed in as well.
+    /// </summary>
+    private static async Task<bool> IsDecidedAsync(HttpContext context) =>
+        context.GetEndpoint()?.Metadata.Any(static item => item is IAuthorizeData or IAllowAnonymous) == true
+        || (context.User.Identity?.IsAuthenticated == true && context.RequestServices.GetService<IAuthorizationPolicyProvider>() is { } policies
+            && await policies.GetFallbackPolicyAsync().ConfigureAwait(false) is not null);
+
+    private static bool IsLocal(HttpContext context) =>
+        context.Connection.RemoteIpAddress is { } from && IPAddress.IsLoopback(from.IsIPv4MappedToIPv6 ? from.MapToIPv4() : from)
+        && Page.IsLoopback(context.Request.Host.Value ?? "") && !OfProxies.Any(context.Request.Headers.ContainsKey);
+
+    private static Task RefuseAsync(HttpContext context, int status, string text)
+    {
+        (context.Response.StatusCode, context.Response.ContentType) = (status, "text/plain; charset=utf-8");
+        return context.Response.WriteAsync(text + "\n", context.RequestAborted);
+    }
+}

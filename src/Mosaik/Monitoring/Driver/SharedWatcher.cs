@@ -1,0 +1,61 @@
+using Mosaik.Networking;
+using Mosaik.Waiting;
+
+namespace Mosaik.Monitoring.Driver;
+
+/// <summary>
+/// One watcher for all pages and health checks of an application. It begins with the first look, and ends ten minutes after the last, so
+/// that its history survives a page that is loaded again. Thread-safe.
+/// </summary>
+internal sealed class SharedWatcher(LocalNode node, Func<WatchSettings, Watcher> watch)
+{
+    private static readonly TimeSpan Linger = TimeSpan.FromMinutes(10);
+
+    private readonly Lock _lock = new();
+    private Watcher? _watcher;
+    private TimeSpan _usedAt;
+
+    /// <summary>The watcher; who goes on using it says so by calling again.</summary>
+    /// <exception cref="NetworkClosedException">The node has stopped.</exception>
+    public Watcher Use()
+    {
+        lock (_lock)
+        {
+            if (node.Termination.IsCancellationRequested)
+                throw new NetworkClosedException();
+            _usedAt = node.Now;
+            if (_watcher is not null)
+                return _watcher;
+            var watcher = _watcher = watch(new WatchSettings { ShowsItself = true });
+            node.Own(() => KeepAsync(watcher));
+            return watcher;
+        }
+    }
+
+    private async Task KeepAsync(Watcher watcher)
+    {
+        await using var ending = watcher.ConfigureAwait(false);
+        var pause = new Signal(node.Links.Scheduler, node.Links.TimeProvider);
+        try
+        {
+            while (TimeLeft() is { } left)
+                await pause.WaitAsync(left, node.Termination).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            // The node stops.
+        }
+    }
+
+    /// <summary>Null when the time is over; the next look begins anew then.</summary>
+    private TimeSpan? TimeLeft()
+    {
+        lock (_lock)
+        {
+            if (_usedAt + Linger - node.Now is var left && left > TimeSpan.Zero)
+                return left;
+            _watcher = null;
+            return null;
+        }
+    }
+}

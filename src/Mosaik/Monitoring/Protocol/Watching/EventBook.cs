@@ -1,0 +1,79 @@
+using Mosaik.Diagnostics;
+using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Watching;
+
+/// <summary>The last events of a whole network. What several nodes tell at about the same time is one.</summary>
+/// <param name="self">The node that watches.</param>
+internal sealed class EventBook(PeerId self)
+{
+    private const int MaxWitnesses = 256;
+
+    private static readonly TimeSpan Together = TimeSpan.FromSeconds(10);
+
+    /// <summary>Some notice a silence only when their connection ends.</summary>
+    private static readonly TimeSpan SilentTogether = TimeSpan.FromSeconds(40);
+
+    private readonly List<Entry> _entries = []; // the oldest first
+    private long _numbers;
+
+    public void Add(PeerId witness, Happening item, TimeSpan at)
+    {
+        if (!Enum.IsDefined(item.Kind))
+            return; // of a later version
+        if (item.Kind is HappeningKind.GroupEnded or HappeningKind.IdentityShared or HappeningKind.IdentityFree)
+            item = item with { Peer = witness };
+        if (_entries.FindLast(entry => IsSame(entry, item, at)) is { } same)
+        {
+            if (same.Witnesses.Count < MaxWitnesses && !same.Witnesses.Contains(witness))
+                same.Witnesses.Add(witness);
+            same.What = same.What with { Number = Math.Max(same.What.Number, item.Number), Other = same.What.Other ?? item.Other };
+            return;
+        }
+
+        _entries.Insert(_entries.FindLastIndex(entry => entry.At <= at) + 1, new Entry(++_numbers, at, [witness]) { What = item });
+        if (_entries.Count > Chronicle.Capacity)
+            _entries.RemoveAt(_entries.Count(IsRoutine) > Chronicle.Capacity / 2 ? _entries.FindIndex(IsRoutine) : 0);
+    }
+
+    public bool Mentions(PeerId peer) => _entries.Exists(entry => entry.What.Peer == peer || entry.What.Other == peer || entry.Witnesses.Contains(peer));
+
+    public TimeSpan? LastSilenceOf(PeerId peer) => _entries.FindLast(entry => entry.What.Kind == HappeningKind.Silent && entry.What.Peer == peer)?.At;
+
+    /// <summary>In words, with the names of a picture; the newest first. A watcher that is no part of it is not spoken of.</summary>
+    public List<EventView> Read(Picture picture, DateTimeOffset epoch)
+    {
+        var isShown = picture.Nodes.Any(node => node.Id == self);
+        var all = _entries.Where(entry => isShown || entry.What.Peer != self).Reverse()
+            .Select(entry => new EventView(entry.Number, epoch + entry.At, entry.What, [.. entry.Witnesses])).ToList();
+        return all.ConvertAll(new EventWords(picture, all, self).Tell);
+    }
+
+    private static bool IsRoutine(Entry entry) => Chronicle.IsRoutine(entry.What);
+
+    private bool IsSame(Entry entry, Happening item, TimeSpan at)
+    {
+        if (entry.What.Kind != item.Kind || entry.What.Peer != item.Peer || entry.What.Subject != item.Subject
+            || (entry.At - at).Duration() > (item.Kind == HappeningKind.Silent ? SilentTogether : Together))
+            return false;
+
+        // What was undone in between has happened twice.
+        var undoing = item.Kind switch
+        {
+            HappeningKind.Silent => HappeningKind.Back,
+            HappeningKind.Back => HappeningKind.Silent,
+            HappeningKind.Relayed => HappeningKind.Direct,
+            HappeningKind.Direct => HappeningKind.Relayed,
+            HappeningKind.Joined => HappeningKind.Left,
+            HappeningKind.Left => HappeningKind.Joined,
+            _ => default,
+        };
+        return !_entries.Exists(other => other.What.Kind == undoing && other.What.Peer == item.Peer && other.At > entry.At && other.At <= at);
+    }
+
+    private sealed record Entry(long Number, TimeSpan At, List<PeerId> Witnesses)
+    {
+        public required Happening What { get; set; }
+    }
+}

@@ -1,0 +1,109 @@
+using Mosaik.Groups;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Watching;
+
+/// <summary>Puts the members of groups together. Entries list the groups of all nodes, also of those that tell no figures.</summary>
+internal sealed class GroupPainter
+{
+    private Dictionary<(GroupId, PeerId), (LogIndex Committed, DateTimeOffset Since)> _behind = [];
+
+    /// <summary>
+    /// Commands that a member lacks. Nodes are asked one after the other, so only what the leader had committed before the member answered
+    /// counts; null where that is not known.
+    /// </summary>
+    public static ulong? LagOf(NodeSamples member, NodeSamples leader, GroupId group)
+    {
+        if (member.Newest is not { } last || last.Group(group) is not { } own || leader.All.LastOrDefault(s => s.At <= last.At)?.Group(group) is not { } leading)
+            return null;
+        return leading.Committed > own.Committed ? leading.Committed.Value - own.Committed.Value : 0;
+    }
+
+    public List<GroupView> Paint(List<Seen> nodes, IReadOnlyList<PathView> paths, Painter painter)
+    {
+        var scene = new Scene(
+            nodes.Where(static node => node.View.State != NodeState.Silent).Select(static node => node.Id).ToHashSet(),
+            new BrokenWays([.. nodes.Select(static node => node.View)], paths), painter, _behind);
+        _behind = [];
+        var views = nodes
+            .SelectMany(static node => node.Entry.Groups.Concat(node.Current?.Figures.Groups.Select(static group => group.Id) ?? []).Distinct(), static (node, id) => (node, id))
+            .GroupBy(static part => part.id, static part => part.node).OrderBy(static group => group.Key)
+            .Select(group => ViewOf(group.Key, [.. group], scene)).ToList();
+        var distinct = Painter.Distinct(views.Select(static view => view.Name));
+        return views.ConvertAll(view => view with { Name = distinct(view.Name, view.Id.ToString("S")) });
+    }
+
+    /// <summary>Over the last seconds; where nothing was written in them, over all time.</summary>
+    private static TimeSpan? WriteTimeOf(GroupId id, List<Member> told)
+    {
+        var count = told.Sum(m => m.Node.Samples.RateOf(s => s.DetailsOf(id)?.TimedWrites) ?? 0);
+        var seconds = told.Sum(m => m.Node.Samples.RateOf(s => s.DetailsOf(id)?.WriteTime.TotalSeconds) ?? 0);
+        if (count <= 0)
+            (count, seconds) = (told.Sum(static m => (double)(m.Details?.TimedWrites ?? 0)), told.Sum(static m => m.Details?.WriteTime.TotalSeconds ?? 0));
+        return count > 0 ? TimeSpan.FromSeconds(Math.Min(seconds / count, int.MaxValue)) : null;
+    }
+
+    /// <summary>Members count bonds, which outlive a voter by seconds; the watcher knows sooner who is gone, or out of reach.</summary>
+    private static int PresentAround(Member member, IReadOnlyList<PeerId> voters, Scene scene) => Math.Min(
+        voters.Count(voter => scene.Alive.Contains(voter) && !scene.Broken.Between(member.Node.Id, voter)),
+        member.Details?.Present ?? int.MaxValue);
+
+    private GroupView ViewOf(GroupId id, List<Seen> nodes, Scene scene)
+    {
+        var told = nodes.Select(node => node.Current is { } sample && sample.Group(id) is { } figures ? new Member(node, figures, sample.DetailsOf(id), sample.At) : null)
+            .OfType<Member>().ToList();
+        var ever = nodes.Select(static node => node.Samples.Newest).OfType<Sample>().ToList(); // names and disks outlive nodes
+        var known = ever.Select(sample => sample.Group(id)).OfType<GroupFigures>().ToList();
+        var leader = told.Where(static m => m.Figures.Leader == m.Node.Id).MaxBy(static m => m.Figures.Committed);
+        var furthest = told.MaxBy(static m => m.Figures.Committed);
+        var (any, type, store) = (leader ?? furthest, known.FirstOrDefault()?.Machine ?? "", known.FirstOrDefault()?.Store);
+        var name = scene.Painter.NameOf(store, ever.Select(sample => sample.DetailsOf(id)?.Name));
+        var voters = furthest?.Figures.Keeping?.Voters ?? [];
+        return new GroupView(id, name.Length > 0 ? name : type.Split('<')[0])
+        {
+            Type = type,
+            Store = store,
+            Members = [.. nodes.Select(node => ViewOf(id, node, leader?.Node, scene))],
+            Leader = leader?.Node.Id ?? (furthest?.Figures.Leader is { } other && scene.Alive.Contains(other) ? other : null),
+            LeaderlessSince = told.Count > 0 && told.TrueForAll(static m => m is { Figures.Leader: null, Details: not null })
+                ? scene.Painter.ClockAt(told.Max(static m => m.At - (m.Details?.LeaderAge ?? default)))
+                : null,
+            Voters = voters,
+            Present = voters.Count == 0 ? 0 : told.Where(static m => m.Figures.Keeping?.Voters.Count > 0).Max(m => PresentAround(m, voters, scene)),
+            Needed = voters.Count == 0 ? 0 : furthest?.Details?.Needed is > 0 and var needed ? needed : (voters.Count / 2) + 1,
+            Forgetful = furthest?.Details?.Forgetful ?? 0,
+
+            // Who has come back empty does not know that there were voters.
+            MissingVoters = leader is not null ? null
+                : told.OrderByDescending(static m => m.Figures.LogEnd).Select(static m => m.Figures.MissingVoters).FirstOrDefault(static m => m is not null),
+            IsStored = known.Exists(static g => g.Role == GroupRole.Voter) && known.TrueForAll(static g => g.Role != GroupRole.Voter || g.Keeping?.Disk is not null),
+            Committed = furthest?.Figures.Committed.Value,
+            Rate = any?.Node.Samples.RateOf(s => s.Group(id)?.Committed.Value),
+            WriteTime = WriteTimeOf(id, told),
+            Items = (any?.Figures ?? known.FirstOrDefault())?.Items,
+            LogBytes = any?.Details?.LogBytes,
+        };
+    }
+
+    private MemberView ViewOf(GroupId id, Seen node, Seen? leader, Scene scene)
+    {
+        if (node.Current?.Group(id) is not { } figures)
+            return new MemberView(node.Id, "?");
+        var role = figures.Leader == node.Id ? "leader"
+            : !figures.IsOnline ? "offline"
+            : figures.Role == GroupRole.Learner ? "learner" : "follower";
+        var view = new MemberView(node.Id, role) { Figures = figures, Lag = leader is null ? null : LagOf(node.Samples, leader.Samples, id) };
+        if (view.Lag is not > 0)
+            return view;
+        var since = scene.Behind.TryGetValue((id, node.Id), out var before) && before.Committed == figures.Committed ? before.Since : scene.Painter.Now;
+        _behind[(id, node.Id)] = (figures.Committed, since);
+        return view with { StuckSince = since };
+    }
+
+    private sealed record Member(Seen Node, GroupFigures Figures, GroupDetails? Details, TimeSpan At);
+
+    private sealed record Scene(
+        HashSet<PeerId> Alive, BrokenWays Broken, Painter Painter, Dictionary<(GroupId, PeerId), (LogIndex Committed, DateTimeOffset Since)> Behind);
+}

@@ -1,0 +1,140 @@
+using Mosaik.Diagnostics;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Watching;
+
+/// <summary>
+/// Makes pictures of a network from what discovery knows and what nodes tell (docs/protocol/figures.md), and remembers what lies between them:
+/// names, events, curves.
+/// </summary>
+/// <param name="network">The network.</param>
+/// <param name="self">The node that watches.</param>
+/// <param name="selfName">Its name.</param>
+/// <param name="texts">Texts from which ids were made, for those that no node tells.</param>
+internal sealed class WatchCore(NetworkId network, PeerId self, string selfName, IEnumerable<string> texts)
+{
+    private const int MaxNames = 4096;
+
+    /// <summary>With no new node for so long all have been found.</summary>
+    private static readonly TimeSpan Quiet = TimeSpan.FromSeconds(1);
+
+    /// <summary>The clock of the machine was set if it has moved by more than this against the time that has passed.</summary>
+    private static readonly TimeSpan Drift = TimeSpan.FromSeconds(2);
+
+    private readonly Dictionary<UniqueId, string> _given = texts.DistinctBy(UniqueId.From).ToDictionary(UniqueId.From, SettingText.Visible);
+    private readonly Dictionary<PeerId, Seen> _listed = [];
+    private readonly Dictionary<PeerId, NodeSamples> _samples = [];
+    private readonly Dictionary<PeerId, string> _names = [];
+    private readonly EventBook _events = new(self);
+    private readonly GroupPainter _groups = new();
+    private Picture? _last;
+    private DateTimeOffset _epoch;
+    private TimeSpan _lastAdded;
+    private int _numbers;
+
+    public History History { get; } = new();
+
+    /// <summary>The place of the last event that a node has told.</summary>
+    public ulong LastEventOf(PeerId peer) => _samples.GetValueOrDefault(peer)?.LastEvent ?? 0;
+
+    /// <summary>A node has answered, or the watcher's own was read.</summary>
+    public void OnFigures(NodeFigures figures, TimeSpan now)
+    {
+        SamplesOf(figures.Peer).Add(figures, now);
+        if (figures.Name.Length > 0)
+            _names[figures.Peer] = figures.Name;
+        foreach (var contact in figures.Details?.Contacts ?? [])
+            Hear(contact.Peer, contact.Name);
+        foreach (var item in figures.Details?.Events ?? [])
+        {
+            if (item.Peer is { } peer)
+                Hear(peer, item.PeerName);
+            _events.Add(figures.Peer, item, item.At < figures.Uptime ? now - (figures.Uptime - item.At) : now);
+        }
+    }
+
+    /// <summary>The picture of this moment.</summary>
+    /// <param name="sightings">The nodes that discovery lists; the watcher's own if it is to be shown.</param>
+    /// <param name="now">The time that has passed.</param>
+    /// <param name="clock">What the clock shows.</param>
+    public Picture Look(IReadOnlyList<Sighting> sightings, TimeSpan now, DateTimeOffset clock)
+    {
+        if (_last is null || (clock - now - _epoch).Duration() > Drift)
+            _epoch = clock - now;
+        var painter = new Painter(_epoch, now, _given);
+        List(sightings, painter, now);
+        var nodes = painter.Nodes([.. _listed.Values.OrderBy(static node => node.Id)], _names, _events.LastSilenceOf);
+        var names = new Dictionary<PeerId, string>(_names);
+        foreach (var node in nodes)
+            names[node.Id] = node.View.Name;
+        var paths = painter.Paths(nodes);
+        var picture = new Picture(network, _epoch + now)
+        {
+            SeenFrom = selfName,
+            Nodes = [.. nodes.Select(static node => node.View)],
+            Paths = paths,
+            Streams = StreamPainter.Paint(nodes, painter),
+            Groups = _groups.Paint(nodes, paths, painter),
+            NameOf = id => names.GetValueOrDefault(id) ?? id.ToString("S"),
+            GivenNames = _given,
+            IsSettled = nodes.Count > 0 && now - _lastAdded >= Quiet && nodes.TrueForAll(IsSettled),
+        };
+        picture = picture with { Events = _events.Read(picture, _epoch) };
+        picture = picture with { Verdict = Judge.Of(picture).After(_last?.Verdict) };
+        var lastTrouble = picture.Events.FirstOrDefault(static item => item.Level > Level.Well)?.At;
+        var quietSince = picture.Verdict.Level > Level.Well ? picture.At : _last?.QuietSince;
+        _last = picture with { QuietSince = quietSince is null || lastTrouble > quietSince ? lastTrouble : quietSince };
+        History.Add(_last, now);
+        return _last;
+    }
+
+    private bool IsSettled(Seen node) => node.View.State switch
+    {
+        NodeState.Unknown => node.Sighting.Reach is null,
+        NodeState.Up => node.Samples.All.Count > 1
+            && node.Current?.Figures.Details?.Contacts.Any(c => c.State == ContactState.Asked && _listed.ContainsKey(c.Peer)) != true,
+        _ => true,
+    };
+
+    /// <summary>Brings the list of nodes up to date.</summary>
+    private void List(IReadOnlyList<Sighting> sightings, Painter painter, TimeSpan now)
+    {
+        foreach (var sighting in sightings)
+        {
+            var (id, samples) = (sighting.Entry.Id, SamplesOf(sighting.Entry.Id));
+            var isKnown = _listed.TryGetValue(id, out var before);
+            if (!isKnown)
+                _lastAdded = now;
+            else if (before?.Entry.StartedAt != sighting.Entry.StartedAt)
+                samples.Clear();
+            _listed[id] = new Seen(sighting, samples, new NodeView(id, "", painter.StateOf(sighting, samples)) { Number = before?.View.Number ?? ++_numbers });
+        }
+
+        // A watcher that is cut off forgets everybody after some minutes. What it knew last is better than an empty network.
+        var present = sightings.Select(static sighting => sighting.Entry.Id).ToHashSet();
+        var isCutOff = _listed.Values.All(static node => node.View.State == NodeState.Silent);
+        foreach (var gone in _listed.Values.Where(node => !isCutOff && !present.Contains(node.Id)).OrderBy(static node => node.Id).ToList())
+        {
+            _listed.Remove(gone.Id);
+            _events.Add(self, new Happening(gone.View.State == NodeState.Silent ? HappeningKind.Forgotten : HappeningKind.Left, gone.Id), now);
+        }
+
+        foreach (var id in _samples.Keys.Where(id => id != self && !_listed.ContainsKey(id)).ToList())
+            _samples.Remove(id);
+        if (_names.Count <= MaxNames)
+            return;
+        foreach (var id in _names.Keys.Where(id => id != self && !_listed.ContainsKey(id) && !_events.Mentions(id)).ToList())
+            _names.Remove(id);
+    }
+
+    private NodeSamples SamplesOf(PeerId peer) => _samples.TryGetValue(peer, out var samples) ? samples : _samples[peer] = new NodeSamples();
+
+    /// <summary>What others call a node counts until it has spoken itself.</summary>
+    private void Hear(PeerId peer, string name)
+    {
+        if (name.Length > 0)
+            _names.TryAdd(peer, name);
+    }
+}

@@ -1,0 +1,95 @@
+using System.Net;
+using System.Text.Json;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.TestHost;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Logging;
+
+namespace Mosaik.Hosting.Tests;
+
+/// <summary>The page and the health check of the whole network in an application.</summary>
+public sealed class PageTests
+{
+    [Fact]
+    public async Task Without_a_word_of_the_application_only_this_machine_is_answered()
+    {
+        await using var app = await StartAsync();
+        (string Path, string? From, string Host, string? Proxy, int Status)[] cases =
+        [
+            ("/own", "127.0.0.1", "localhost:5000", null, 200),
+            ("/own/", "::ffff:127.0.0.1", "127.0.0.1", null, 200),
+            ("/own", "192.0.2.1", "localhost", null, 403),
+            ("/own/state.json", "192.0.2.1", "localhost", null, 403),
+            ("/own/events", "192.0.2.1", "localhost", null, 403),
+            ("/own", null, "localhost", null, 403),
+            ("/own", "127.0.0.1", "example.org", null, 403),
+            ("/own", "127.0.0.1", "localhost", "192.0.2.1", 403),
+            ("/open", "192.0.2.1", "example.org", "192.0.2.2", 200),
+            ("/guarded", "192.0.2.1", "example.org", null, 200),
+            ("/guarded", "127.0.0.1", "localhost", null, 401),
+        ];
+        foreach (var one in cases)
+        {
+            var answer = await app.GetTestServer().SendAsync(context =>
+            {
+                (context.Request.Path, context.Request.Host) = (one.Path, new HostString(one.Host));
+                context.Connection.RemoteIpAddress = one.From is null ? null : IPAddress.Parse(one.From);
+                if (one.Proxy is not null)
+                    context.Request.Headers["X-Forwarded-For"] = one.Proxy;
+            });
+            Assert.Equal(one, one with { Status = answer.Response.StatusCode });
+        }
+
+        Assert.Throws<InvalidOperationException>(() => app.MapMosaikUi("/none", key: "misspelled"));
+    }
+
+    [Fact]
+    public async Task Page_and_health_check_say_the_same_sentence_and_an_open_page_lets_the_host_stop()
+    {
+        await using var app = await StartAsync();
+        var other = await Network.StartAsync("page", new NetworkOptions { Name = "audit-1", BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
+        await other.SyncWithAsync(app.Services.GetRequiredService<Network>().Local.Address);
+        using var client = app.GetTestClient();
+        using var events = new StreamReader(await client.GetStreamAsync("/open/events"));
+        await UntilAsync(events, "\"name\":\"audit-1\"");
+        other.Abort();
+        const string sentence = "Everything works, but audit-1 does not answer.";
+        await UntilAsync(events, sentence);
+
+        var check = (await Hosts.CheckAsync(app, "network")).Entries["mosaik-network"];
+        Assert.Equal((HealthStatus.Degraded, sentence), (check.Status, check.Description));
+        Assert.Equal(HealthStatus.Healthy, (await Hosts.CheckAsync(app, "mosaik")).Status);
+        using var state = JsonDocument.Parse(await client.GetStringAsync("/open/state.json"));
+        Assert.Equal(sentence, state.RootElement.GetProperty("sentence").GetString());
+        Assert.Contains(state.RootElement.GetProperty("nodes").EnumerateArray(), static node => node.GetProperty("label").ValueEquals("web-1"));
+
+        await app.StopAsync();
+        await events.ReadToEndAsync().WaitAsync(BusyMachine.Patience);
+
+        static async Task UntilAsync(StreamReader events, string text)
+        {
+            using var patience = new CancellationTokenSource(BusyMachine.Patience);
+            while (Assert.IsType<string>(await events.ReadLineAsync(patience.Token)) is var line && !line.Contains(text, StringComparison.Ordinal))
+                Assert.True(line.Length == 0 || line.StartsWith("data: {", StringComparison.Ordinal), line);
+        }
+    }
+
+    private static async Task<WebApplication> StartAsync()
+    {
+        var builder = WebApplication.CreateSlimBuilder();
+        builder.WebHost.UseTestServer();
+        builder.Logging.ClearProviders();
+        builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Name", "web-1")]);
+        builder.Services.AddMosaik("page", Hosts.Curt).AddNetworkHealthCheck();
+        builder.Services.AddAuthorization().AddAuthentication().AddBearerToken();
+        var app = builder.Build();
+        app.MapMosaikUi("/own");
+        app.MapMosaikUi("/open").AllowAnonymous();
+        app.MapMosaikUi("/guarded").RequireAuthorization(static policy => policy.RequireAssertion(static asked => asked.Resource is HttpContext { Request.Host.Host: "example.org" }));
+        await app.StartAsync();
+        return app;
+    }
+}

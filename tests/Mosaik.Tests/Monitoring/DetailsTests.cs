@@ -1,0 +1,164 @@
+using Mosaik.Collections;
+using Mosaik.Diagnostics;
+using Mosaik.Groups;
+using Mosaik.Monitoring;
+using Mosaik.Monitoring.Protocol;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Monitoring.Protocol.Showing;
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+using Mosaik.Tests.Networking;
+
+namespace Mosaik.Tests.Monitoring;
+
+/// <summary>Names, details and events: what nodes keep and tell of them, and what they keep to themselves.</summary>
+public sealed class DetailsTests
+{
+    private static readonly PeerId Peer = SecretKey.FromText("told").PeerId, Other = SecretKey.FromText("other").PeerId;
+    private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+
+    private static readonly NodeFigures Plain = new()
+    {
+        Peer = Peer,
+        Uptime = 9 * Second,
+        Streams = [new StreamFigures { Id = "s", IsProducer = true }],
+        Groups = [new GroupFigures { Id = "g", Leader = Peer, Keeping = new KeepingFigures([Peer, Other], null) }],
+    };
+
+    private static readonly NodeDetails Details = new()
+    {
+        ProcessorTime = Second,
+        Memory = 5,
+        Tags = [("ams", "ams")],
+        Streams = [new StreamDetails("prices", [new ConsumerDetails(Other, 1, 2, 3 * Second, Second)])],
+        Groups = [new GroupDetails("倉庫", 2, 1, 1, Second, 4, 2 * Second, 100)],
+        Contacts = [new Contact(Other, ContactState.Silent, Second) { Why = Silence.OtherKey, Name = "web-1", Rtt = Second }],
+        Events =
+        [
+            new Happening(HappeningKind.IdentityFree) { Serial = 1 },
+            new Happening(HappeningKind.NewLeader, Other) { Serial = 2, At = Second, Other = Peer, Subject = UniqueId.From("g"), SubjectName = "g", PeerName = "p", Number = 3, Text = "t" },
+        ],
+    };
+
+    [Fact]
+    public void Details_follow_what_earlier_versions_read()
+    {
+        var bytes = FiguresCodec.Encode(Plain with { Name = "orders-1", Details = Details });
+        Assert.True(bytes.AsSpan().StartsWith(FiguresCodec.Encode(Plain)));
+        Assert.True(FiguresCodec.TryDecode([.. bytes, 0xb4, 1], Peer, out var read));
+        var details = Assert.IsType<NodeDetails>(read.Details);
+        Assert.Equal(("orders-1", Second, 5, "prices"), (read.Name, details.ProcessorTime, details.Memory, details.Streams[0].Name));
+        Assert.Equal(Details.Tags, details.Tags);
+        Assert.Equal(Details.Streams[0].Consumers, details.Streams[0].Consumers);
+        Assert.Equal(Details.Groups, details.Groups);
+        Assert.Equal(Details.Contacts, details.Contacts);
+        Assert.Equal(Details.Events, details.Events);
+    }
+
+    [Fact]
+    public void A_question_is_the_network_and_no_more_than_earlier_versions_take()
+    {
+        NetworkId network = "n";
+        var question = new Question(QuestionDepth.Details, 7 * Second, ulong.MaxValue);
+        var bytes = question.Encode(network);
+        Assert.InRange(bytes.Length, 33, 64);
+        Assert.Equal(network.ToByteArray(), bytes[..32]);
+        Assert.Equal((question, default, default), (Question.Read(bytes.AsSpan(32)), Question.Read([]), Question.Read([1, 2, 3])));
+        Assert.Equal(120, Question.Read([0xd0, 2, 0xff, 0xff, 0x7f, 0]).ProbeFor.TotalSeconds);
+    }
+
+    [Theory]
+    [InlineData("\e[2Jred\u202e\n", @"\u001B[2Jred\u202E\u000A")]
+    [InlineData("Größe <倉庫> 🍎", "Größe <倉庫> 🍎")]
+    public void A_name_stays_text(string sent, string shown)
+    {
+        Assert.True(FiguresCodec.TryDecode(FiguresCodec.Encode(Plain with { Name = sent }), Peer, out var read));
+        Assert.Equal(shown, read.Name);
+        Assert.True(FiguresCodec.TryDecode(FiguresCodec.Encode(Plain with { Name = string.Concat(Enumerable.Repeat("🍎", 40)) }), Peer, out read));
+        Assert.EndsWith("🍎...", read.Name, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Whatever_a_node_tells_makes_a_picture()
+    {
+        using var shop = new WatchedShop(1);
+        shop.World.Run(async () =>
+        {
+            var entries = new[] { await shop.StartAsync("a", configure: static o => o with { SecretKey = SecretKey.FromText("told") }), await shop.StartAsync("b", configure: static o => o with { SecretKey = SecretKey.FromText("other") }) }
+                .Select(static node => node.Discovery.Me.Entry).ToArray();
+            var (core, now, taken) = (new WatchCore("shop", SecretKey.FromText("w").PeerId, "w", []), TimeSpan.Zero, 0);
+            foreach (var bytes in Mutator.Mutate(FiguresCodec.Encode(Plain with { Name = "a", Details = Details }), 20_000, seed: 8))
+            {
+                if (!FiguresCodec.TryDecode(bytes, Peer, out var figures) || ++taken % 20 != 0)
+                    continue;
+                core.OnFigures(figures, now += Second);
+                var picture = core.Look([.. entries.Select(entry => new Sighting(entry, new Reach(Second).Heard(now), null, null))], now, shop.World.Time.GetUtcNow() + now);
+                Assert.DoesNotContain(string.Concat(picture.Events.Select(static item => item.Text + item.Why)) + picture.Verdict.Sentence, char.IsControl);
+                Assert.DoesNotContain('\n', new PageFeed([]).Next(picture) + PictureJson.Of(picture));
+            }
+
+            Assert.InRange(taken, 1000, 19_000);
+        });
+    }
+
+    [Fact]
+    public void The_chronicle_keeps_news_and_never_gives_all_trouble_for_comings_and_goings()
+    {
+        var chronicle = new Chronicle();
+        foreach (var kind in new[] { HappeningKind.Back, HappeningKind.Direct, HappeningKind.Silent, HappeningKind.Silent, HappeningKind.Back, HappeningKind.Relayed, HappeningKind.Relayed, HappeningKind.Direct })
+            chronicle.Add(new Happening(kind, Peer));
+        chronicle.Add(new Happening(HappeningKind.Joined, Other));
+        chronicle.Add(new Happening(HappeningKind.Left, Other) { At = Second }); // a visitor
+        HappeningKind[] news = [HappeningKind.Silent, HappeningKind.Back, HappeningKind.Relayed, HappeningKind.Direct];
+        Assert.Equal(news, chronicle.After(0).Select(static item => item.Kind));
+        Assert.Equal([4UL], chronicle.After(3).Select(static item => item.Serial));
+        for (var i = 0; i < 1000; i++)
+            chronicle.Add(new Happening(HappeningKind.NewLeader, Peer));
+        Assert.Equal(200, chronicle.After(0).Count);
+        Assert.Equal(news, chronicle.After(0).Take(4).Select(static item => item.Kind));
+    }
+
+    [Theory]
+    [InlineData(""), InlineData(" "), InlineData("a\nb"), InlineData("0123456789012345678901234567890123456789012345678901234567890123x")]
+    public void What_is_no_name_is_refused(string name)
+    {
+        Assert.Equal("NetworkOptions.Name", Assert.Throws<MosaikConfigurationException>(new NetworkOptions { Name = name }.Validate).Property);
+        Assert.Equal("Name", Assert.Throws<MosaikConfigurationException>(new GroupOptions { Name = name }.Validate).Property);
+    }
+
+    [Fact]
+    public void A_rate_is_what_came_by_the_nodes_own_clock()
+    {
+        var samples = new NodeSamples();
+        Assert.Null(samples.RateOf(Committed));
+        samples.Add(At(seconds: 10, committed: 100), 5 * Second);
+        Assert.Null(samples.RateOf(Committed));
+        samples.Add(At(seconds: 12, committed: 150), 6 * Second);
+        Assert.Equal(25, samples.RateOf(Committed));
+        samples.Add(At(seconds: 13, committed: 90), 7 * Second); // taken back, or counted anew
+        Assert.Null(samples.RateOf(Committed));
+
+        static double? Committed(Sample sample) => sample.Figures.Groups[0].Committed.Value;
+    }
+
+    [Fact]
+    public void A_member_lags_by_what_the_leader_had_before_it_answered()
+    {
+        var (leader, member) = (new NodeSamples(), new NodeSamples());
+        member.Add(At(1, committed: 100), 10 * Second);
+        Assert.Null(GroupPainter.LagOf(member, leader, "g"));
+        leader.Add(At(1, committed: 105), 9 * Second);
+        leader.Add(At(2, committed: 900), 11 * Second); // later: the member may have that too by now
+        Assert.Equal(5ul, GroupPainter.LagOf(member, leader, "g"));
+        member.Add(At(2, committed: 950), 12 * Second);
+        Assert.Equal(0ul, GroupPainter.LagOf(member, leader, "g"));
+        Assert.Null(GroupPainter.LagOf(member, leader, "another"));
+    }
+
+    [Fact]
+    public void Sums_of_what_nodes_tell_do_not_overflow() => Assert.Equal(long.MaxValue, Painter.TotalOf([1, long.MaxValue, long.MaxValue]));
+
+    private static NodeFigures At(int seconds, ulong committed) =>
+        Plain with { Uptime = seconds * Second, Groups = [new GroupFigures { Id = "g", Committed = new LogIndex(committed) }] };
+}

@@ -1,0 +1,169 @@
+using Mosaik.Diagnostics;
+using Mosaik.Groups;
+using Mosaik.Monitoring;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Primitives;
+
+namespace Mosaik.Tests.Monitoring;
+
+/// <summary>The judgement, picture by picture. Nodes are letters; a, b and c are in ams and vote in carts, d, e and f are in fra.</summary>
+public sealed class JudgeTests
+{
+    private static readonly DateTimeOffset Now = new(2026, 1, 1, 12, 0, 0, TimeSpan.Zero);
+
+    private static readonly Dictionary<char, PeerId> Ids = "abcdefx".ToDictionary(static name => name, static name => SecretKey.FromText($"{name}").PeerId);
+
+    private static readonly GroupView Carts = new("carts", "carts")
+    {
+        Members = [.. "abc".Select(Member)],
+        Leader = Ids['a'],
+        Voters = [Ids['a'], Ids['b'], Ids['c']],
+        Present = 3,
+        Needed = 2,
+    };
+
+    private static readonly Picture Well = new("shop", Now)
+    {
+        SeenFrom = "laptop",
+        Nodes = [.. "abcdef".Select(static name => new NodeView(Ids[name], $"{name}", NodeState.Up) { Uptime = TimeSpan.FromHours(1), Tags = [name < 'd' ? ("ams", "ams") : ("fra", "fra")] })],
+        Groups = [Carts],
+        NameOf = static id => $"{Ids.Single(one => one.Value == id).Key}",
+    };
+
+    [Theory]
+    [InlineData("", 3, false, 0, "All is well.", "", "")]
+    [InlineData("D", 3, false, 1, "Everything works, but d does not answer.", "No group needs it.", "Start d again. It takes its place by itself.")]
+    [InlineData("d", 3, false, 1, "Everything works, but d does not answer.", "No group needs it.", "If d still runs, let UDP through to it")]
+    [InlineData("B", 2, false, 1, "Everything works, but b does not answer.", "carts has 2 of 3 voters: one more loss, and it takes no writes.", "Start b again.")]
+    [InlineData("CDEF", 2, false, 1, "Everything works, but c, d and 2 more do not answer.", "carts has 2 of 3", "They take their places")]
+    [InlineData("BC", 1, true, 2, "carts takes no writes: 2 of 3 voters are gone.", "can still be read on a.", "Start b and c again: with their data directories")]
+    [InlineData("BC", 1, false, 2, "carts takes no writes: 2 of 3 voters are gone.", "Writes wait or fail.", "to start them does not help: save what can still be read on a")]
+    [InlineData("bcD", 1, false, 2, "carts takes no writes: 2 of 3 voters are gone.", "Writes wait or fail.", "If b and c still run, bring their connection back")]
+    [InlineData("ABC", 0, false, 2, "carts takes no writes: 3 of 3 voters are gone.", "carts has no other member.", "Their memory has ended with them")]
+    [InlineData("abcdef", 0, false, 1, "No node answers.", "Nothing is known", "Look at the connection of this machine")]
+    public void Silent_nodes_are_one_problem(string silent, int present, bool isStored, int level, string sentence, string means, string cure)
+    {
+        var verdict = Judge.Of(WithSilent(silent) with { Groups = [Without(silent) with { Present = present, IsStored = isStored }] });
+        Assert.Equal(((Level)level, sentence, level > 0 ? 1 : 0), (verdict.Level, verdict.Sentence, verdict.Problems.Count));
+        Assert.All(verdict.Problems, problem => Assert.Contains(means, problem.Means, StringComparison.Ordinal));
+        Assert.All(verdict.Problems, problem => Assert.Contains(cure, problem.Cure, StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData("def", "d, e and f: nothing comes back, as when a host is down or cut off, or a process hangs. They are all of fra: perhaps the connection to it is cut.")]
+    [InlineData("Ef", "e: nothing listens on its port, so the process has ended. f: nothing comes back, as when a host is down or cut off, or a process hangs.")]
+    public void The_reason_of_each_silence_is_told(string silent, string why) => Assert.Equal(why, Judge.Of(WithSilent(silent)).Problems[0].Why);
+
+    [Theory]
+    [InlineData("ad", "ad", 0, "All is well.")]
+    [InlineData("ad", "ab", 1, "Everything works, but a and d do not reach each other.")]
+    [InlineData("fa fb fd", "ab bd", 1, "Everything works, but f is cut off from a, b and d.")]
+    [InlineData("ad be", "ab de", 2, "The network is split: ams and fra do not reach each other.")]
+    [InlineData("ad bd be ce cf", "", 2, "The network is split: ams and fra do not reach each other.")]
+    [InlineData("ab de", "ad be", 2, "The network is split: a and d do not reach b and e.")]
+    [InlineData("ac ce ea bd df fb", "ab cd ef", 2, "The network is split into 3 parts: a and b; c and d; e and f.")]
+    [InlineData("ad be", "ab bd de", 1, "Everything works, but 2 pairs of nodes do not reach each other, such as a and d.")]
+    public void Ways_that_fail_are_one_problem(string failing, string working, int level, string sentence)
+    {
+        var paths = Ways(failing, ContactState.Silent).Concat(Ways(working, ContactState.Direct).Select(static way => way with { From = way.To, To = way.From }));
+        var verdict = Judge.Of(Well with { Paths = [.. paths], Groups = [] });
+        Assert.Equal(((Level)level, sentence, level > 0 ? 1 : 0), (verdict.Level, verdict.Sentence, verdict.Problems.Count));
+
+        static IEnumerable<PathView> Ways(string pairs, ContactState state) =>
+            pairs.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(pair => new PathView(Ids[pair[0]], Ids[pair[1]], state));
+    }
+
+    [Theory]
+    [InlineData(1, 200, "Everything works, but d is too slow for prices and misses items.")]
+    [InlineData(1, 640, "Everything works, but d is too slow for prices and misses items.")]
+    [InlineData(30, 200, "Everything works, but d is too slow for prices and misses items.")]
+    [InlineData(4, 640, "All is well.")]
+    [InlineData(70, 200, "All is well.")]
+    public void A_consumer_is_too_slow_while_it_misses_items_or_falls_behind_again(int missedAgo, double taken, string sentence) =>
+        Assert.Equal(sentence, Judge.Of(Well with { Streams = [Prices(missedAgo, taken)] }).Sentence);
+
+    [Theory]
+    [InlineData(nameof(HappeningKind.TakenBack), 'a', 30, 1, "carts has lost writes.")]
+    [InlineData(nameof(HappeningKind.TakenBack), 'a', 70, 1, "All is well.")]
+    [InlineData(nameof(HappeningKind.NewLeader), 'a', 500, 5, "All is well.")]
+    [InlineData(nameof(HappeningKind.NewLeader), 'a', 500, 6, "Everything works, but carts changes its leader again and again.")]
+    [InlineData(nameof(HappeningKind.ClocksDiffer), 'x', 60, 2, "Everything works, but x is not let in: its clock is wrong.")]
+    [InlineData(nameof(HappeningKind.ClocksDiffer), 'd', 60, 1, "All is well.")]
+    [InlineData(nameof(HappeningKind.OtherNetwork), 'x', 200, 1, "All is well.")]
+    [InlineData(nameof(HappeningKind.IdentityShared), 'd', 900, 1, "d has the same identity as another process.")]
+    [InlineData(nameof(HappeningKind.IdentityShared), 'd', 4000, 1, "All is well.")]
+    [InlineData(nameof(HappeningKind.GroupEnded), 'd', 900, 1, "Everything works, but carts has ended on d: its machine has failed.")]
+    [InlineData(nameof(HappeningKind.GroupEnded), 'c', 900, 1, "All is well.")]
+    [InlineData(nameof(HappeningKind.Undecodable), 'd', 100, 2, "b cannot read items of carts.")]
+    public void An_event_is_a_problem_while_it_holds(string kind, char peer, int secondsAgo, int times, string sentence)
+    {
+        var what = new Happening(Enum.Parse<HappeningKind>(kind), Ids[peer]) { Subject = Carts.Id, Other = Ids['c'] };
+        var verdict = Judge.Of(Well with { Events = [.. Enumerable.Repeat(new EventView(1, Now.AddSeconds(-secondsAgo), what, [Ids['b']]), times)] });
+        Assert.Equal(sentence, verdict.Sentence);
+        Assert.InRange(verdict.Problems.Count, 0, 1);
+    }
+
+    [Theory]
+    [InlineData(2, 0, null, null, "Everything works, but carts has 2 of 3 voters.")]
+    [InlineData(1, 0, 60, null, "carts takes no writes: 2 of 3 voters are gone.")]
+    [InlineData(1, 2, 60, null, "carts takes no writes: 2 of 3 voters have lost their memory.")]
+    [InlineData(3, 0, 3, null, "All is well.")]
+    [InlineData(3, 0, 9, null, "carts takes no writes: it has no leader.")]
+    [InlineData(3, 0, null, 5, "All is well.")]
+    [InlineData(3, 0, null, 20, "Everything works, but c does not catch up with carts.")]
+    public void Groups_whose_nodes_all_answer(int present, int forgetful, int? leaderlessFor, int? stuckFor, string sentence)
+    {
+        var group = Carts with
+        {
+            Present = present,
+            Forgetful = forgetful,
+            LeaderlessSince = Now - (leaderlessFor * TimeSpan.FromSeconds(1)),
+            Members = [Member('a'), Member('b'), Member('c') with { Lag = 1000, StuckSince = Now - (stuckFor * TimeSpan.FromSeconds(1)) }],
+        };
+        var verdict = Judge.Of(Well with { Groups = [group] });
+        Assert.Equal(sentence, verdict.Sentence);
+        Assert.InRange(verdict.Problems.Count, 0, 1);
+    }
+
+    [Fact]
+    public void A_dead_consumer_is_not_also_a_slow_one_and_of_two_causes_the_worse_comes_first()
+    {
+        Assert.Single(Judge.Of(WithSilent("D") with { Streams = [Prices(1, 0)] }).Problems);
+        var both = Judge.Of(WithSilent("BC") with { Groups = [Without("BC") with { Present = 1 }], Streams = [Prices(1, 0)] });
+        Assert.Equal(["carts takes no writes: 2 of 3 voters are gone.", "d is too slow for prices and misses items."], both.Problems.Select(static p => p.What));
+        Assert.Equal((Level.Broken, Level.Impaired, Level.Well), (both.LevelOf(Ids['b']), both.LevelOf(Ids['d']), both.LevelOf(Ids['a'])));
+        var dry = Judge.Of(WithSilent("E") with { Streams = [Prices(600, 0)] });
+        Assert.Equal((Level.Broken, "e does not answer.", "prices has no other producer."), (dry.Level, dry.Sentence, dry.Problems[0].Means));
+    }
+
+    [Fact]
+    public void Names_are_in_the_order_of_their_numbers() =>
+        Assert.Equal(["web", "web-1", "web-2", "web-10", "web-19", "web-100", "web-a"], new[] { "web-a", "web-100", "web-10", "web", "web-2", "web-19", "web-1" }.Order(Words.Order));
+
+    private static MemberView Member(char name) => new(Ids[name], "follower") { Figures = new GroupFigures { Id = "carts", Committed = new LogIndex(7) } };
+
+    private static GroupView Without(string silent) =>
+        Carts with { Members = [.. "abc".Select(name => silent.Contains(name, StringComparison.OrdinalIgnoreCase) ? new MemberView(Ids[name], "?") : Member(name))] };
+
+    private static StreamView Prices(int missedAgo, double taken) => new("prices", "prices")
+    {
+        Producers = [Ids['e']],
+        Rate = 640,
+        Consumers = [new ConsumerView(Ids['d'], taken, 1024, 5000, (Now.AddSeconds(-missedAgo - 10), Now.AddSeconds(-missedAgo)))],
+    };
+
+    /// <summary>Capitals have ended; of the others nothing comes back.</summary>
+    private static Picture WithSilent(string silent) => Well with
+    {
+        Nodes =
+        [
+            .. Well.Nodes.Select(node => !silent.Contains(node.Name, StringComparison.OrdinalIgnoreCase) ? node : node with
+            {
+                State = NodeState.Silent,
+                Silence = (Now, silent.Contains(node.Name, StringComparison.Ordinal) ? Silence.NoAnswer : Silence.PortClosed),
+            }),
+        ],
+    };
+}

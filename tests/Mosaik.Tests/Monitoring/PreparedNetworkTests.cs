@@ -1,0 +1,295 @@
+using System.Globalization;
+using Mosaik.Monitoring.Driver;
+using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Streams;
+
+namespace Mosaik.Tests.Monitoring;
+
+/// <summary>Whole nodes with one fault each: the first lines name it and its cure within 5 s, and go when it is mended.</summary>
+/// <remarks><c>MOSAIK_WATCH_SEEDS=50</c> runs each with so many seeds.</remarks>
+public sealed class PreparedNetworkTests
+{
+    private const string Well = "All is well.";
+
+    private static readonly ulong Seeds = ulong.Parse(Environment.GetEnvironmentVariable("MOSAIK_WATCH_SEEDS") ?? "1", CultureInfo.InvariantCulture);
+
+    [Fact]
+    public void A_network_that_is_well_stays_so_and_shows_names_voters_and_ways() => Run(async shop =>
+    {
+        await shop.StartOrdersAsync();
+        await shop.StartAsync("shy", configure: static options => options with { SharesFigures = false });
+        await shop.DelayAsync(3);
+        var picture = await shop.WatchAsync();
+        var carts = Assert.Single(picture.Groups);
+        Assert.Equal(("carts", 3, 3, 2), (carts.Name, carts.Present, carts.Voters.Count, carts.Needed));
+        Assert.InRange(carts.WriteTime.GetValueOrDefault().TotalMilliseconds, 1, 20);
+        Assert.Equal(["ams", "ams", "fra"], picture.Nodes.SelectMany(static node => node.Tags).Select(static tag => tag.Name).Order(StringComparer.Ordinal));
+        Assert.Equal(NodeState.Mute, picture.Nodes.Single(node => node.Id == shop["shy"].Local.Id).State);
+        Assert.Equal(6, picture.Paths.Count(path => path.To != shop["shy"].Local.Id && path.Rtt > TimeSpan.Zero));
+        for (var i = 0; i < 60; i++)
+            Assert.Equal(Well, (await shop.Watcher.NextAsync(default)).Verdict.Sentence);
+    });
+
+    [Fact]
+    public void A_node_is_killed() => Run(async shop =>
+    {
+        await shop.StartOrdersAsync();
+        await shop.WatchAsync();
+        var killedAt = shop.World.Time.GetUtcNow();
+        shop.World.Crash(shop["orders-2"]);
+        var problem = await shop.SaysAsync("Everything works, but orders-2 does not answer.");
+        Assert.Equal("carts has 2 of 3 voters: one more loss, and it takes no writes.", problem?.Means);
+        Assert.InRange(problem?.Since ?? default, killedAt.AddSeconds(-1), killedAt.AddSeconds(1));
+        var dead = shop.Picture.Nodes.Single(static node => node.Name == "orders-2");
+        Assert.Equal((NodeState.Silent, null, null, null), (dead.State, dead.Rtt, dead.Uptime, dead.Path));
+        await shop.DelayAsync(20);
+        Assert.Single(shop.Picture.Events, static item => item.Text == "orders-2 does not answer");
+
+        // Who comes later learns name and time from those who were there.
+        var late = await shop.WatchAsync(name: "late");
+        Assert.Equal("Everything works, but orders-2 does not answer.", late.Verdict.Sentence);
+        Assert.InRange(late.Verdict.Problems[0].Since ?? default, killedAt.AddSeconds(-20), killedAt.AddSeconds(6));
+
+        (await shop.RestartAsync("orders-2")).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
+        await shop.SaysAsync(Well);
+    });
+
+    [Fact]
+    public void A_node_comes_back_with_a_new_key() => Run(async shop =>
+    {
+        await shop.StartAsync("web-1");
+        await shop.StartAsync("web-2");
+        await shop.WatchAsync();
+        shop.World.Crash(shop["web-2"]);
+        Assert.Equal("No group needs it.", (await shop.SaysAsync("Everything works, but web-2 does not answer."))?.Means);
+        await shop.StartAsync("web-3");
+        await shop.DelayAsync(5);
+        await shop.SaysAsync("Everything works, but web-2 does not answer.", 0);
+        await shop.RestartAsync("web-2", keepsKey: false);
+        await shop.SaysAsync(Well);
+        Assert.Equal(["web-1", "web-2", "web-3"], shop.Picture.Nodes.Select(static node => node.Name).Order(StringComparer.Ordinal));
+    });
+
+    [Fact]
+    public void A_leader_that_leaves_is_an_event_with_a_reason() => Run(async shop =>
+    {
+        await shop.StartAsync("first");
+        await shop.StartOrdersAsync();
+        var leader = (await shop.WatchAsync()).NameOf(shop.Picture.Groups[0].Leader.GetValueOrDefault());
+        await shop.DelayAsync(20);
+        await shop[leader].DisposeAsync();
+        await shop.SaysAsync("Everything works, but carts has 2 of 3 voters.");
+        await shop.DelayAsync(2);
+        Assert.Contains(shop.Picture.Events, item => (item.Text, item.Why) == ($"{leader} left", "It said goodbye."));
+        Assert.Equal($"{leader}, which led before, has left.", shop.Picture.Events.First(static item => item.Text.EndsWith(" leads carts", StringComparison.Ordinal)).Why);
+    });
+
+    [Fact]
+    public void The_network_is_split() => Run(async shop =>
+    {
+        await shop.StartOrdersAsync();
+        foreach (var (name, place) in new[] { ("web-1", "ams"), ("web-2", "fra") })
+            await (await shop.StartAsync(name, place)).Collections.Map<string, int>("sessions").When.Online();
+        await shop.WatchAsync();
+        shop.Cut(["orders-1", "orders-3", "web-1"], ["orders-2", "web-2"]);
+        var problem = await shop.SaysAsync("The network is split: ams and fra do not reach each other.");
+        await shop.DelayAsync(45);
+        Assert.Equal(problem?.Since, Assert.Single(shop.Picture.Verdict.Problems).Since);
+        Assert.Equal("sessions takes writes on each side; they are merged later. carts goes on where most voters are.", shop.Picture.Verdict.Problems[0].Means);
+        Assert.StartsWith("Let UDP through between ams and fra", problem?.Cure, StringComparison.Ordinal);
+        Assert.Equal(problem?.What, (await shop.WatchAsync(name: "late")).Verdict.Sentence);
+        shop.World.Heal();
+        await shop.SaysAsync(Well, 10);
+    });
+
+    [Fact]
+    public void Two_nodes_do_not_reach_each_other() => Run(async shop =>
+    {
+        await shop.StartOrdersAsync();
+        var picture = await shop.WatchAsync();
+        string[] followers = [.. picture.Nodes.Where(node => node.Id != picture.Groups[0].Leader).Select(static node => node.Name).Order(StringComparer.Ordinal)];
+        shop.Cut([followers[0]], [followers[1]]);
+        await shop.SaysAsync($"Everything works, but {followers[0]} and {followers[1]} do not reach each other.");
+        shop.World.Heal();
+        await shop.SaysAsync(Well);
+    });
+
+    [Theory]
+    [InlineData(LagPolicy.Skip), InlineData(LagPolicy.Disconnect)]
+    public void A_consumer_is_too_slow(LagPolicy policy) => Run(async shop =>
+    {
+        var prices = (await shop.StartAsync("prices-1")).Streams.Produce("prices", new ProducerOptions<byte[]> { Lagging = policy, BufferSize = 8 });
+        var options = new ConsumerOptions<byte[]> { QueueSize = 4, MaxReadAheadBytes = 256 * 1024 };
+        var (quick, slow) = ((await shop.StartAsync("web-1")).Streams.Consume("prices", options), (await shop.StartAsync("audit-1")).Streams.Consume("prices", options));
+        await shop.WatchAsync();
+        var (pause, isOver) = (0.0, false);
+        Task[] work = [WriteAsync(), ReadAsync(quick, static () => 0), ReadAsync(slow, () => pause)];
+        await shop.DelayAsync(3);
+        await shop.SaysAsync(Well, 0);
+
+        pause = 0.1;
+        while (prices.Consumers.Count == 2 && prices.Consumers.All(static consumer => consumer.Dropped == 0))
+            await shop.DelayAsync(0.1); // buffers on the way fill first
+        const string sentence = "Everything works, but audit-1 is too slow for prices and misses items.";
+        await shop.SaysAsync(sentence);
+        await shop.DelayAsync(3);
+        for (var i = 0; i < 20; i++)
+            Assert.Equal(sentence, (await shop.Watcher.NextAsync(default)).Verdict.Sentence);
+        Assert.Contains("LagPolicy.SlowProducer", shop.Picture.Verdict.Problems[0].Cure, StringComparison.Ordinal);
+        Assert.Equal(["audit-1"], shop.Picture.Streams[0].Consumers.Where(static c => c.Missed > 0).Select(c => shop.Picture.NameOf(c.Node)));
+        Assert.Single(shop.Picture.Events, static item => item.Text == "audit-1 misses items of prices");
+
+        pause = 0;
+        await shop.SaysAsync(Well);
+        isOver = true;
+        await work[0];
+        await quick.DisposeAsync();
+        await slow.DisposeAsync();
+        await Task.WhenAll(work);
+
+        async Task WriteAsync()
+        {
+            for (var datum = new byte[32 * 1024]; !isOver; await shop.DelayAsync(0.02))
+                await prices.WriteAsync(datum);
+        }
+
+        async Task ReadAsync(Consumer<byte[]> consumer, Func<double> pauseNow)
+        {
+            await foreach (var _ in consumer.ReadAllAsync())
+                await shop.DelayAsync(pauseNow());
+        }
+    });
+
+    [Fact]
+    public void Two_of_three_voters_are_gone() => Run(async shop =>
+    {
+        await shop.StartOrdersAsync(hasDisks: true);
+        await shop.WatchAsync();
+        shop.World.Crash(shop["orders-2"]);
+        shop.World.Crash(shop["orders-3"]);
+        var problem = await shop.SaysAsync("carts takes no writes: 2 of 3 voters are gone.");
+        Assert.Equal((Level.Broken, "Writes wait or fail. The content can still be read on orders-1."), (problem?.Level, problem?.Means));
+        Assert.EndsWith("start them again with their data directories.", problem?.Cure, StringComparison.Ordinal);
+        await shop.DelayAsync(20);
+        Assert.Single(shop.Picture.Verdict.Problems);
+        foreach (var name in new[] { "orders-2", "orders-3" })
+            (await shop.RestartAsync(name)).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
+        await shop.SaysAsync(Well);
+    });
+
+    [Fact]
+    public void Two_voters_have_lost_their_memory() => Run(async shop =>
+    {
+        await shop.StartOrdersAsync();
+        await shop.WatchAsync();
+        shop.World.Crash(shop["orders-2"]);
+        shop.World.Crash(shop["orders-3"]);
+        await shop.DelayAsync(8);
+        foreach (var name in new[] { "orders-2", "orders-3" })
+            (await shop.RestartAsync(name)).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
+        var problem = await shop.SaysAsync("carts takes no writes: 2 of 3 voters have lost their memory.");
+        Assert.Contains("save what can still be read on orders-1, stop all members", problem?.Cure, StringComparison.Ordinal);
+    });
+
+    [Fact]
+    public void A_disk_is_full() => Run(async shop =>
+    {
+        var maps = await shop.StartOrdersAsync(hasDisks: true);
+        await shop.WatchAsync();
+        var victim = Enumerable.Range(1, 3).Last(i => shop[$"orders-{i}"].Local.Id != shop.Picture.Groups[0].Leader);
+        var name = $"orders-{victim}";
+        shop.Disks[name].Capacity = 0;
+        for (var i = 0; !maps[victim - 1].Completion.IsCompleted; i++)
+            await maps[0].SetAsync(new string('x', 50_000) + i, i);
+        var problem = await shop.SaysAsync($"Everything works, but carts has ended on {name}: its disk is full.");
+        Assert.StartsWith($"Make room on the disk of {name}", problem?.Cure, StringComparison.Ordinal);
+        await shop[name].DisposeAsync();
+        shop.Disks[name].Capacity = long.MaxValue;
+        (await shop.RestartAsync(name)).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
+        await shop.SaysAsync(Well);
+    });
+
+    [Fact]
+    public void Only_readers_run() => Run(async shop =>
+    {
+        (await shop.StartAsync("web-1")).Collections.MapReader<string, int>("settings");
+        await shop.DelayAsync(10);
+        await shop.WatchAsync();
+        Assert.StartsWith("Where only readers run, start a writer.", (await shop.SaysAsync("settings takes no writes: it has no leader.", 0))?.Cure, StringComparison.Ordinal);
+        await (await shop.StartAsync("admin")).Collections.Map<string, int>("settings").When.Online();
+        await shop.SaysAsync(Well);
+    });
+
+    [Fact]
+    public void Types_do_not_match() => Run(async shop =>
+    {
+        var prices = (await shop.StartAsync("prices-1")).Streams.Produce<byte>("prices");
+        (await shop.StartAsync("audit-1")).Streams.Consume<string>("prices");
+        await shop.WatchAsync();
+        await prices.WriteAsync(100);
+        Assert.Equal("What prices-1 sends does not fit the type that they are read as.", (await shop.SaysAsync("audit-1 cannot read items of prices."))?.Why);
+        await shop["audit-1"].DisposeAsync();
+        (await shop.RestartAsync("audit-1")).Streams.Consume<byte>("prices");
+        await shop.SaysAsync(Well);
+    });
+
+    [Fact]
+    public void A_node_was_started_in_another_network() => Run(async shop =>
+    {
+        await shop.StartAsync("web-1");
+        await shop.WatchAsync();
+        var stranger = await shop.World.StartAsync("Shop");
+        await Assert.ThrowsAsync<Mosaik.Discovery.DiscoveryException>(async () => await shop["web-1"].SyncWithAsync(stranger.Local.Address));
+        var problem = await shop.SaysAsync($"Everything works, but {stranger.Local.Id:S} belongs to another network.");
+        Assert.StartsWith("web-1 was told to contact it", problem?.Why, StringComparison.Ordinal);
+    });
+
+    [Fact]
+    public void The_watcher_is_cut_off() => Run(async shop =>
+    {
+        await shop.StartOrdersAsync();
+        await shop.WatchAsync();
+        shop.Cut(["laptop"], ["orders-2"]);
+        await shop.SaysAsync("Everything works, but orders-2 cannot be reached from here.");
+        shop.Cut(["laptop"], ["orders-1", "orders-3"]);
+        await shop.SaysAsync("No node answers.");
+        await shop.DelayAsync(330);
+        Assert.Empty(shop["laptop"].Discovery.Catalog.Peers);
+        await shop.SaysAsync("No node answers.", 0);
+        shop.World.Heal();
+        await shop.SaysAsync(Well, 120);
+    });
+
+    [Fact]
+    public void Nodes_ask_each_other_only_while_somebody_watches() => Run(async shop =>
+    {
+        await shop.StartOrdersAsync();
+        await shop.WatchAsync();
+        Assert.Equal(6, shop.Picture.Paths.Count);
+        await shop.Watcher.DisposeAsync();
+        await shop.DelayAsync(10);
+        Assert.Empty((await shop.WatchAsync(new WatchSettings { Probes = false }, "late")).Paths);
+    });
+
+    [Fact]
+    public void Who_found_no_place_among_those_that_are_asked_gets_that_of_one_who_leaves() => Run(async shop =>
+    {
+        await shop.StartAsync("web-1");
+        await shop.StartAsync("web-2");
+        var first = Assert.Single((await shop.WatchAsync(new WatchSettings { MaxAsked = 1 })).Nodes, static node => node.State == NodeState.Up);
+        await shop[first.Name].DisposeAsync();
+        await shop.DelayAsync(3);
+        Assert.Equal(NodeState.Up, Assert.Single(shop.Picture.Nodes).State);
+    });
+
+    private static void Run(Func<WatchedShop, Task> scenario)
+    {
+        for (var seed = 1UL; seed <= Seeds; seed++)
+        {
+            using var shop = new WatchedShop(seed);
+            TestContext.Current.TestOutputHelper?.WriteLine($"seed {seed}");
+            shop.World.Run(() => scenario(shop));
+        }
+    }
+}

@@ -1,0 +1,94 @@
+using System.Net;
+using Mosaik.Collections;
+using Mosaik.Groups;
+using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Monitoring.Driver;
+using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Primitives;
+using Mosaik.Simulation.Disks;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Monitoring;
+
+/// <summary>Simulated nodes with names, and one that watches them.</summary>
+internal sealed class WatchedShop(ulong seed) : IDisposable
+{
+    public static readonly CollectionOptions ThreeVoters = new() { Safety = Safety.Majority(3) };
+
+    private readonly Dictionary<string, (Network Node, NetworkOptions Options)> _nodes = new(StringComparer.Ordinal);
+    private Watcher? _watcher;
+
+    public SimulatedWorld World { get; } = new(seed);
+
+    public Dictionary<string, FakeDisk> Disks { get; } = new(StringComparer.Ordinal);
+
+    public Watcher Watcher => _watcher ?? throw new InvalidOperationException("Nobody watches yet.");
+
+    public Picture Picture => Watcher.Picture;
+
+    public Network this[string name] => _nodes[name].Node;
+
+    public void Dispose() => World.Dispose();
+
+    public Task DelayAsync(double seconds) => World.DelayAsync(TimeSpan.FromSeconds(seconds));
+
+    public Task<Network> StartAsync(string name, string? tag = null, bool hasDisk = false, Func<NetworkOptions, NetworkOptions>? configure = null)
+    {
+        var options = new NetworkOptions { Name = name, SecretKey = SecretKey.FromText($"{name} of {seed}"), Discovery = new() { Tags = tag is null ? [] : [tag] } };
+        if (hasDisk)
+        {
+            Disks[name] = new FakeDisk(new SimulationRandom(seed));
+            options = options with { Disk = new DiskSetup { Disk = Disks[name].Root, Latency = () => DelayAsync(0.002) } };
+        }
+
+        return StartAsync(name, configure?.Invoke(options) ?? options);
+    }
+
+    /// <summary>With the disk that it had, and the key unless it is to get a new one.</summary>
+    public Task<Network> RestartAsync(string name, bool keepsKey = true) =>
+        StartAsync(name, keepsKey ? _nodes[name].Options : _nodes[name].Options with { SecretKey = null });
+
+    /// <summary>Three voters of <c>carts</c>, which has an item; the second is in another place.</summary>
+    public async Task<Map<string, int>[]> StartOrdersAsync(bool hasDisks = false)
+    {
+        var maps = new Map<string, int>[3];
+        for (var i = 0; i < maps.Length; i++)
+            maps[i] = (await StartAsync($"orders-{i + 1}", i == 1 ? "fra" : "ams", hasDisks)).Collections.Map<string, int>("carts", ThreeVoters);
+        foreach (var map in maps)
+            await map.When.Online();
+        await maps[0].SetAsync("apple", 1);
+        return maps;
+    }
+
+    /// <summary>A node of its own begins to watch.</summary>
+    /// <returns>What it sees when it has seen all.</returns>
+    public async Task<Picture> WatchAsync(WatchSettings? settings = null, string name = "laptop")
+    {
+        _watcher = (await StartAsync(name)).Monitor.Watch(settings ?? new WatchSettings());
+        return await _watcher.SettleAsync(TimeSpan.FromSeconds(30), default);
+    }
+
+    /// <summary>Waits for a sentence.</summary>
+    /// <returns>The worst problem; null = none.</returns>
+    public async Task<Problem?> SaysAsync(string sentence, double withinSeconds = 5)
+    {
+        var end = World.Time.GetUtcNow().AddSeconds(withinSeconds);
+        while (Picture.Verdict.Sentence != sentence && World.Time.GetUtcNow() < end)
+            await DelayAsync(0.1);
+        Assert.True(Picture.Verdict.Sentence == sentence, $"Not \"{sentence}\", but:\n{Picture.Verdict.Sentence}\n{string.Join('\n', Picture.Verdict.Problems)}");
+        return Picture.Verdict.Problems is [var worst, ..] ? worst : null;
+    }
+
+    /// <summary>Cuts the ways between some nodes and some others, and no more.</summary>
+    public void Cut(string[] some, string[] others) => World.Links.Partition(some.Select(HostOf), others.Select(HostOf));
+
+    private IPAddress HostOf(string name) => this[name].Local.Endpoint.LocalAddresses[0].Address;
+
+    private async Task<Network> StartAsync(string name, NetworkOptions options)
+    {
+        var node = await World.StartAsync("shop", options);
+        _nodes[name] = (node, options);
+        return node;
+    }
+}

@@ -1,0 +1,166 @@
+// What eng/ui runs on the host "ops". Processes run on "ams" and "fra"; a split isolates the ports of these two on the switch.
+import { execFile, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { createInterface } from 'node:readline';
+import { setTimeout as pause } from 'node:timers/promises';
+import { chromium } from 'playwright-core';
+
+const [net, tool, executablePath, pageFile, feedFile, shots] = process.argv.slice(2);
+const Limit = 5, Patience = 90_000, Well = 'All is well.', Markup = '<img src=x onerror=alert(1)>';
+const hosts = { ops: '10.71.0.1', ams: '10.71.0.2', fra: '10.71.0.3' }, running = new Map(), ports = new Map();
+let passed = 0, failed = 0, first;
+
+function check(isRight, what) {
+  console.log(`${isRight ? 'ok  ' : 'FAIL'}  ${what}`);
+  if (isRight) passed++; else failed++;
+}
+
+// Started again, a node has the same key and port.
+function start(name, host, ...words) {
+  if (!ports.has(name)) ports.set(name, 7001 + ports.size);
+  const child = spawn('ip', ['netns', 'exec', `${net}-${host}`, 'dotnet', tool, ...words, '-n', 'shop', '--node-name', name, '-s', name, '-t', host,
+    '-l', `${hosts[host]}:${ports.get(name)}`, ...(first ? ['-p', first] : [])], { env: { ...process.env, DOTNET_TieredPGO: '0' } });
+  running.set(name, child);
+  child.address = new Promise(found => createInterface(child.stderr).on('line', line => /^[0-9a-f]{64}@/.test(line) && found(line)));
+  return child;
+}
+async function startVoter(name, host) {
+  const child = start(name, host, 'map', 'watch', 'carts', '--member', '--safety', 'majority:3', '--wait', '300s', '--data', `${import.meta.dirname}/${name}`);
+  child.stdout.resume();
+  return child.address;
+}
+const kill = (...names) => Promise.all(names.map(name => { const child = running.get(name); running.delete(name); child.kill('SIGKILL'); return once(child, 'exit'); }));
+const split = state => ['ams', 'fra'].forEach(host => execFileSync('ip', ['-n', `${net}-lan`, 'link', 'set', `to-${host}`, 'type', 'bridge_slave', 'isolated', state]));
+const run = (...words) => new Promise(done => execFile('dotnet', [tool, ...words, '-n', 'shop', '-p', first], (error, output) => done([error?.code ?? 0, output])));
+
+async function says(page, sentence, what, limit = Limit, began = Date.now()) {
+  const came = await page.waitForFunction(text => document.getElementById('say').textContent === text, sentence, { timeout: Patience, polling: 100 }).then(() => true, () => false);
+  const seconds = (Date.now() - began) / 1000;
+  check(came && seconds <= limit, `${what}: "${await page.textContent('#say')}" after ${seconds.toFixed(1)} s`);
+}
+
+// The cure is the right one, the terminal says the same, and nothing is wider than the window.
+async function examine(page, name, cure, code) {
+  const sentence = await page.textContent('#say');
+  if (cure) check((await page.textContent('#cases')).includes(cure), `${name}: the cure is "${cure}"`);
+  if (code !== undefined) {
+    const [exit, output] = await run('status');
+    check(exit === code && output.split('\n')[0] === sentence, `${name}: mosaik status ends with ${exit}: "${output.split('\n')[0]}"`);
+  }
+  let fits = true;
+  for (const width of [400, 1400]) for (const colorScheme of ['dark', 'light']) {
+    await page.setViewportSize({ width, height: 900 });
+    await page.emulateMedia({ colorScheme });
+    await page.screenshot({ path: `${shots}/${name}-${width}-${colorScheme}.png`, fullPage: true });
+    fits &&= await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth);
+  }
+  check(fits, `${name}: fits into 1400 and 400 pixels`);
+}
+
+async function open(browser, url, faults) {
+  const page = await browser.newPage({ viewport: { width: 1400, height: 900 } });
+  page.on('request', request => request.url().startsWith(url) || request.url().startsWith('data:') || faults.push('asks ' + request.url()));
+  page.on('pageerror', error => faults.push(error.stack));
+  page.on('console', message => /Content Security Policy/.test(message.text()) && faults.push(message.text()));
+  page.on('dialog', dialog => { faults.push('a name has run as a script'); dialog.dismiss(); });
+  await page.goto(url);
+  return page;
+}
+
+async function realNetwork(browser, faults) {
+  first = await startVoter('orders-1', 'ams');
+  await Promise.all([startVoter('orders-2', 'fra'), startVoter('orders-3', 'ams')]);
+  const prices = start('prices-1', 'ams', 'pub', '-S', 'prices', '--lagging', 'skip', '--buffer', '256', '--wait-for', '2');
+  const audit = start('audit-1', 'fra', 'sub', '-S', 'prices', '--queue', '16');
+  start('web-1', 'ams', 'sub', '-S', 'prices', '-t', Markup).stdout.resume();
+  audit.stdout.resume();
+  let line = 'ETH 3812.5\n';
+  prices.stdin.on('error', () => {}); // it is killed at the end
+  const writing = setInterval(() => prices.stdin.writableLength < 1e6 && prices.stdin.write(line.repeat(5)), 50).unref();
+  const [url] = await once(createInterface(start('ops-laptop', 'ops', 'ui').stdout), 'line');
+  const page = await open(browser, url, faults);
+  await page.waitForFunction(() => /^6 nodes answer/.test(document.getElementById('sum').textContent) && /3 of 3/.test(document.getElementById('groups').textContent), null, { timeout: Patience });
+  await run('map', 'set', 'carts', 'apple', '1', '--safety', 'majority:3');
+  await says(page, Well, 'at the start', Infinity);
+  await examine(page, 'well', null, 0);
+  check((await page.textContent('#nodes')).includes(Markup) && await page.locator('img').count() === 0, 'a tag with markup is text');
+
+  await kill('orders-2');
+  await says(page, 'Everything works, but orders-2 does not answer.', 'a node is killed');
+  await examine(page, 'killed', 'Start orders-2 again.', 3);
+  await startVoter('orders-2', 'fra');
+  await says(page, Well, 'it runs again');
+
+  await pause(3000);
+  split('on');
+  await says(page, 'The network is split: ams and fra do not reach each other.', 'a split');
+  await examine(page, 'split', 'Let UDP through between ams and fra', 4);
+  split('off');
+  await says(page, Well, 'it is mended');
+
+  // The seconds count from the first item that is missed: buffers on the way fill before.
+  await pause(3000);
+  line = 'x'.repeat(64 * 1024) + '\n';
+  audit.stdout.pause();
+  const stream = async () => (await (await fetch(url + 'state.json')).json()).streams[0];
+  for (const before = (await stream()).missed, end = Date.now() + Patience; (await stream()).missed === before && Date.now() < end;) await pause(100);
+  await says(page, 'Everything works, but audit-1 is too slow for prices and misses items.', 'a slow consumer', Limit - 1);
+  await examine(page, 'slow', 'Let audit-1 read faster', 3);
+  audit.stdout.resume();
+  await says(page, Well, 'it reads again');
+  clearInterval(writing);
+
+  await kill('orders-2', 'orders-3');
+  await says(page, 'carts takes no writes: 2 of 3 voters are gone.', 'two of three voters are killed');
+  await examine(page, 'voters', 'Start orders-2 and orders-3 again', 4);
+  await Promise.all([startVoter('orders-2', 'fra'), startVoter('orders-3', 'ams')]);
+  await says(page, Well, 'they run again');
+
+  await page.click('#groups .name');
+  await page.click('#log .ref >> text=orders-2');
+  check(await page.locator('#nodes .name').count() === 1 && (await page.textContent('#groups .more')).includes('orders-2: '), 'a name leads to all that has to do with it');
+  await page.keyboard.press('Escape');
+  await kill('ops-laptop');
+  await says(page, 'This page is cut off from its server.', 'mosaik ui is killed');
+  await page.close();
+}
+
+// Processor time of all processes of the browser, while the recorded messages come at the pace at which they were made.
+async function manyNodes(browser, faults) {
+  const messages = readFileSync(feedFile, 'utf8').trim().split('\n'), session = await browser.newBrowserCDPSession();
+  const used = async () => (await session.send('SystemInfo.getProcessInfo')).processInfo.reduce((all, one) => all + one.cpuTime, 0);
+  let feed;
+  const server = createServer((request, answer) => request.url === '/events'
+    ? (feed = answer.writeHead(200, { 'Content-Type': 'text/event-stream' })).write(`data: ${messages[0]}\n\n`)
+    : answer.writeHead(200, { 'Content-Type': 'text/html' }).end(readFileSync(pageFile))).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const page = await open(browser, `http://127.0.0.1:${server.address().port}/`, faults);
+  await page.waitForSelector('#nodes .name');
+  await pause(2000);
+  const [before, began] = [await used(), Date.now()];
+  for (const message of messages.slice(1)) {
+    feed.write(`data: ${message}\n\n`);
+    await pause(500);
+  }
+  const share = (await used() - before) / (Date.now() - began) * 1e5, average = messages.join('').length / messages.length;
+  check(share < 5, `200 nodes: the browser takes ${share.toFixed(1)} % of a core`);
+  check(average < 20_000, `200 nodes: a message has ${Math.round(average)} bytes on average`);
+  const alive = setInterval(() => feed.write('data: {}\n\n'), 500);
+  await examine(page, '200');
+  clearInterval(alive);
+  await page.close();
+  server.close();
+}
+
+const browser = await chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync'] });
+for (const part of [realNetwork, manyNodes]) {
+  const faults = [];
+  await part(browser, faults).catch(error => faults.push(error.stack));
+  await kill(...[...running].filter(([, child]) => child.exitCode === null && child.signalCode === null).map(([name]) => name));
+  check(!faults.length, `no error, and no request to anybody else ${faults.join('\n')}`);
+}
+await browser.close();
+console.log(`${passed} passed, ${failed} failed`);
+process.exit(failed ? 1 : 0);
