@@ -92,7 +92,21 @@ public sealed partial class Network
         };
         var driver = new DiscoveryDriver(Local, options, _options.Random, meter, logger, gossip);
         _discovery = new NetworkDiscovery(driver);
+        ExpectOthers(driver.Contacts);
         return driver;
+    }
+
+    /// <summary>Who may turn up though the node was not told of it.</summary>
+    private void ExpectOthers(FirstContacts contacts)
+    {
+        // The first question on the local network is asked after 0.7 s, and may be lost.
+        if (_options.Mdns || _options.DhtNodes.Count > 0)
+            contacts.ExpectSearch(_options.DhtNodes.Count > 0 ? FirstContacts.Patience : TimeSpan.FromSeconds(2.5));
+        var keepsName = _options.SecretKey is not null || _data is not null;
+        var keepsPlace = _options.BindAddresses.Any(static at => at.Port != 0) || _options.Relay.Urls.Count > 0
+            || _options.TransportFactory is not null;
+        if (keepsName && keepsPlace)
+            contacts.ExpectCallers();
     }
 
     /// <summary>The ways to find a first peer that were asked for.</summary>

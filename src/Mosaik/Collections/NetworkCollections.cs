@@ -44,6 +44,7 @@ public sealed partial class NetworkCollections
         lock (_lock)
         {
             instance.Count(handle.Wish, -1);
+            instance.Group.Loop.Wake(); // its preference may have changed
             if (instance.Handles > 0)
                 return;
             if (_open.TryGetValue(instance.Group.Id, out var current) && current == instance)
@@ -114,6 +115,7 @@ public sealed partial class NetworkCollections
                 if (options.Sync != instance.Options.Sync)
                     CollectionsLog.OpenedAgain(_logger, store);
                 instance.Count(wish, 1);
+                instance.Group.Loop.Wake(); // its preference may have changed
                 if (group.Role == GroupRole.Voter)
                     instance.Group.BecomeVoter(); // it may have been opened to read
             }

@@ -124,6 +124,8 @@ public sealed class NetworkDiscovery
     public ValueTask SyncWithAsync(EndpointAddress address, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(address);
+        if (address.Id != _driver.Node.Id)
+            _driver.Contacts.Expect([address.Id]);
         return _driver.SyncWithAsync(address, cancellationToken);
     }
 
@@ -193,7 +195,7 @@ public sealed class NetworkDiscovery
     {
         try
         {
-            await SyncWithAsync(address, cancellationToken).ConfigureAwait(false);
+            await _driver.SyncWithAsync(address, cancellationToken).ConfigureAwait(false);
         }
         catch (DiscoveryException e) when (e.Error == DiscoveryError.ClocksDiffer)
         {

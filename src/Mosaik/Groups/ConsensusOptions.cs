@@ -7,6 +7,9 @@ namespace Mosaik.Groups;
 /// </summary>
 public sealed record ConsensusOptions
 {
+    private readonly TimeSpan? _electionTimeout;
+    private readonly TimeSpan? _bootstrapDelay;
+
     /// <summary>
     /// How often a bond that is otherwise silent is pinged, and how often a leader reminds its followers; default 500
     /// ms, whole milliseconds.
@@ -28,22 +31,34 @@ public sealed record ConsensusOptions
     public uint MaxMissedHeartbeats { get; init; } = 10;
 
     /// <summary>How long a follower waits for its leader before it asks for votes; default 2 s.</summary>
-    public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromSeconds(2);
+    public TimeSpan ElectionTimeout
+    {
+        get => _electionTimeout ?? TimeSpan.FromSeconds(2);
+        init => _electionTimeout = value;
+    }
 
     /// <summary>Up to how much longer it waits, drawn anew each time; default 500 ms, 0 for none.</summary>
     public TimeSpan ElectionTimeoutJitter { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
     /// How much later than its election timeout a node asks for votes for the first time after it joined; default 3 s.
-    /// The time to be found by members that run already.
+    /// The time to be found by members that run already. Unless this or <see cref="ElectionTimeout"/> is set, a new group
+    /// begins sooner where there is nobody left to wait for.
     /// </summary>
-    public TimeSpan BootstrapDelay { get; init; } = TimeSpan.FromSeconds(3);
+    public TimeSpan BootstrapDelay
+    {
+        get => _bootstrapDelay ?? TimeSpan.FromSeconds(3);
+        init => _bootstrapDelay = value;
+    }
 
     /// <summary>How long a follower waits until the leader acknowledges a forwarded command; default 2 s.</summary>
     public TimeSpan ForwardTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>How long a strong query may take; default 2 s.</summary>
     public TimeSpan QueryTimeout { get; init; } = TimeSpan.FromSeconds(2);
+
+    /// <summary>Whether nobody has said how long the first candidacy is to wait.</summary>
+    internal bool MayStartEarly => _electionTimeout is null && _bootstrapDelay is null;
 
     /// <summary>
     /// A copy for a node that should rarely lead: it waits longer before it asks for votes. Does not change the group's

@@ -143,8 +143,8 @@ public sealed class NetworkGroups
             group.Driver.OnCatalogUpdate(update);
     }
 
-    /// <summary>Whether another process with this node's identity keeps it out has changed.</summary>
-    internal void OnIdentityChanged()
+    /// <summary>Something has changed that all groups look at by themselves: who has answered, or whether a twin keeps this node out.</summary>
+    internal void WakeAll()
     {
         GroupInstance[] groups;
         lock (_lock)
@@ -331,6 +331,7 @@ public sealed class NetworkGroups
             ElectionTimeout = consensus.ElectionTimeout,
             ElectionTimeoutJitter = consensus.ElectionTimeoutJitter,
             BootstrapDelay = consensus.BootstrapDelay,
+            MayStartEarly = consensus.MayStartEarly,
             ForwardTimeout = consensus.ForwardTimeout,
             QueryTimeout = consensus.QueryTimeout,
             VoterReplacementDelay = options.VoterReplacementDelay,

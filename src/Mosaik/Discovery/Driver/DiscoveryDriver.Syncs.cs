@@ -40,6 +40,7 @@ internal sealed partial class DiscoveryDriver
     /// <summary>Records addresses and observes the peers; completes when that is queued.</summary>
     public async ValueTask DialAsync(IReadOnlyList<EndpointAddress> peers, CancellationToken cancellationToken)
     {
+        Contacts.Expect(peers.Select(static p => p.Id).Where(id => id != Node.Id));
         Node.UpdateAddresses((book, now) =>
         {
             foreach (var peer in peers)
@@ -70,8 +71,12 @@ internal sealed partial class DiscoveryDriver
         cancellationToken);
 
     /// <summary>A peer has synced with us, or began to and did not end it properly.</summary>
-    public ValueTask OnInboundSyncAsync(PeerId peer, bool completed) =>
-        TellAsync(now => _core.OnInboundSync(peer, completed, now));
+    public ValueTask OnInboundSyncAsync(PeerId peer, bool completed) => TellAsync(now =>
+    {
+        _core.OnInboundSync(peer, completed, now);
+        if (completed)
+            Contacts.OnHeard(peer);
+    });
 
     private bool Enlist(PeerId peer, SyncWaiter waiter)
     {
@@ -148,6 +153,8 @@ internal sealed partial class DiscoveryDriver
             _ => SyncOutcome.Failed,
         };
         _core.OnSyncFinished(start, outcome, now);
+        if (outcome == SyncOutcome.Succeeded)
+            Contacts.OnHeard(start.Peer);
         if (error is not (OperationCanceledException or NetworkClosedException))
             _metrics.OnSync(outcome is SyncOutcome.Succeeded or SyncOutcome.LeftToOthers);
         var isFirst = _untried.Remove(start.Peer);

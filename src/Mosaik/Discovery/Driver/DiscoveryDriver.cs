@@ -71,6 +71,8 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         _gossip = gossip;
         _announcer = gossip is null ? null : new Announcer(this, gossip);
         _untried.UnionWith(options.BootstrapPeers.Select(static p => p.Id));
+        Contacts = new FirstContacts(TimeProvider);
+        Contacts.Expect(_untried.Where(id => id != node.Id));
         _state = _core.State;
         _metrics.SetCatalogSize(_state.PeersCountAt(WallMs));
         Random = random;
@@ -103,6 +105,9 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     public DiscoveryHub Hub { get; }
 
     public EntryVerification Verification { get; }
+
+    /// <summary>Whom it still expects to hear.</summary>
+    public FirstContacts Contacts { get; }
 
     /// <summary>Tells of peers whose clocks differ.</summary>
     public PeerClocks Clocks { get; }

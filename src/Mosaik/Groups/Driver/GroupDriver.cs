@@ -98,6 +98,9 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>The spans of what is applied. They belong to the loop.</summary>
     public GroupTraces Traces { get; }
 
+    /// <inheritdoc/>
+    BondTraits IBondObserver.Traits => _core.Traits;
+
     /// <summary>Starts the loop.</summary>
     public void Start()
     {
@@ -131,8 +134,7 @@ internal sealed partial class GroupDriver : IBondObserver
         Invariant.Holds(_loop.IsCurrent);
         var member = new GroupMember(bond.PeerId, bond.Extension?.Incarnation ?? Incarnation.None);
         var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.Admits(bond.PeerId);
-        var traits = (bond.Extension?.Start is null ? BondTraits.None : BondTraits.Durable)
-            | ((bond.Extension?.Capabilities & BondExtension.FoundsAmongMany) > 0 ? BondTraits.FoundsAmongMany : BondTraits.None);
+        var traits = bond.Extension?.Traits ?? BondTraits.None;
         _core.BondUp(bond.Number, member, bond.IsExtended, isVoter, _context.Now, _batches.Filling, traits);
     }
 
@@ -248,6 +250,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _calls.Begin(this, _calls.MustHold(_core, _promotion), _batches.Filling);
         NoteSignsOfLife();
         _bonds.Advance();
+        _core.SetExpectsNobody(_core.MayStartEarly && _bonds.ExpectsNobody(), _context.Now, _batches.Filling);
         _core.Advance(_context.Now, _batches.Filling);
     }
 

@@ -48,7 +48,8 @@ internal sealed class GroupsSubsystem : ISubsystem
             _local.Router.Register(WireProtocol.SharedGroups, _context.Connections);
         if (_context.Traces is not null)
             _local.Router.Register(WireProtocol.Traces, new TraceNotesHandler(_context, Groups));
-        _context.Discovery.Driver.Twins.Changed = Groups.OnIdentityChanged;
+        _context.Discovery.Driver.Twins.Changed = Groups.WakeAll;
+        _context.Discovery.Driver.Contacts.Changed = Groups.WakeAll;
         _watch = _context.Scheduler.Start(WatchAsync);
         return ValueTask.CompletedTask;
     }

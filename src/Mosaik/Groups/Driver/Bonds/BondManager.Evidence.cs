@@ -29,6 +29,16 @@ internal sealed partial class BondManager
         CarryOut();
     }
 
+    /// <summary>Whether all that may be members are bonded, and nobody is expected to tell of more.</summary>
+    public bool ExpectsNobody()
+    {
+        // The catalog itself: its changes reach the groups a little later.
+        var catalog = _context.Discovery.Driver.State;
+        var named = _evidence.Where(static e => e.Value.IsMember).Select(static e => e.Key)
+            .Concat(catalog.ByGroup.TryGetValue(_context.GroupId, out var listed) ? listed : []);
+        return !_stopped && named.All(peer => _bonds.TryGet(peer, out _)) && _rollCall.IsComplete(catalog);
+    }
+
     /// <summary>This node's own entry was published, perhaps in a new version.</summary>
     public void OnOwnEntryPublished()
     {

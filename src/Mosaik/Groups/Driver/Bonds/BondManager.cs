@@ -37,6 +37,7 @@ internal sealed partial class BondManager : IBondOwner
     private readonly TaskSet _tasks;
     private readonly BondList _bonds;
     private readonly OwnTickets _ownTickets;
+    private readonly RollCall _rollCall;
     private readonly SortedDictionary<PeerId, PeerEvidence> _evidence = [];
     private readonly SortedDictionary<PeerId, DialAttempt> _dials = [];
     private GroupRole? _role;
@@ -52,6 +53,7 @@ internal sealed partial class BondManager : IBondOwner
         _role = context.Options.AnnouncedRole;
         _tasks = new TaskSet(context.Scheduler);
         _bonds = new BondList(context);
+        _rollCall = new RollCall(context);
         _ownTickets = new OwnTickets(context, _tasks, isValid => Authorize(isValid && !_isKeptOut));
     }
 
@@ -82,6 +84,8 @@ internal sealed partial class BondManager : IBondOwner
         get
         {
             var next = _table.NextDeadline;
+            if (_rollCall.NextDeadline is { } look && !(next <= look))
+                next = look;
             return NextExpiration() is { } expiration && !(next <= expiration) ? expiration : next;
         }
     }
@@ -102,6 +106,7 @@ internal sealed partial class BondManager : IBondOwner
         _table.Advance(_context.Now);
         CarryOut();
         CheckRoom();
+        _rollCall.Pause();
     }
 
     /// <summary>The bond with a peer.</summary>
@@ -280,9 +285,12 @@ internal sealed partial class BondManager : IBondOwner
     }
 
     /// <summary>What this node says of itself in both handshake messages.</summary>
-    private BondExtension? OwnExtension() => Understood(new BondExtension(
-        BondExtension.TrailingTlvs | (_context.CountsVoters ? BondExtension.FoundsAmongMany : 0), _role, _context.Incarnation)
-    { Start = _context.Start });
+    private BondExtension? OwnExtension()
+    {
+        var capabilities = BondExtension.TrailingTlvs | (_context.CountsVoters ? BondExtension.FoundsAmongMany : 0)
+            | BondExtension.CapabilitiesOf(_observer.Traits);
+        return Understood(new BondExtension(capabilities, _role, _context.Incarnation) { Start = _context.Start });
+    }
 
     /// <summary>A plain member of a simulation sends no extension, and overlooks those of others.</summary>
     private BondExtension? Understood(BondExtension? extension) => _context.Options.IsPlain ? null : extension;

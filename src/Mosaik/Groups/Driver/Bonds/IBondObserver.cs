@@ -1,8 +1,13 @@
+using Mosaik.Groups.Protocol.Raft;
+
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>Who is told what becomes of a group's bonds. All calls come in a turn of the group's loop.</summary>
 internal interface IBondObserver
 {
+    /// <summary>What a handshake says of how far this node is.</summary>
+    BondTraits Traits { get; }
+
     /// <summary>A bond was made; one with the same peer is replaced.</summary>
     void OnBondUp(BondConnection bond);
 

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Protocol.Bonds;
@@ -18,6 +19,12 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>Any number of voters can found a group.</summary>
     public const ulong FoundsAmongMany = 2;
 
+    /// <summary>The sender has seen no term of the group.</summary>
+    public const ulong IsNew = 4;
+
+    /// <summary>It is new, and begins the group as soon as nobody is left to wait for.</summary>
+    public const ulong IsEager = 8;
+
     private const uint Version = 1;
     private const uint RoleType = 1;
     private const uint IncarnationType = 2;
@@ -30,7 +37,15 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>What tells this process from the one before it.</summary>
     public Incarnation? Process => Start ?? Incarnation;
 
+    /// <summary>What consensus needs to know of it.</summary>
+    public BondTraits Traits => (Start is null ? BondTraits.None : BondTraits.Durable)
+        | TraitOf(FoundsAmongMany, BondTraits.FoundsAmongMany) | TraitOf(IsNew, BondTraits.New) | TraitOf(IsEager, BondTraits.Eager);
+
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;
+
+    /// <summary>The capabilities that say how far a member is.</summary>
+    public static ulong CapabilitiesOf(BondTraits traits) =>
+        (traits.HasFlag(BondTraits.New) ? IsNew : 0) | (traits.HasFlag(BondTraits.Eager) ? IsEager : 0);
 
     /// <summary>Appends the block.</summary>
     public void Write(ref PostcardWriter writer)
@@ -104,4 +119,6 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         extension = new BondExtension(capabilities, role, incarnation) { Start = start };
         return true;
     }
+
+    private BondTraits TraitOf(ulong capability, BondTraits trait) => (Capabilities & capability) != 0 ? trait : BondTraits.None;
 }

@@ -12,4 +12,10 @@ internal enum BondTraits
 
     /// <summary>It has a disk. In Majority what it answers for is there, and it comes back as the same member.</summary>
     Durable = 2,
+
+    /// <summary>It had seen no term, in this run or before.</summary>
+    New = 4,
+
+    /// <summary>It is new, and takes a <see cref="Voting.HeadStart"/> if it can.</summary>
+    Eager = 8,
 }

@@ -27,6 +27,12 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <inheritdoc cref="BondTraits.Durable"/>
     public bool IsDurable => (traits & BondTraits.Durable) != BondTraits.None;
 
+    /// <inheritdoc cref="BondTraits.New"/>
+    public bool IsNew => (traits & BondTraits.New) != BondTraits.None;
+
+    /// <inheritdoc cref="BondTraits.Eager"/>
+    public bool IsEager => (traits & BondTraits.Eager) != BondTraits.None;
+
     /// <summary>
     /// Majority: whether the peer has said that its log is not empty. It stays so as long as the process lives.
     /// </summary>

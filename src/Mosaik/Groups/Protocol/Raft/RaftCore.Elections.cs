@@ -7,12 +7,33 @@ namespace Mosaik.Groups.Protocol.Raft;
 // Terms, votes and candidacy (docs/protocol/groups.md#elections).
 internal sealed partial class RaftCore
 {
+    /// <summary>What this node says in a handshake of how far it is.</summary>
+    public BondTraits Traits => _headStart.Traits;
+
+    /// <summary>Whether it would ask for its first votes early if nobody else were expected.</summary>
+    public bool MayStartEarly => _headStart.IsPossible && MayCampaign;
+
     private bool MayLead => State == RaftState.Running && _authorized && _electorate.IsVoter;
 
     private bool MayCampaign => MayLead && _electorate.IsCandidate && !_isShutOut;
 
     private bool HearsLeader => _following is { } leader && _bonds.Contains(leader.Member.PeerId)
         && _turn.Now < leader.HeardAt + _settings.ElectionTimeout;
+
+    /// <summary>Whether all members that anything speaks for are bonded, as far as the owner can tell. To be said again after bonds have changed.</summary>
+    public void SetExpectsNobody(bool expectsNobody, TimeSpan now, RaftEffects effects)
+    {
+        Enter(now, effects);
+        _headStart.Plan(expectsNobody);
+        Leave();
+    }
+
+    private void StartEarly()
+    {
+        if (!MayCampaign || !_electorate.MayAsk(_log.Last))
+            return;
+        BecomeCandidate();
+    }
 
     private void OnElectionTimeout()
     {
@@ -111,6 +132,7 @@ internal sealed partial class RaftCore
     {
         (_term, _vote) = (term, vote);
         _founding.ForgetComparisons();
+        _headStart.End();
     }
 
     // Everything that holds only under the leader of a term.

@@ -67,6 +67,7 @@ internal sealed partial class RaftCore
         if (_log.Rosters.Current?.Contains(bond.Member) == true)
             _timer.OnMemberLeads();
         _electorate.NoteLeader();
+        _headStart.End();
         _turn.Raise(new RaftEvent.LeaderElected(bond.Peer, _term));
 
         // The same leader may be missed and come back within its term.

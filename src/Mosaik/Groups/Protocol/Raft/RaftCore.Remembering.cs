@@ -52,6 +52,10 @@ internal sealed partial class RaftCore
         _reunion.Restore(memory.Company);
         _log.Restore(memory.Committed, memory.Roster);
         _timer.Start(knowsRoster: _log.Rosters.Current is not null);
+        if (!_term.IsZero)
+            _headStart.NoteHistory();
+        if (!_term.IsZero && (_settings.IsMajority || memory.IsMixed || memory.Company.Count > 0))
+            _headStart.End();   // it remembers others
         Leave();
     }
 

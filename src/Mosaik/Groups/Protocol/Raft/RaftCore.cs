@@ -54,6 +54,7 @@ internal sealed partial class RaftCore
     private readonly RaftLog _log;
     private readonly Electorate _electorate;
     private readonly ElectionTimer _timer;
+    private readonly HeadStart _headStart;
     private readonly Parts _parts;
     private readonly Witness _witness;
     private readonly Reunion _reunion;
@@ -92,6 +93,7 @@ internal sealed partial class RaftCore
             ? new RosterElectorate(settings, _turn, _bonds, _log.Rosters, machine)
             : new PresentElectorate(settings, _bonds, machine, random, _reunion);
         _timer = new ElectionTimer(settings, _turn, machine, _electorate, random);
+        _headStart = new HeadStart(settings, _turn, _bonds, machine, _electorate);
         _parts = new Parts(settings, _turn, _bonds, _log, _founding);
         _provider = _sync.CreateProvider(this);
     }
@@ -194,6 +196,7 @@ internal sealed partial class RaftCore
             if (State == RaftState.Terminated)
                 return TimeSpan.MaxValue;
             var next = _leading?.NextDeadline ?? _timer.Deadline;
+            next = Earlier(next, _headStart.Deadline);
             next = Earlier(next, _pending.NextDeadline);
             next = Earlier(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
             next = Earlier(next, _witness.NextDeadline(_term));
@@ -338,6 +341,8 @@ internal sealed partial class RaftCore
             OnElectionTimeout();
         }
 
+        if (_headStart.TryTake())
+            StartEarly();
         _pending.Expire(_turn.Now, _turn.Effects);
         _witness.Advance(_term);
         _provider.Advance(_turn.Now);
@@ -381,6 +386,7 @@ internal sealed partial class RaftCore
         if (!bond.IsExtended)
             _founding.BecomeMixed(_following is { IsVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null);
         _witness.OnCome(bond, _term);
+        _headStart.OnBondsChanged();
         _reunion.OnBondsChanged();
         _electorate.OnCome(bond);
         _leading?.OnCome(bond);
@@ -393,6 +399,7 @@ internal sealed partial class RaftCore
         if (_bonds.Remove(peer) is not { } bond)
             return;
         bond.HasDeparted = departed;
+        _headStart.OnBondsChanged();
         _reunion.OnBondsChanged();
         _electorate.OnGone(bond.Member, departed);
         _leading?.OnGone(bond);

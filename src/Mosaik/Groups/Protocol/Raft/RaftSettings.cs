@@ -43,6 +43,9 @@ internal sealed record RaftSettings
     /// <summary>What the first candidacy waits for in addition.</summary>
     public TimeSpan BootstrapDelay { get; init; } = TimeSpan.FromSeconds(3);
 
+    /// <summary>Whether it comes sooner where nobody is left to wait for.</summary>
+    public bool MayStartEarly { get; init; }
+
     /// <summary>How long a forwarded command waits for its acknowledgement.</summary>
     public TimeSpan ForwardTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
