@@ -2,6 +2,7 @@ using Mosaik.Simulation.Collections;
 using Mosaik.Simulation.Collections.Splits;
 using Mosaik.Simulation.Discovery;
 using Mosaik.Simulation.Groups;
+using Mosaik.Simulation.Groups.Calm;
 using Mosaik.Simulation.Journal;
 using Mosaik.Simulation.Keeping;
 using Mosaik.Simulation.Quic;
@@ -22,7 +23,7 @@ internal static class Worlds
     [
         new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true), new CollectionsWorldKind(CollectionsVariant.Founding),
         new CollectionsWorldKind(CollectionsVariant.Plain), new SplitsWorldKind(),
-        new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks),
+        new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks), new CalmWorldKind(),
     ];
 
     /// <summary>The world of a name.</summary>

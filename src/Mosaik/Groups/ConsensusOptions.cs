@@ -25,7 +25,7 @@ public sealed record ConsensusOptions
 
     /// <summary>
     /// After how many silent intervals a bond is lost; default 10. With the other defaults a silent peer counts in
-    /// quorums for 3.9 to 5.5 s, longer than an election takes.
+    /// quorums for 3.9 to 5.7 s, longer than an election takes.
     /// </summary>
     [AffectsGroupId]
     public uint MaxMissedHeartbeats { get; init; } = 10;

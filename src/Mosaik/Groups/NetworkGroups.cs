@@ -328,6 +328,7 @@ public sealed class NetworkGroups
             ReunionTimeout = options.ReunionTimeout,
             IsVoter = options.Role != GroupRole.Learner,
             HeartbeatInterval = consensus.HeartbeatInterval,
+            MayRest = true,
             ElectionTimeout = consensus.ElectionTimeout,
             ElectionTimeoutJitter = consensus.ElectionTimeoutJitter,
             BootstrapDelay = consensus.BootstrapDelay,

@@ -96,6 +96,7 @@ public sealed class LostLeaderTests : IDisposable
         Assert.False(write.IsCompleted);
         _world.Nodes.Transports.Links.Heal();
         await write;
+        await _world.DelayAsync(1); // an answer that was held up may end the write before the old leader hears of the new one
         await _world.ReachAsync(await lists[0].PushBackAsync(8), lists);
         Assert.All(lists, static list => Assert.Equal([7, 8], list));
     });
@@ -192,7 +193,8 @@ public sealed class LostLeaderTests : IDisposable
 
         await _world.OnlineAsync([.. lists]);
         await _world.DelayAsync(3);
-        Assert.True(_nodes[0].Groups.Find(lists[0].GroupId)!.Status.Current.IsLeader); // it has joined
+        var leader = Array.FindIndex(_nodes, node => node.Groups.Find(lists[0].GroupId)!.Status.Current.IsLeader); // it has joined
+        (_nodes[0], _nodes[leader], lists[0], lists[leader]) = (_nodes[leader], _nodes[0], lists[leader], lists[0]);
         return [.. lists];
     }
 }

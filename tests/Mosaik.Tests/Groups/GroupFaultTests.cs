@@ -45,6 +45,7 @@ public sealed class GroupFaultTests : IDisposable
         CounterGroup[] groups = [GroupWorld.Join(nodes[0], machine), GroupWorld.Join(nodes[1]), GroupWorld.Join(nodes[2])];
         await _world.UntilAsync(() => groups.All(g => g.IsOnline), 30, "a group of three");
         await groups[0].ExecuteAsync(GroupWorld.Increment(1));
+        await _world.DelayAsync(10); // until they count as a part
         await using var divergences = groups[0].DivergencesAsync().GetAsyncEnumerator(TestContext.Current.CancellationToken);
         _world.Cut(nodes[..1], nodes[1..]);
         await _world.UntilAsync(() => groups[0].IsLeader && groups[0].Bonds.Count == 0, 30, "a leader alone");

@@ -36,6 +36,7 @@ public sealed class SharedConnectionTests : IDisposable
         Assert.Single(ours.Select(g => SharedOf(g)).Distinct());
 
         // An entry of 22 KB, which every group has to hear of.
+        await _world.DelayAsync(8);
         var sent = _world.Transports.SentBytes;
         nodes[0].Discovery.AddTags("changed");
         await _world.UntilAsync(() => theirs.All(static g => g.Bonds.Single().Peer.Tags.Count == 1), 1, "all know the entry");

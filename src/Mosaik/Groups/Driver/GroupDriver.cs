@@ -134,7 +134,7 @@ internal sealed partial class GroupDriver : IBondObserver
         Invariant.Holds(_loop.IsCurrent);
         var member = new GroupMember(bond.PeerId, bond.Extension?.Incarnation ?? Incarnation.None);
         var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.Admits(bond.PeerId);
-        var traits = bond.Extension?.Traits ?? BondTraits.None;
+        var traits = (bond.Extension?.Traits ?? BondTraits.None) | (bond.Pulse is null ? BondTraits.None : BondTraits.Pulsed);
         _core.BondUp(bond.Number, member, bond.IsExtended, isVoter, _context.Now, _batches.Filling, traits);
     }
 
@@ -215,6 +215,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _loop.Enter();
         try
         {
+            TakePulses();
             _keeper?.Advance(_core, _batches.Filling);
             _loop.RunItems();
             TakeCatalog();
@@ -299,6 +300,18 @@ internal sealed partial class GroupDriver : IBondObserver
             throw batch.IsOldCopy && _keeper is not null ? _keeper.OldCopy(reason) : new InvalidOperationException(reason);
     }
 
+    /// <summary>Pulses do not wake the loop: it learns of them when something else does, their absence for instance.</summary>
+    private void TakePulses()
+    {
+        if (!_core.IsResting)
+            return;
+        foreach (var bond in _bonds.All)
+        {
+            if (bond.Pulse is { } pulse)
+                _core.OnPulse(bond.PeerId, pulse.HeardAt, pulse.AnsweredAt, _context.Now, _batches.Filling);
+        }
+    }
+
     private void TakeCatalog()
     {
         if (!_catalog.TryTake(out var peers))
@@ -345,6 +358,10 @@ internal sealed partial class GroupDriver : IBondObserver
             return TimeUntil(next);
         if (_core.NextDeadline is var due && due < next)
             next = due;
+
+        // Of one that is further away the next beat of the pulse tells, if it still stands.
+        if (_core.RestDeadline is var rest && rest < next && rest <= _context.Now + _parts.Settings.HeartbeatInterval)
+            next = rest;
         if (_calls.NextDeadline(_promotion) is var waiting && waiting < next)
             next = waiting;
         return TimeUntil(next);

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
 using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Driver.Bonds.Heartbeats;
 using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Networking.Driver.Sharing;
@@ -23,6 +24,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
 
     /// <summary>Where bonds get their links. Set before a group can be joined.</summary>
     public SharedConnections Connections { get; set; } = null!; // see the summary
+
+    /// <summary>The signs of life of shared connections. Set before a group can be joined.</summary>
+    public Pulses Pulses { get; set; } = null!; // see the summary
 
     /// <summary>What peers have been told by some group, and need not hear from all.</summary>
     public ToldEntries Told { get; } = new();

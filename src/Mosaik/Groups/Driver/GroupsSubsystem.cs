@@ -1,3 +1,4 @@
+using Mosaik.Groups.Driver.Bonds.Heartbeats;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
@@ -30,6 +31,7 @@ internal sealed class GroupsSubsystem : ISubsystem
         _acceptor = new GroupsAcceptor(context, Groups);
         context.Connections = new SharedConnections(
             local, WireProtocol.SharedGroups, WireProtocol.Groups, _acceptor, idleAfter: context.Options.HandshakeTimeout);
+        context.Pulses = new Pulses(context);
         if (context.Options.SharesTraces)
             context.Traces = new TraceTeller(local, context);
     }

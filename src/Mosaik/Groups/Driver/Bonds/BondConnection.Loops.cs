@@ -70,6 +70,7 @@ internal sealed partial class BondConnection
             case BondMessage.Pong:
                 if (IsExtended && payload.Span.SequenceEqual(BondMessage.Receipt))
                     _progress.OnMoved();
+                Pulse?.OnPong(payload.Span);
                 return true;
             case BondMessage.Departure:
                 HasDeparted = true;

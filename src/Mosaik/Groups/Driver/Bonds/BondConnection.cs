@@ -1,9 +1,11 @@
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Discovery;
+using Mosaik.Groups.Driver.Bonds.Heartbeats;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
+using Mosaik.Networking.Driver.Sharing;
 using Mosaik.Networking.Frames;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
@@ -16,7 +18,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// <remarks>
 /// <para>The reader cuts frames, answers pings and hands Raft messages over through a bounded inbox; a full inbox stops
 /// the reading of this bond only. The writer gathers everything that waits into one write. A blocked write stops
-/// neither reading nor the <see cref="BondHeartbeat"/>.</para>
+/// neither reading nor the <see cref="IBondHeartbeat"/>.</para>
 /// <para>It ends exactly once, whoever is first: a close from either side, a violation, silence, a full queue. The
 /// inbox can be read by one reader, the group's driver; everything else is thread-safe.</para>
 /// </remarks>
@@ -32,7 +34,7 @@ internal sealed partial class BondConnection
     private readonly Link _link;
     private readonly BondQueue _queue;
     private readonly BondInbox _inbox;
-    private readonly BondHeartbeat _heartbeat;
+    private readonly IBondHeartbeat _heartbeat;
     private readonly Signal _work;
     private readonly Completion _flushed;
     private readonly BondProgress _progress;
@@ -55,7 +57,9 @@ internal sealed partial class BondConnection
         _work = new Signal(context.Scheduler, context.TimeProvider);
         _flushed = new Completion(context.Scheduler);
         Ended = new Completion<CloseCode>(context.Scheduler);
-        _heartbeat = new BondHeartbeat(context, this);
+        _heartbeat = link.Connection is StreamConnection stream && (extension?.Capabilities & BondExtension.Pulses) > 0
+            ? new PulsedHeartbeat(context, this, stream.Shared)
+            : new PingingHeartbeat(context, this);
         _progress = new BondProgress(context.Options.Consensus, owner);
         link.Receiver.PartReceived = OnPartReceived;
         link.Receiver.State.ViolationCode = CloseCode.ProtocolViolation; // the handshake is over
@@ -100,6 +104,15 @@ internal sealed partial class BondConnection
     /// <summary>Whether at least one heartbeat was missed.</summary>
     public bool HasMissedHeartbeat => _heartbeat.HasMissedOne;
 
+    /// <inheritdoc cref="IBondHeartbeat.Pulse"/>
+    public Pulse? Pulse => _heartbeat.Pulse;
+
+    /// <summary>Whether a pulse would leave at once.</summary>
+    public bool MayCarryPulse => IsIdle && _link.Connection.CloseInfo is null;
+
+    /// <summary>Whether it is not read, because the group's loop takes nothing.</summary>
+    public bool IsHeldUp => _inbox.HasNoRoom;
+
     /// <summary>Whether nothing waits to be sent.</summary>
     public bool IsIdle => _queue.IsEmpty;
 
@@ -124,6 +137,7 @@ internal sealed partial class BondConnection
     /// <summary>Queues a frame; the caller keeps its own reference. What cannot be queued is skipped or ends the bond.</summary>
     public void Send(SharedFrame frame, FrameKind kind)
     {
+        _heartbeat.OnQueued();
         switch (_queue.Add(frame, kind))
         {
             case BondQueue.Result.Queued:
@@ -138,6 +152,13 @@ internal sealed partial class BondConnection
                 Close(CloseCode.Timeout);
                 break;
         }
+    }
+
+    /// <summary>Queues the pulse of its connection, which is nothing of its own.</summary>
+    public void SendPulse(SharedFrame frame)
+    {
+        if (_queue.Add(frame, FrameKind.Message) == BondQueue.Result.Queued)
+            _work.Set();
     }
 
     /// <summary>Takes over an entry of the peer, if it is newer than the one that is known.</summary>
@@ -174,7 +195,7 @@ internal sealed partial class BondConnection
     {
         var writer = _context.Scheduler.Start(WriteAsync);
         var watch = _context.Scheduler.Start(WatchAsync);
-        _heartbeat.Tick(); // the first one is immediate
+        _heartbeat.Start();
         try
         {
             await ReadAsync().ConfigureAwait(false);

@@ -27,6 +27,9 @@ internal sealed class BondInbox(GroupContext context)
     /// <summary>Whether the reader has to wait before it goes on.</summary>
     public bool IsFull => Volatile.Read(ref _bytes) > MaxBytes;
 
+    /// <summary>Whether the reader waits, or will with the next message.</summary>
+    public bool HasNoRoom => IsFull || _messages.Count >= Capacity;
+
     /// <summary>Takes a message; to be released.</summary>
     public bool TryTake([MaybeNullWhen(false)] out InboundMessage message)
     {

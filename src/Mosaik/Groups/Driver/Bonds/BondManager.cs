@@ -288,7 +288,7 @@ internal sealed partial class BondManager : IBondOwner
     private BondExtension? OwnExtension()
     {
         var capabilities = BondExtension.TrailingTlvs | (_context.CountsVoters ? BondExtension.FoundsAmongMany : 0)
-            | BondExtension.CapabilitiesOf(_observer.Traits);
+            | BondExtension.Pulses | BondExtension.CapabilitiesOf(_observer.Traits);
         return Understood(new BondExtension(capabilities, _role, _context.Incarnation) { Start = _context.Start });
     }
 

@@ -25,6 +25,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>It is new, and begins the group as soon as nobody is left to wait for.</summary>
     public const ulong IsEager = 8;
 
+    /// <summary>On a shared connection it sends pulses in place of pings, and rests.</summary>
+    public const ulong Pulses = 16;
+
     private const uint Version = 1;
     private const uint RoleType = 1;
     private const uint IncarnationType = 2;

@@ -21,12 +21,22 @@ internal static class BondMessage
     /// <summary>A Pong which says that a long message of the receiver is arriving. Who does not know it sees a Pong.</summary>
     public static ReadOnlySpan<byte> Receipt => [Pong, 1];
 
+    /// <summary>A Pong that nobody has asked for: the sender's node lives, and hears that of the receiver.</summary>
+    public static ReadOnlySpan<byte> Pulse => [Pong, 2];
+
+    /// <summary>The same from a node that has missed the last pulse of the receiver.</summary>
+    public static ReadOnlySpan<byte> DeafPulse => [Pong, 3];
+
     // Their own reference is never given up, so they are never returned to the pool.
     public static SharedFrame PingFrame { get; } = OfTag(Ping);
 
     public static SharedFrame PongFrame { get; } = OfTag(Pong);
 
     public static SharedFrame ReceiptFrame { get; } = OfEntry(Pong, Receipt[1..].ToArray());
+
+    public static SharedFrame PulseFrame { get; } = OfEntry(Pong, Pulse[1..].ToArray());
+
+    public static SharedFrame DeafPulseFrame { get; } = OfEntry(Pong, DeafPulse[1..].ToArray());
 
     public static SharedFrame DepartureFrame { get; } = OfTag(Departure);
 

@@ -73,12 +73,22 @@ internal sealed class HeartbeatCore
             return Action.None;
         NextTick = now + Draw();
         Invariant.Holds(NextTick > now && NextTick <= now + _interval);
-        if (now - _lastSeen > _interval + _jitter && ++Missed >= _maxMissed)
+        if (IsMissedTooOften(now))
             return Action.GiveUp;
         if (isLed && now - _lastSeen < _interval && now - lastSent < _interval)
             return Action.None;
         return isIdle ? Action.Ping : Action.None;
     }
+
+    /// <summary>In place of <see cref="Tick"/>, where the connection has a pulse: once an interval. Whether the peer was silent for too long.</summary>
+    public bool IsLostAtPulse(TimeSpan now, TimeSpan lastReceipt)
+    {
+        if (lastReceipt > _lastSeen)
+            (_lastSeen, Missed) = (lastReceipt, 0);
+        return IsMissedTooOften(now);
+    }
+
+    private bool IsMissedTooOften(TimeSpan now) => now - _lastSeen > _interval + _jitter && ++Missed >= _maxMissed;
 
     private TimeSpan Draw()
     {

@@ -18,4 +18,7 @@ internal enum BondTraits
 
     /// <summary>It is new, and takes a <see cref="Voting.HeadStart"/> if it can.</summary>
     Eager = 8,
+
+    /// <summary>The bond's connection has a pulse, which stands in for heartbeats and their answers.</summary>
+    Pulsed = 16,
 }

@@ -33,6 +33,15 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <inheritdoc cref="BondTraits.Eager"/>
     public bool IsEager => (traits & BondTraits.Eager) != BondTraits.None;
 
+    /// <inheritdoc cref="BondTraits.Pulsed"/>
+    public bool IsPulsed => (traits & BondTraits.Pulsed) != BondTraits.None;
+
+    /// <summary>On a leader: up to where the peer has said that it follows, since the leader woke last; null = it has not.</summary>
+    public ulong? Follows { get; set; }
+
+    /// <summary>On a leader: when the peer was last known to hear it.</summary>
+    public TimeSpan AnsweredAt { get; set; }
+
     /// <summary>
     /// Majority: whether the peer has said that its log is not empty. It stays so as long as the process lives.
     /// </summary>

@@ -45,6 +45,7 @@ internal sealed partial class RaftCore
         if (commands.IsEmpty)
             throw new ArgumentException("There is no command.", nameof(commands));
         Enter(now, effects);
+        EndRest();
         if (!_authorized)
             _turn.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Unauthorized);
         else if (_election is not null)
@@ -74,6 +75,8 @@ internal sealed partial class RaftCore
     public void Query(object token, ReadOnlyMemory<byte> query, bool isStrong, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
+        if (isStrong)
+            EndRest();
         var deadline = now + _settings.QueryTimeout;
         if (State == RaftState.Diverged)
             effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Diverged, default, Committed.Index, null));

@@ -22,6 +22,7 @@ internal sealed partial class RaftCore
         Invariant.Holds((_leading is null && _election is null) || _vote == _settings.Member);
         Invariant.Holds((_leading is not null) == (_timer.Deadline == TimeSpan.MaxValue));
         Invariant.Holds(_following is null || _following.Term == _term);
+        Invariant.Holds(!IsResting || (_leading?.Waiting == 0 && _log.Committed == _log.Last) || _following is { CatchUp: null });
         Invariant.Holds(CatchUp is null || _following is { IsVerified: false });
     }
 }

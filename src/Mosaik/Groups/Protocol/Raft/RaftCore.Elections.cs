@@ -138,6 +138,7 @@ internal sealed partial class RaftCore
     // Everything that holds only under the leader of a term.
     private void LeaveTerm()
     {
+        EndRest();
         FlushAnswer();
         if (Leader is { } lost)
             _turn.Raise(new RaftEvent.LeaderLost(lost, _term));

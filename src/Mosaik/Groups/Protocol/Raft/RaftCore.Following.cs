@@ -184,6 +184,7 @@ internal sealed partial class RaftCore
     {
         leader.IsVerified = true;
         _timer.OnCaughtUp();
+        _timer.OnFound();
         _plainPace.Completed();
         _reunion.OnVerified();
         leader.Tell(bond, index, _electorate.IsCounted ? Vote.Granted : Vote.Abstained);
@@ -229,6 +230,7 @@ internal sealed partial class RaftCore
     private void LoseLeader(AcceptedLeader leader, BondView bond)
     {
         leader.HeardAt = TimeSpan.MinValue;
+        leader.RestsCounted = null;
         leader.IsVerified = false;    // nothing reaches it: who waits to be online would call in vain until the next election
         if (leader.CatchUp is null)
             return;

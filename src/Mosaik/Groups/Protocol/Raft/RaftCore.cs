@@ -196,7 +196,7 @@ internal sealed partial class RaftCore
             if (State == RaftState.Terminated)
                 return TimeSpan.MaxValue;
             var next = _leading?.NextDeadline ?? _timer.Deadline;
-            next = Earlier(next, _headStart.Deadline);
+            next = IsResting ? TimeSpan.MaxValue : Earlier(next, _headStart.Deadline);
             next = Earlier(next, _pending.NextDeadline);
             next = Earlier(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
             next = Earlier(next, _witness.NextDeadline(_term));
@@ -290,6 +290,7 @@ internal sealed partial class RaftCore
     public bool HandOver(TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
+        _leading?.Rest.End();
         var isAnybodyThere = _leading?.HandOver() ?? false;
         Leave();
         return isAnybodyThere;
@@ -331,12 +332,13 @@ internal sealed partial class RaftCore
 
     private void DoWhatIsDue()
     {
+        EndRestIfDue();
         if (_leading is { } leading)
         {
             if (!leading.TryAdvance())
                 BecomeFollower(_term);
         }
-        else if (_turn.Now >= _timer.Deadline)
+        else if (!IsResting && _turn.Now >= _timer.Deadline)
         {
             OnElectionTimeout();
         }
@@ -350,11 +352,16 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>Handles a message; false when it breaks the protocol.</summary>
-    private bool TryHandle(BondView bond, ReadOnlyMemory<byte> message) =>
-        !message.IsEmpty && (RaftMessageKind)message.Span[0] switch
+    private bool TryHandle(BondView bond, ReadOnlyMemory<byte> message)
+    {
+        if (message.IsEmpty)
+            return false;
+        var kind = (RaftMessageKind)message.Span[0];
+        EndRestOfLeader(kind);
+        return kind switch
         {
             RaftMessageKind.AppendEntries =>
-                AppendEntries.TryRead(message, bond.IsExtended, out var entries) && OnAppendEntries(bond, entries),
+                AppendEntries.TryRead(message, bond.IsExtended, out var entries) && TryHandle(bond, entries),
             RaftMessageKind.AppendEntriesResponse =>
                 AppendEntriesResponse.TryRead(message.Span, bond.IsExtended, out var response)
                 && OnAppendEntriesResponse(bond, response),
@@ -367,8 +374,18 @@ internal sealed partial class RaftCore
                 ForwardMessage.Read(message, bond.IsExtended) is { } forward && OnForward(bond, forward),
             RaftMessageKind.StateSync => OnStateSync(bond, message),
             RaftMessageKind.DiskMark => _witness.TryReceive(bond, message.Span, _term),
+            RaftMessageKind.Wake => bond.IsPulsed,
             _ => false,
         };
+    }
+
+    private bool TryHandle(BondView bond, in AppendEntries message)
+    {
+        if (!OnAppendEntries(bond, message))
+            return false;
+        RestOrWake(bond, message);
+        return true;
+    }
 
     private bool OnAppendEntriesResponse(BondView bond, in AppendEntriesResponse response)
     {
@@ -382,6 +399,7 @@ internal sealed partial class RaftCore
     private void AddBond(BondView bond)
     {
         RemoveBond(bond.Peer, departed: false);
+        _leading?.Rest.End();
         _bonds.Add(bond);
         if (!bond.IsExtended)
             _founding.BecomeMixed(_following is { IsVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null);
@@ -402,6 +420,7 @@ internal sealed partial class RaftCore
         _headStart.OnBondsChanged();
         _reunion.OnBondsChanged();
         _electorate.OnGone(bond.Member, departed);
+        _leading?.Rest.End();
         _leading?.OnGone(bond);
         _provider.BondDown(bond);
         _plainPace.Gone(peer);

@@ -34,6 +34,9 @@ internal sealed record RaftSettings
     /// <summary>Period of the leader's empty AppendEntries.</summary>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>Whether a leader stops them while nothing happens; the owner has to tell the core of pulses then.</summary>
+    public bool MayRest { get; init; }
+
     /// <summary>Least time without a leader before a candidacy.</summary>
     public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromSeconds(2);
 

@@ -31,6 +31,9 @@ internal abstract class Committee
     /// </summary>
     public virtual bool TakesCommands => true;
 
+    /// <summary>Whether nobody is missed, so that time alone changes nothing.</summary>
+    public virtual bool IsComplete => true;
+
     /// <summary>The greatest round that a quorum has answered.</summary>
     public virtual ulong ConfirmedRound => 0;
 
@@ -59,6 +62,12 @@ internal abstract class Committee
 
     /// <summary>A member is there, though its answers cannot get through yet.</summary>
     public virtual void OnSignOfLife(BondView bond)
+    {
+        // Nobody is waited for.
+    }
+
+    /// <summary>A member has heard the leader at a time, later than was known.</summary>
+    public virtual void OnPulse(BondView bond, TimeSpan at)
     {
         // Nobody is waited for.
     }

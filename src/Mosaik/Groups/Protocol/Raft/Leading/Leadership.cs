@@ -35,7 +35,12 @@ internal sealed class Leadership
         _replicator = new Replicator(settings, turn, bonds, log, parts, term);
         _calls = new QueuedCalls(settings, turn, pending);
         _reads = new QueuedReads(turn, log);
+        Rest = new Rest(settings, turn, bonds, log, committee, _replicator);
+        Rest.ForgetAnswers();
     }
+
+    /// <summary>Whether heartbeats have stopped because nothing happens.</summary>
+    public Rest Rest { get; }
 
     /// <summary>Who counts.</summary>
     public Committee Committee => _committee;
@@ -46,11 +51,13 @@ internal sealed class Leadership
     /// <summary>Whether a quorum has answered lately, so that nobody else can be elected.</summary>
     public bool HasQuorum => _turn.Now < _committee.Deadline;
 
-    /// <summary>When <see cref="TryAdvance"/> has something to do.</summary>
+    /// <summary>When <see cref="TryAdvance"/> has something to do, apart from ending a rest.</summary>
     public TimeSpan NextDeadline
     {
         get
         {
+            if (Rest.IsOn)
+                return TimeSpan.MaxValue;
             var next = _replicator.Deadline < _reads.Deadline ? _replicator.Deadline : _reads.Deadline;
             return next < _committee.Deadline ? next : _committee.Deadline;
         }
@@ -86,6 +93,7 @@ internal sealed class Leadership
     /// <summary>An answer to entries or to a heartbeat of this term.</summary>
     public void OnAnswer(BondView bond, in AppendEntriesResponse answer)
     {
+        Rest.OnAnswer(bond, answer);
         var index = Math.Min(answer.LastIndex.Value, _log.Last.Index.Value);
         _committee.OnAnswer(bond, answer.Vote, index, Math.Min(answer.Tail.Round ?? 0, _replicator.Round));
     }
@@ -117,12 +125,16 @@ internal sealed class Leadership
     /// <summary>Does what is due. False: no quorum answers any more, and this node has to give up.</summary>
     public bool TryAdvance()
     {
+        if (Rest.IsOn && _turn.Now < Rest.Deadline)
+            return true;
+        Rest.End();
         if (_turn.Now >= _committee.Deadline)
             return false;
         _reads.Expire();
         if (_turn.Now < _replicator.Deadline)
             return true;
-        _replicator.Heartbeat();
+        if (Waiting > 0 || _isLeaving || !Rest.TryBegin())
+            _replicator.Heartbeat();
         _committee.OnHeartbeat(_log.Committed.Index.Value);
         return true;
     }

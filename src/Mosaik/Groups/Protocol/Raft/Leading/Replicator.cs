@@ -33,6 +33,9 @@ internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bon
     public void Heartbeat(PeerId? successor = null) =>
         TellAll(Message(NextRound(), log.Last, [], 0, successor), FrameKind.Heartbeat);
 
+    /// <summary>The same, and that no heartbeat follows.</summary>
+    public void BeginRest() => TellAll(Message(NextRound(), log.Last, [], 0, beginsRest: true), FrameKind.Heartbeat);
+
     /// <summary>Tells one member that has just come.</summary>
     public void Greet(BondView bond) => turn.Send(bond, Message(NextRound(), log.Last, [], 0), FrameKind.Heartbeat);
 
@@ -89,11 +92,12 @@ internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bon
     private ulong NextRound() => ++Round;
 
     private SharedFrame Message(
-        ulong round, LogCursor previous, ReadOnlySpan<LogEntry> entries, long bytes, PeerId? successor = null)
+        ulong round, LogCursor previous, ReadOnlySpan<LogEntry> entries, long bytes, PeerId? successor = null, bool beginsRest = false)
     {
         var tail = new MessageTail(log.LineageToSend, settings.IsMajority ? round : null)
         {
             Successor = successor,
+            BeginsRest = beginsRest,
             Part = entries.IsEmpty ? parts.Describe() : null,
         };
         return RaftFrames.AppendEntries(term, settings.Self, previous, entries, bytes, log.Committed.Index, tail);

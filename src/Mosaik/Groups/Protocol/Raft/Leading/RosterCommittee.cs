@@ -41,6 +41,8 @@ internal sealed class RosterCommittee : Committee
 
     public override bool TakesCommands => !_electorate.Rule.IsInForce;
 
+    public override bool IsComplete => _electorate.IsComplete;
+
     public override ulong ConfirmedRound => OfQuorum(ulong.MaxValue, static (self, member) => self._progress.RoundOf(member));
 
     /// <inheritdoc/>
@@ -67,6 +69,8 @@ internal sealed class RosterCommittee : Committee
     }
 
     public override void OnSignOfLife(BondView bond) => _progress.Heard(bond.Member, _turn.Now, round: 0);
+
+    public override void OnPulse(BondView bond, TimeSpan at) => _progress.Heard(bond.Member, at, round: 0);
 
     public override void OnGone(BondView bond)
     {

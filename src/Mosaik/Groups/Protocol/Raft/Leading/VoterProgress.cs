@@ -23,7 +23,7 @@ internal sealed class VoterProgress(TimeSpan beganAt)
     {
         if (Track(member) is not { } entry)
             return;
-        entry.HeardAt = now;
+        entry.HeardAt = entry.HeardAt > now ? entry.HeardAt : now;
         entry.Round = Math.Max(entry.Round, round);
     }
 

@@ -18,9 +18,10 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     private const ulong SuccessorType = 0x14;
     private const ulong PartType = 0x16;
     private const ulong TermType = 0x18;
+    private const ulong RestType = 0x1a;
 
     /// <summary>The most bytes <see cref="Write"/> takes.</summary>
-    public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartInfo.MaxLength + 2 + 10;
+    public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartInfo.MaxLength + 2 + 10 + 2;
 
     /// <summary>Who is to lead instead of a leader that leaves.</summary>
     public PeerId? Successor { get; init; }
@@ -30,6 +31,9 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
 
     /// <summary>The term whose leader a forwarded call is meant for.</summary>
     public Term? Term { get; init; }
+
+    /// <summary>Whether no heartbeat follows this one until something happens.</summary>
+    public bool BeginsRest { get; init; }
 
     public void Write(ref PostcardWriter writer)
     {
@@ -56,6 +60,12 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
 
         if (Term is { } term)
             WriteNumber(ref writer, TermType, term.Value);
+
+        if (BeginsRest)
+        {
+            writer.WriteUInt64(RestType);
+            writer.WriteBytes([]);
+        }
     }
 
     /// <summary>Reads what is left of a message.</summary>
@@ -116,6 +126,10 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
             if (PartInfo.Read(value) is not { } part)
                 return false;
             tail = this with { Part = part };
+        }
+        else if (type == RestType)
+        {
+            tail = this with { BeginsRest = true };
         }
 
         return true;

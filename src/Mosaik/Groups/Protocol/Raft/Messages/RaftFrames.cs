@@ -128,6 +128,13 @@ internal static class RaftFrames
         return Seal(frame, ref writer);
     }
 
+    public static SharedFrame Wake()
+    {
+        var frame = SharedFrame.Rent(MaxSmall);
+        var writer = Begin(frame, RaftMessageKind.Wake);
+        return Seal(frame, ref writer);
+    }
+
     /// <summary>Starts a message in a frame that has room for all of it.</summary>
     public static PostcardWriter Begin(SharedFrame frame, RaftMessageKind kind)
     {

@@ -102,4 +102,7 @@ internal enum RaftMessageKind : byte
 
     /// <summary>What a member has had on its disk; only between those that have one. Far from the numbers that Rust may come to use.</summary>
     DiskMark = 64,
+
+    /// <summary>A follower does not rest, and needs heartbeats; only on bonds with a pulse.</summary>
+    Wake = 65,
 }

@@ -57,6 +57,14 @@ internal sealed class ElectionTimer(
             Deadline = Earliest;
     }
 
+    /// <summary>The same, some time ago.</summary>
+    public void RestartAt(TimeSpan at)
+    {
+        Restart();
+        var due = Deadline - (turn.Now - at);
+        Deadline = due > Earliest ? due : Earliest;
+    }
+
     /// <summary>The candidate should not win: the search for the greatest log is shortened.</summary>
     public void Hurry()
     {
@@ -94,6 +102,15 @@ internal sealed class ElectionTimer(
 
     /// <summary>Whoever lacks what is committed would only depose a leader that the others still have.</summary>
     public void OnVainCatchUp() => _vainCatchUps = Math.Min(_vainCatchUps + 1, MostVainCatchUps);
+
+    /// <summary>This node has been found: unless a delay was asked for, its first candidacy waits no longer than any other.</summary>
+    public void OnFound()
+    {
+        if (!settings.MayStartEarly || _firstTimeout == TimeSpan.Zero)
+            return;
+        _firstTimeout = TimeSpan.Zero;
+        Restart();
+    }
 
     /// <summary>This node has what its leader has.</summary>
     public void OnCaughtUp() => _vainCatchUps = 0;

@@ -4,13 +4,13 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
 using Mosaik.Waiting;
 
-namespace Mosaik.Groups.Driver.Bonds;
+namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
 /// <summary>
 /// Pings on a bond that is silent, and gives it up when its peer is: on a timer of its own, which neither a blocked write nor a busy
 /// machine stops.
 /// </summary>
-internal sealed class BondHeartbeat
+internal sealed class PingingHeartbeat : IBondHeartbeat
 {
     private readonly GroupContext _context;
     private readonly BondConnection _bond;
@@ -22,16 +22,19 @@ internal sealed class BondHeartbeat
     private bool _hasEnded;
 
     /// <summary>The heartbeat of a bond that was formed now.</summary>
-    public BondHeartbeat(GroupContext context, BondConnection bond)
+    public PingingHeartbeat(GroupContext context, BondConnection bond)
     {
         (_context, _bond) = (context, bond);
         _formedAt = _lastWriteAt = context.TimeProvider.GetTimestamp();
         _core = new HeartbeatCore(context.Options.Consensus, context.Random, context.Now);
         _timer = context.TimeProvider.StartTimer(
-            static self => ((BondHeartbeat)self!).Tick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            static self => ((PingingHeartbeat)self!).Tick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Whether the peer was silent for at least one heartbeat.</summary>
+    /// <inheritdoc/>
+    public Pulse? Pulse => null;
+
+    /// <inheritdoc/>
     public bool HasMissedOne
     {
         get
@@ -41,11 +44,27 @@ internal sealed class BondHeartbeat
         }
     }
 
-    /// <summary>Something was written.</summary>
+    /// <inheritdoc/>
+    public void Start() => Tick(); // the first one is immediate
+
+    /// <inheritdoc/>
+    public void OnQueued()
+    {
+        // What is written counts.
+    }
+
+    /// <inheritdoc/>
     public void OnWritten() => Volatile.Write(ref _lastWriteAt, _context.TimeProvider.GetTimestamp());
 
-    /// <summary>Runs on the timer, and once at the beginning; quick.</summary>
-    public void Tick()
+    /// <inheritdoc/>
+    public ValueTask EndAsync()
+    {
+        lock (_lock)
+            _hasEnded = true;
+        return _timer.DisposeAsync();
+    }
+
+    private void Tick()
     {
         var action = HeartbeatCore.Action.None;
         lock (_lock)
@@ -67,13 +86,5 @@ internal sealed class BondHeartbeat
             return;
         _context.Node.Note(new Happening(HappeningKind.Silent, _bond.PeerId));
         _bond.Close(CloseCode.Timeout);
-    }
-
-    /// <summary>The bond has ended.</summary>
-    public ValueTask EndAsync()
-    {
-        lock (_lock)
-            _hasEnded = true;
-        return _timer.DisposeAsync();
     }
 }

@@ -1,0 +1,76 @@
+using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Networking.Driver.Sharing;
+
+namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
+
+/// <summary>
+/// The one sign of life of all bonds on a connection that have the same interval (docs/protocol/groups.md#pulses). Thread-safe.
+/// </summary>
+internal sealed class Pulse(GroupsContext node, SharedConnection connection, ConsensusOptions timing)
+{
+    private readonly Lock _lock = new();
+    private readonly HashSet<PulsedHeartbeat> _bonds = [];
+    private PulsedHeartbeat[]? _list;
+    private long _heardAt = node.Now.Ticks;
+    private long _answeredAt = node.Now.Ticks;
+
+    public SharedConnection Connection => connection;
+
+    public TimeSpan Interval => timing.HeartbeatInterval;
+
+    /// <summary>When the peer's last one came.</summary>
+    public TimeSpan HeardAt => new(Volatile.Read(ref _heardAt));
+
+    /// <summary>When the last one came that said that the peer hears this node.</summary>
+    public TimeSpan AnsweredAt => new(Volatile.Read(ref _answeredAt));
+
+    public void Add(PulsedHeartbeat bond)
+    {
+        lock (_lock)
+        {
+            _bonds.Add(bond);
+            _list = null;
+        }
+    }
+
+    public void Remove(PulsedHeartbeat bond)
+    {
+        lock (_lock)
+        {
+            _bonds.Remove(bond);
+            _list = null;
+        }
+    }
+
+    /// <summary>A Pong has come on one of the bonds, which may be a pulse.</summary>
+    public void OnPong(ReadOnlySpan<byte> message)
+    {
+        var now = node.Now.Ticks;
+        if (message.SequenceEqual(BondMessage.Pulse))
+            Volatile.Write(ref _answeredAt, now);
+        else if (!message.SequenceEqual(BondMessage.DeafPulse))
+            return;
+        Volatile.Write(ref _heardAt, now);
+    }
+
+    /// <summary>Looks after the bonds, and sends. Once an interval, by one caller at a time.</summary>
+    public void Beat(TimeSpan now)
+    {
+        PulsedHeartbeat[] bonds;
+        lock (_lock)
+            bonds = _list ??= [.. _bonds];
+        var heardAt = node.TimeOf(connection.HeardAt);
+        PulsedHeartbeat? quietest = null;
+        foreach (var bond in bonds)
+        {
+            bond.Beat(now, heardAt);
+
+            // On a busy one it would wait behind what a slow line has not taken yet.
+            if (!(bond.QuietBeats <= quietest?.QuietBeats) && bond.Bond.MayCarryPulse)
+                quietest = bond;
+        }
+
+        var hears = now - heardAt <= timing.HeartbeatInterval + timing.HeartbeatJitter;
+        quietest?.Bond.SendPulse(hears ? BondMessage.PulseFrame : BondMessage.DeafPulseFrame);
+    }
+}

@@ -1,0 +1,103 @@
+using Mosaik.Networking.Driver.Sharing;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
+
+/// <summary>
+/// All pulses of a node, on one timer. They beat together: so the node wakes once, and when it dies all its followers have heard it last
+/// at the same moment, as with heartbeats. Thread-safe.
+/// </summary>
+internal sealed class Pulses(GroupsContext node)
+{
+    /// <summary>Timers count by a coarser clock, and may ring so much too early.</summary>
+    private static readonly TimeSpan Tolerance = TimeSpan.FromMilliseconds(16);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<(SharedConnection, TimeSpan), Entry> _entries = [];
+    private ITimer? _timer;
+    private bool _isBeating;
+
+    /// <summary>The pulse of a connection, for one bond more; to be released.</summary>
+    public Pulse Acquire(SharedConnection connection, ConsensusOptions timing)
+    {
+        lock (_lock)
+        {
+            var key = (connection, timing.HeartbeatInterval);
+            if (!_entries.TryGetValue(key, out var entry))
+            {
+                _entries[key] = entry = new Entry(new Pulse(node, connection, timing)) { DueAt = NextBeat(node.Now, timing.HeartbeatInterval) };
+                _timer ??= node.TimeProvider.StartTimer(
+                    static self => ((Pulses)self!).Beat(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+                SetTimer();
+            }
+
+            entry.Bonds++;
+            return entry.Pulse;
+        }
+    }
+
+    /// <summary>A bond has ended.</summary>
+    public void Release(Pulse pulse)
+    {
+        lock (_lock)
+        {
+            var key = (pulse.Connection, pulse.Interval);
+            if (--_entries[key].Bonds == 0)
+                _entries.Remove(key);
+            if (_entries.Count > 0)
+                return;
+            _timer?.Dispose();
+            _timer = null;
+        }
+    }
+
+    private static TimeSpan NextBeat(TimeSpan after, TimeSpan interval) => new(((after.Ticks / interval.Ticks) + 1) * interval.Ticks);
+
+    private void Beat()
+    {
+        var now = node.Now;
+        List<Pulse> due = [];
+        lock (_lock)
+        {
+            if (_isBeating)
+                return;
+            _isBeating = true;
+            foreach (var entry in _entries.Values.Where(e => e.DueAt <= now + Tolerance))
+            {
+                entry.DueAt = NextBeat(now > entry.DueAt ? now : entry.DueAt, entry.Pulse.Interval);
+                due.Add(entry.Pulse);
+            }
+        }
+
+        try
+        {
+            foreach (var pulse in due)
+                pulse.Beat(now);
+        }
+        finally
+        {
+            lock (_lock)
+            {
+                _isBeating = false;
+                SetTimer();
+            }
+        }
+    }
+
+    private void SetTimer()
+    {
+        if (_timer is null)
+            return;
+        var left = _entries.Values.Min(static e => e.DueAt) - node.Now;
+        _timer.Change(TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(left.TotalMilliseconds))), Timeout.InfiniteTimeSpan);
+    }
+
+    private sealed class Entry(Pulse pulse)
+    {
+        public Pulse Pulse => pulse;
+
+        public int Bonds { get; set; }
+
+        public TimeSpan DueAt { get; set; }
+    }
+}

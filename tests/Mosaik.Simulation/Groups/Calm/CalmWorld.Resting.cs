@@ -1,0 +1,108 @@
+namespace Mosaik.Simulation.Groups.Calm;
+
+// What happens while nothing happens.
+internal sealed partial class CalmWorld
+{
+    private static readonly TimeSpan ElectionTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan Heartbeat = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>Nothing but a pulse per connection and direction is sent, however many maps there are.</summary>
+    private async Task RestAsync()
+    {
+        const int Beats = 6;
+        var (leaders, pulses) = (Leaders(), Beats * _nodes.Count * (_nodes.Count - 1));
+
+        // Discovery has its own business at times.
+        for (var round = 0; Violation is null; round++)
+        {
+            var before = Transports.SentMessages;
+            await DelayAsync(Heartbeat * Beats);
+            if (Transports.SentMessages - before <= pulses)
+                break;
+            if (round == 20)
+                Fail("rest", $"{Transports.SentMessages - before} messages are sent where {pulses} pulses would do. {Describe()}");
+        }
+
+        // Parts that have begun apart may meet only now.
+        if (_plan.Obstacle == Obstacle.None && !Leaders().SequenceEqual(leaders))
+            Fail("rest", $"a leader has changed while nothing happened. {Describe()}");
+    }
+
+    /// <summary>Writes come just when a rest begins, or in the middle of one: they take no longer, and disturb nobody.</summary>
+    private async Task WriteRarelyAsync()
+    {
+        await AgreeAsync();
+        var leaders = Leaders();
+        for (var i = 0; i < 8 && Violation is null; i++)
+        {
+            await DelayAsync(_random.NextBelow(2) == 0 ? Heartbeat + (Ways(4) * (_random.NextDouble() - 0.5)) : Heartbeat * 6 * _random.NextDouble());
+            var (node, begun) = (_nodes[_random.NextBelow(_nodes.Count)], Now);
+            if (!await TryWriteAsync(node, _random.NextBelow(_plan.Maps)) || Now - begun > Ways(6) || !Leaders().SequenceEqual(leaders))
+                Fail("rest", $"a write of {node} has failed, has taken {Now - begun}, or has changed a leader. {Describe()}");
+        }
+    }
+
+    /// <summary>A leader that rests is missed as soon as one that sends heartbeats.</summary>
+    private async Task TroubleAsync()
+    {
+        await DelayAsync(Heartbeat * (3 + (4 * _random.NextDouble())));
+        var leader = Leaders()[0];
+        CalmNode[] others = [.. _nodes.Where(n => n != leader)];
+        Record(leader.Index, _plan.Trouble.ToString());
+        var begun = Now;
+        if (_plan.Trouble == Trouble.Restart)
+        {
+            await RestartAsync(leader);
+            return;
+        }
+
+        Faults.Count(_plan.Trouble switch { Trouble.Crash => FaultKind.Crash, Trouble.Mute => FaultKind.OneWay, _ => FaultKind.Partition });
+        foreach (var other in others)
+        {
+            Transports.Links.Block(leader.Host, other.Host);
+            if (_plan.Trouble != Trouble.Mute)
+                Transports.Links.Block(other.Host, leader.Host);
+        }
+
+        if (_plan.Trouble == Trouble.Crash)
+        {
+            Transports.Crash(leader.Host);
+            leader.Network.Abort();
+            _nodes.Remove(leader);
+        }
+
+        await DelayAsync(ElectionTimeout - Heartbeat - Ways(1));
+        if (others.Any(n => !n.IsOnline(0)))
+            Fail("rest", $"{leader} is missed after {Now - begun}. {Describe()}");
+        await DelayAsync(Heartbeat + Heartbeat + Ways(3));
+        if (others.All(n => n.LeaderOf(0) == leader.Network.Local.Id))
+            Fail("rest", $"nobody misses {leader} after {Now - begun}. {Describe()}");
+
+        // It hears that it is not heard with the second pulse that the others miss.
+        await DelayAsync(_plan.Trouble == Trouble.Mute ? Heartbeat / 2 : TimeSpan.Zero);
+        if (_plan.Voters > 1 && _plan.Trouble != Trouble.Crash && leader.Leads(0))
+            Fail("rest", $"{leader} leads without a majority after {Now - begun}. {Describe()}");
+        await UntilAsync(() => others.Any(n => n.Leads(0)) && others.All(n => n.IsOnline(0)), 60, "convergence", "another one leads");
+        await TryWriteAsync(others[0], 0);
+        if (_plan.Trouble == Trouble.Crash)
+            await StopAsync(leader);
+        Transports.Links.Heal();
+        await AgreeAsync();
+    }
+
+    /// <summary>The next member of a rolling restart may be stopped when this one is online: it must not be so with nothing.</summary>
+    private async Task RestartAsync(CalmNode old)
+    {
+        Faults.Count(FaultKind.Restart);
+        await StopAsync(old);
+        var node = await OpenAsync(old.Index);
+        while (Now < node.StartedAt + UsualWait && Violation is null)
+        {
+            if (Maps.All(node.IsOnline) && Lacks(node))
+                Fail("no-guess", $"{node} has begun anew at the age of {Now - node.StartedAt}, though others know it. {Describe()}");
+            await DelayAsync(TimeSpan.FromMilliseconds(20));
+        }
+
+        await AgreeAsync();
+    }
+}
