@@ -50,7 +50,7 @@ public sealed class MonitorTests : IDisposable
         var queue = nodes[0].Collections.PriorityQueue<int, string, int>("jobs");
         var set = nodes[0].Collections.Set<long>("seen");
         await _world.OnlineAsync(map, queue, set);
-        await Nodes.WithinAsync(groups[1].When.Online().WaitAsync(), 60);
+        await Nodes.UntilAsync(() => groups.All(static g => g.IsOnline), 60, "the group is online");
         await Nodes.WithinAsync(producer.When.Online().WaitAsync(), 60);
         await map.SetAsync("ETH", 1);
         await groups[0].ExecuteAsync(GroupWorld.Increment(1));

@@ -358,6 +358,8 @@ internal sealed partial class GroupDriver : IBondObserver
             return TimeUntil(next);
         if (_core.NextDeadline is var due && due < next)
             next = due;
+        if (Traces.NextDeadline is var unclaimed && unclaimed < next)
+            next = unclaimed;
 
         // Of one that is further away the next beat of the pulse tells, if it still stands.
         if (_core.RestDeadline is var rest && rest < next && rest <= _context.Now + _parts.Settings.HeartbeatInterval)

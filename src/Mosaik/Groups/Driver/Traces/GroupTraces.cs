@@ -19,6 +19,9 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
     /// <summary>The type of the machine. Set when the group is joined.</summary>
     public Type? Machine { get; set; }
 
+    /// <inheritdoc cref="TraceLedger.NextDeadline"/>
+    public TimeSpan NextDeadline => _ledger.NextDeadline;
+
     /// <summary>Commands were applied.</summary>
     public void Applied(LogRange range, Term term, DateTimeOffset from, DateTimeOffset to)
     {

@@ -222,6 +222,8 @@ internal sealed partial class RaftCore
     public void SetAuthorized(bool isAuthorized, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
+        if (isAuthorized && !_authorized && _term.IsZero)
+            _timer.Restart();   // it could have no bond until now
         _authorized = isAuthorized;
         if (!isAuthorized && Role != RaftRole.Follower)
             BecomeFollower(_term);

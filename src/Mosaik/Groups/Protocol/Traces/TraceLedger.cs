@@ -39,6 +39,16 @@ internal sealed class TraceLedger
     /// <summary>Whether nothing is kept.</summary>
     public bool IsEmpty => _head == _batches.Count && _notes.Count == 0;
 
+    /// <summary>When <see cref="Advance"/> has something to give up.</summary>
+    public TimeSpan NextDeadline
+    {
+        get
+        {
+            var batch = _head < _batches.Count ? _batches[_head].Until : TimeSpan.MaxValue;
+            return _notes is [var (_, note), ..] && note < batch ? note : batch;
+        }
+    }
+
     /// <summary>This member has applied commands.</summary>
     public void Applied(in AppliedBatch batch, TimeSpan now)
     {
