@@ -33,6 +33,10 @@ internal sealed partial class DiscoveryDriver
             DiscoveryLog.IdentityFree(Logger);
         if (news.Verdict.Report || news.Verdict.IsOver)
             Node.Note(new Happening(news.Verdict.IsOver ? HappeningKind.IdentityFree : HappeningKind.IdentityShared) { Text = news.Twin?.Where ?? news.LookedAt });
+
+        // The goodbye of the other process covers all that this one has signed before it.
+        if (news.Verdict is { IsOver: true, Overtake: null })
+            SignBeside(() => Local.Restamp(WallMs));
         if (news.Verdict.Overtake is not { } found)
             return;
         if (news.Twin is null)
