@@ -62,7 +62,23 @@ public sealed class QuicEndpoint : IAsyncDisposable
             throw new ArgumentException("At least one protocol must be offered.", nameof(alpn));
         QuicOptions.ValidateAlpn(alpn, nameof(alpn));
         // Copies: the caller keeps its memory and its list.
-        return _driver.ConnectAsync(remote, peerKey.ToArray(), [.. alpn], cancellationToken);
+        return _driver.ConnectAsync(remote, peerKey.ToArray(), ServerNames.Of(peerKey.Span), [.. alpn], cancellationToken);
+    }
+
+    /// <summary>Asks a server of address discovery where it sees this endpoint. Whether to believe it is for the caller to judge.</summary>
+    /// <exception cref="QuicException">It has refused, or the endpoint is closed.</exception>
+    internal async ValueTask<AddressReport> AskAddressAsync(IPEndPoint server, string? serverName, string alpn, CancellationToken cancellationToken)
+    {
+        const ulong Finished = 1;   // as iroh says it
+        var connection = await _driver.ConnectAsync(server, default, serverName, [alpn], cancellationToken).ConfigureAwait(false);
+        try
+        {
+            return await connection.Driver.WaitObservedAsync(cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            connection.Abort(Finished, "finished");
+        }
     }
 
     /// <summary>The next incoming connection whose handshake is complete, in the order of completion.</summary>

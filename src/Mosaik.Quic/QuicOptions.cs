@@ -239,7 +239,7 @@ public sealed record QuicOptions
     internal ReadOnlyMemory<byte>? StatelessResetKey { get; init; }
 
     /// <summary>
-    /// Changes what connections are made with: traces, and ways to take rare paths on purpose. For tests.
+    /// Changes what connections are made with: a relay's certificate; for tests, traces and ways to take rare paths on purpose.
     /// </summary>
     internal Func<ConnectionSettings, ConnectionSettings>? AdjustConnections { get; init; }
 

@@ -9,6 +9,9 @@ internal readonly record struct RelayPing
     /// <summary>The UDP port of the relay's host that answers STUN requests; null if it has none.</summary>
     public int? AddressPort { get; init; }
 
+    /// <summary>The UDP port where it may tell addresses by QUIC instead, as relays of iroh do; null if it has no certificate for that.</summary>
+    public int? QuicAddressPort { get; init; }
+
     /// <summary>Why there is no latency.</summary>
     public string? Failure { get; init; }
 }

@@ -33,7 +33,12 @@ internal static class RelayProbe
             using var first = await AskAsync(client, relay, end.Token).ConfigureAwait(false);
             var start = clock.GetTimestamp();
             using var second = await AskAsync(client, relay, end.Token).ConfigureAwait(false);
-            return new RelayPing { Latency = clock.GetElapsedTime(start), AddressPort = PortOf(second) };
+            return new RelayPing
+            {
+                Latency = clock.GetElapsedTime(start),
+                AddressPort = PortOf(second),
+                QuicAddressPort = relay.Scheme == Uri.UriSchemeHttps ? RelayServerOptions.DefaultRefusalPort : null,
+            };
         }
         catch (HttpRequestException failure)
         {

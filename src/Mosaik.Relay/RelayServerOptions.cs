@@ -37,9 +37,9 @@ public sealed record RelayServerOptions
     public int? AddressPort { get; init; } = DefaultAddressPort;
 
     /// <summary>
-    /// The UDP port where nodes of iroh ask for their public address by QUIC, on the addresses of <see cref="Listen"/>. The relay has no answer
-    /// in that form, and says so at once: nodes that hear nothing begin 3 s late. Another program may have the port instead. Null: nobody
-    /// refuses.
+    /// The UDP port where nodes of iroh ask for their public address by QUIC, on the addresses of <see cref="Listen"/>. With a
+    /// <see cref="CertificateFile"/> they are told; without one they are refused at once, since nodes that hear nothing begin 3 s late. Another
+    /// program may have the port instead. Null: it is not opened.
     /// </summary>
     public int? RefusalPort { get; init; } = DefaultRefusalPort;
 

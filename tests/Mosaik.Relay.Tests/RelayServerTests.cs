@@ -6,6 +6,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Time.Testing;
 using Mosaik.Quic;
+using Mosaik.Relay.Driver;
 using Mosaik.Relay.Protocol;
 
 namespace Mosaik.Relay.Tests;
@@ -232,20 +233,42 @@ public sealed class RelayServerTests
     }
 
     [Fact]
-    public async Task Nodes_of_iroh_that_ask_by_QUIC_are_refused_at_once()
+    public async Task Without_a_certificate_those_who_ask_by_QUIC_are_refused_at_once()
     {
-        int port;
-        using (var probe = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp))
-        {
-            probe.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-            port = ((IPEndPoint)probe.LocalEndPoint!).Port; // bound, and free again
-        }
-
+        var port = FreeUdpPort();
         await using var relay = await RelayServer.StartAsync(Options with { RefusalPort = port, TimeProvider = TimeProvider.System });
         await using var node = QuicEndpoint.Bind(new QuicOptions { IdentitySeed = new byte[32], BindEndPoints = [new(IPAddress.Loopback, 0)] });
         var refusal = await Assert.ThrowsAsync<QuicException>(
             async () => await node.ConnectAsync(new IPEndPoint(IPAddress.Loopback, port), Node.IdOf(1), ["/iroh-qad/0"]).AsTask().WaitAsync(BusyMachine.Patience));
         Assert.Equal((true, NoCommonProtocol), (refusal.CloseInfo!.IsRemote, refusal.CloseInfo.Code)); // it did not give up by itself
+    }
+
+    [Fact]
+    public async Task With_a_certificate_they_are_told_their_address_and_believe_it_only_of_that_host()
+    {
+        using var folder = new TemporaryFolder();
+        var (certificate, key) = folder.WriteCertificate("relay.example");
+        using var authority = X509CertificateLoader.LoadCertificateFromFile(certificate);
+        var at = new IPEndPoint(IPAddress.Loopback, FreeUdpPort());
+        await using var relay = await RelayServer.StartAsync(
+            Options with { RefusalPort = at.Port, CertificateFile = certificate, KeyFile = key, TimeProvider = TimeProvider.System });
+        await using var node = QuicEndpoint.Bind(new QuicOptions { IdentitySeed = new byte[32], BindEndPoints = [new(IPAddress.Loopback, 0)] });
+
+        Assert.Equal((node.LocalEndPoints[0], null), await AskAsync("relay.example.", TimeProvider.System, [authority]));
+        Assert.Equal((null, "its certificate is not for other.example"), await AskAsync("other.example", TimeProvider.System, [authority]));
+        Assert.Equal((null, "its certificate is not trusted: UntrustedRoot"), await AskAsync("relay.example", TimeProvider.System, []));
+        var later = new FakeTimeProvider(DateTimeOffset.UtcNow.AddDays(3));
+        Assert.Equal((null, "its certificate is not trusted: NotTimeValid"), await AskAsync("relay.example", later, [authority]));
+
+        Task<(IPEndPoint?, string?)> AskAsync(string host, TimeProvider clock, X509Certificate2Collection authorities) =>
+            QuicAddressQuestion.AskAsync(node, at, host, clock, authorities, CancellationToken.None).AsTask().WaitAsync(BusyMachine.Patience);
+    }
+
+    private static int FreeUdpPort()
+    {
+        using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
+        probe.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        return ((IPEndPoint)probe.LocalEndPoint!).Port; // bound, and free again
     }
 
     [Fact]

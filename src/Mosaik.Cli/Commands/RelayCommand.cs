@@ -56,12 +56,12 @@ internal static class RelayCommand
 
     private static readonly Option<bool> NoStun = new("--no-stun")
     {
-        Description = "Nobody is told a public address here: nodes behind routers of their own then mostly stay on the relay.",
+        Description = "No STUN: without a certificate, nodes behind routers of their own then mostly stay on the relay.",
     };
 
     private static readonly Option<int?> RefusalPort = Number(
         "--refusal-port", RelayServerOptions.DefaultRefusalPort, 1, ushort.MaxValue,
-        "The UDP port where nodes of iroh ask for their public address, and are refused at once so that they do not wait 3 s.");
+        "The UDP port where nodes of iroh ask for their public address by QUIC. With a certificate they are told; without one they are refused at once, so that they do not wait 3 s.");
 
     private static readonly Option<bool> NoRefusal = new("--no-refusal")
     {

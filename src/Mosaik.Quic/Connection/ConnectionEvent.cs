@@ -21,6 +21,9 @@ internal enum ConnectionEventKind
     /// <summary>Another one of several paths carries the data: <see cref="QuicConnectionCore.Path"/> tells which.</summary>
     PathChanged,
 
+    /// <summary>The server has told where it sees us: <see cref="QuicConnectionCore.ObservedAddress"/>.</summary>
+    AddressObserved,
+
     /// <summary>A datagram has arrived; see <see cref="QuicConnectionCore.TryReadDatagram"/>.</summary>
     Datagram,
 

@@ -50,6 +50,12 @@ internal sealed class ConnectionHandshake : IDisposable
     /// <summary>Whether our parameters offer multipath and NAT traversal.</summary>
     public bool OffersMultipath { get; init; }
 
+    /// <summary>Whether the connection is one of address discovery: with an anonymous client, and for nothing else.</summary>
+    public bool DiscoversAddress { get; init; }
+
+    /// <summary>On the client of such a one: the certificates of the server.</summary>
+    public IReadOnlyList<byte[]> PeerCertificates => _tls?.PeerCertificates ?? [];
+
     /// <summary>What both ends have agreed on, once the peer's parameters are known.</summary>
     public FrameExtensions Extensions { get; private set; }
 
@@ -94,6 +100,7 @@ internal sealed class ConnectionHandshake : IDisposable
             KeyLog = _settings.KeyLog,
             FixedX25519PrivateKey = _settings.Knobs.FixedX25519PrivateKey,
             ExpectedPeerKey = peerKey,
+            IsAnonymous = DiscoversAddress,
             ServerName = _settings.Knobs.OmitServerName ? null : serverName,
         });
         _tls.Start();
@@ -190,6 +197,8 @@ internal sealed class ConnectionHandshake : IDisposable
             wrong ??= _peerInitialId is { IsEmpty: false } ? null : "multipath without connection ids";
             Extensions = FrameExtensions.Multipath | (parameters.MaxPeerAddresses > 0 ? FrameExtensions.NatTraversal : FrameExtensions.None);
         }
+        if (DiscoversAddress && parameters?.AddressDiscovery is { } role && role != OwnRole)
+            Extensions |= FrameExtensions.ObservedAddress;
         reason = wrong ?? "transport parameters";
         return wrong is null ? PeerParameters = parameters : null;
     }
@@ -239,6 +248,8 @@ internal sealed class ConnectionHandshake : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _tls?.Dispose();
 
+    private AddressDiscoveryRole OwnRole => _isClient ? AddressDiscoveryRole.Asks : AddressDiscoveryRole.Tells;
+
     private bool IsUnansweredClient => _isClient && _retrySource is null && !HasHeardPeer;
 
     /// <summary>With the first CRYPTO data: an Initial without any is not worth it.</summary>
@@ -254,6 +265,7 @@ internal sealed class ConnectionHandshake : IDisposable
             Groups = _settings.Groups,
             KeyLog = _settings.KeyLog,
             FixedX25519PrivateKey = _settings.Knobs.FixedX25519PrivateKey,
+            Certificate = _settings.Certificate?.Invoke(),
         });
         _tls.Start();
         return _tls;
@@ -278,6 +290,7 @@ internal sealed class ConnectionHandshake : IDisposable
             RetrySourceConnectionId = _isClient ? null : _retrySource,
             MaxDatagramFrameSize = _settings.DatagramQueueLength > 0 ? ushort.MaxValue : 0ul,
             InitialMaxPathId = OffersMultipath ? PathTable.MaxPaths - 1 : null,
+            AddressDiscovery = DiscoversAddress ? OwnRole : null,
             MaxPeerAddresses = OffersMultipath ? AddressExchange.MaxPeerAddresses : default,
         }.Encode();
         return _settings.Knobs.TransportParameters?.Invoke(encoded) ?? encoded;

@@ -71,6 +71,12 @@ internal sealed record ConnectionSettings
     /// <summary>Which addresses lead through a relay; a connection that begins at one offers multipath. Null = none do.</summary>
     public Func<IPEndPoint, bool>? IsRelayed { get; init; }
 
+    /// <summary>
+    /// Makes the endpoint a server of address discovery: all clients are anonymous, and are told where they are seen. Asked for each
+    /// handshake, since certificates are renewed; null from it, as without it, means raw keys.
+    /// </summary>
+    public Func<CertifiedKey?>? Certificate { get; init; }
+
     /// <summary>The way to an address that we write to first.</summary>
     public Func<IPEndPoint, PathAddress> PathTo { get; init; } = static remote => new PathAddress(remote);
 

@@ -79,9 +79,13 @@ internal sealed partial class QuicConnectionCore
             case FrameType.PathResponse:
                 _paths.OnResponse(packet.Now, frame.PathData);
                 return null;
+            case FrameType.ObservedAddress:
+                if (_reports!.TryTake(frame))   // the reader lets through only what was agreed on
+                    _events.Raise(ConnectionEventKind.AddressObserved);
+                return null;
             case >= FrameType.PathAbandon:
                 reason = "a path that was never allowed";
-                return _multipath!.OnFrame(packet.Now, frame);  // the reader lets through only what was agreed on
+                return _multipath!.OnFrame(packet.Now, frame);  // likewise
             default:
                 reason = "stream control";
                 return HandleStreamControl(packet.Now, frame);
@@ -180,7 +184,7 @@ internal sealed partial class QuicConnectionCore
                     _handshake.OnNewTokenAcknowledged();
                     break;
                 case SentFrameKind.HandshakeDone or SentFrameKind.Ping or SentFrameKind.NewConnectionId
-                    or SentFrameKind.PathChallenge or SentFrameKind.PathResponse or SentFrameKind.Datagram:
+                    or SentFrameKind.PathChallenge or SentFrameKind.PathResponse or SentFrameKind.Datagram or SentFrameKind.ObservedAddress:
                     break;
                 case >= SentFrameKind.PathAbandon:
                     _multipath!.OnAcknowledged(frame);  // it has sent it
@@ -218,6 +222,9 @@ internal sealed partial class QuicConnectionCore
                     or SentFrameKind.Datagram:
                     // An ACK is rebuilt from newer state, a challenge is repeated by its own timer, the rest is not
                     // repeated.
+                    break;
+                case SentFrameKind.ObservedAddress:
+                    _reports!.OnLost(frame.Id);     // it has sent it
                     break;
                 case >= SentFrameKind.PathAbandon:
                     _multipath!.OnLost(frame);  // it has sent it

@@ -80,6 +80,8 @@ internal sealed partial class QuicConnectionCore
         _ids.BeginIssuing(_handshake.PeerParameters!.ActiveConnectionIdLimit);  // no handshake completes without parameters
         if (_handshake.Extensions.HasFlag(FrameExtensions.Multipath))
             BeginMultipath(now, _handshake.PeerParameters);
+        if (_handshake.Extensions.HasFlag(FrameExtensions.ObservedAddress))
+            _reports = new AddressReports(IsClient);
         if (IsClient)
             return;
         _handshake.Confirm(_owner.CreateAddressToken(now, Path));

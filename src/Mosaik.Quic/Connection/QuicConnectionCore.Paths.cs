@@ -1,3 +1,4 @@
+using System.Net;
 using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Connection;
@@ -5,6 +6,14 @@ namespace Mosaik.Quic.Connection;
 // What the layer above knows and wants of the way to the peer.
 internal sealed partial class QuicConnectionCore
 {
+    private AddressReports? _reports;   // from the end of the handshake on, if both ends have agreed on them
+
+    /// <summary>On a client of address discovery: where its server sees it; null until it has told.</summary>
+    public IPEndPoint? ObservedAddress => _reports?.Newest;
+
+    /// <summary>On the same: the certificates of that server, its own first.</summary>
+    public IReadOnlyList<byte[]> PeerCertificates => _handshake.PeerCertificates;
+
     /// <summary>Where the peer is now.</summary>
     public PathAddress Path => _paths.Current.Address;
 

@@ -205,7 +205,7 @@ internal sealed partial class QuicConnectionCore
     private bool HasApplicationFrames =>
         _streams.HasPendingFrames || _idle.IsPingPending || _handshake.HasPendingFrames || _datagrams is { HasPendingFrames: true }
         || _ids.HasPendingFrames || _paths.HasPendingFrames || _levels.Application.Crypto.HasPendingFrames
-        || _multipath is { HasPendingFrames: true };
+        || _multipath is { HasPendingFrames: true } || _reports?.IsDue(Path.Remote) == true;
 
     private void WriteApplicationFrames(TimeSpan now, ref FrameWriter writer, ref SentFrameList frames, int datagramRoom)
     {
@@ -215,6 +215,7 @@ internal sealed partial class QuicConnectionCore
             _paths.WriteFrames(ref writer, ref frames, datagramRoom);
         _ids.WriteFrames(ref writer, ref frames);
         _multipath?.WriteFrames(ref writer, ref frames);
+        _reports?.WriteFrame(Path.Remote, ref writer, ref frames);
         if (_levels.Application.Crypto.HasPendingFrames)
             _levels.Application.Crypto.WriteFrames(ref writer, ref frames);
         _datagrams?.WriteFrames(ref writer, ref frames);

@@ -142,7 +142,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <summary>Place in the endpoint's queues and timer heap; belongs to the endpoint.</summary>
     internal EndpointHooks Hooks;
 
-    /// <summary>Starts a connection to the peer that owns <paramref name="peerKey"/>.</summary>
+    /// <summary>Starts a connection to the peer that owns <paramref name="peerKey"/>; without a key, to a server of address discovery.</summary>
     public static QuicConnectionCore Connect(
         ConnectionSettings settings, IConnectionOwner owner, ulong id, TimeSpan now, in PathAddress path,
         ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn, byte[]? addressToken = null)
@@ -155,6 +155,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         settings.Knobs.OriginalDestination.Span.CopyTo(destination);
         var handshake = new ConnectionHandshake(settings, isClient: true, alpn, new ConnectionId(destination), token: addressToken)
         {
+            DiscoversAddress = peerKey.IsEmpty,
             OffersMultipath = IsWorthMorePaths(settings, path),
         };
         var core = new QuicConnectionCore(settings, owner, id, now, path, handshake, isAddressProved: true);
@@ -187,6 +188,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     {
         var handshake = new ConnectionHandshake(settings, isClient: false, alpn, originalDestination, retrySource)
         {
+            DiscoversAddress = settings.Certificate is not null,
             OffersMultipath = IsWorthMorePaths(settings, path),
         };
         var core = new QuicConnectionCore(settings, owner, id, now, path, handshake, retrySource is not null || isAddressProved);

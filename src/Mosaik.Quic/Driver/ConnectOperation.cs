@@ -4,7 +4,7 @@ namespace Mosaik.Quic.Driver;
 
 /// <summary>One dial: a connection attempt to one address.</summary>
 internal sealed class ConnectOperation(
-    QuicEndpointDriver driver, IPEndPoint remote, ReadOnlyMemory<byte> peerKey, IReadOnlyList<string> alpn)
+    QuicEndpointDriver driver, IPEndPoint remote, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn)
     : DriverOperation<QuicConnection>(driver)
 {
     private ConnectionDriver? _connection;
@@ -18,7 +18,7 @@ internal sealed class ConnectOperation(
         }
         try
         {
-            _connection = Driver.Connect(remote, peerKey, alpn);
+            _connection = Driver.Connect(remote, peerKey, serverName, alpn);
         }
         catch (QuicException e)
         {

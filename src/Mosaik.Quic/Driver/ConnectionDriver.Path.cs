@@ -3,11 +3,12 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Driver;
 
-// Where the connection is: moves to another address, and silence on the path in use.
+// Where the connection is: moves to another address, silence on the path in use, and where the peer sees us.
 internal sealed partial class ConnectionDriver
 {
     private readonly List<SilenceOperation> _waitingForSilence = [];
     private MoveOperation? _moving;
+    private ObserveOperation? _observing;
     private int _unansweredProbes;
 
     public int UnansweredProbes => Volatile.Read(ref _unansweredProbes);
@@ -28,6 +29,10 @@ internal sealed partial class ConnectionDriver
             ? ValueTask.FromCanceled(cancellationToken)
             : Driver.StartUntyped(new SilenceOperation(this, unansweredProbes), cancellationToken);
     }
+
+    /// <summary>The first report of a server of address discovery; for one caller.</summary>
+    public ValueTask<AddressReport> WaitObservedAsync(CancellationToken cancellationToken) =>
+        Driver.Start(new ObserveOperation(this), cancellationToken);
 
     private void OnMoveEnded()
     {
@@ -63,6 +68,8 @@ internal sealed partial class ConnectionDriver
     {
         _moving?.EndWith(error);
         _moving = null;
+        _observing?.EndWith(error);
+        _observing = null;
         foreach (var operation in _waitingForSilence)
             operation.EndWith(error);
         _waitingForSilence.Clear();
@@ -104,6 +111,32 @@ internal sealed partial class ConnectionDriver
             connection._moving = null;
             connection.Core.GiveUpMove();
         }
+    }
+
+    private sealed class ObserveOperation(ConnectionDriver connection) : DriverOperation<AddressReport>(connection.Driver)
+    {
+        /// <summary>Ends if the report has come.</summary>
+        public void Check()
+        {
+            if (connection.Core.ObservedAddress is not { } seen)
+                return;
+            connection._observing = null;
+            End(new AddressReport(seen, connection.Core.PeerCertificates));
+        }
+
+        protected override void Attempt()
+        {
+            if (connection.ClosedError is { } error)
+            {
+                EndWith(error);
+                return;
+            }
+
+            connection._observing = this;
+            Check();
+        }
+
+        protected override void Withdraw() => connection._observing = null;
     }
 
     private sealed class SilenceOperation(ConnectionDriver connection, int unansweredProbes)

@@ -141,6 +141,9 @@ internal sealed partial class ConnectionDriver : IConnectionListener
             case ConnectionEventKind.PathChanged:
                 OnPathChanged();
                 break;
+            case ConnectionEventKind.AddressObserved:
+                _observing?.Check();
+                break;
             case ConnectionEventKind.Unanswered:
                 OnUnanswered();
                 break;

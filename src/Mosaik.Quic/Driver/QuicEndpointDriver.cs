@@ -121,8 +121,8 @@ internal sealed class QuicEndpointDriver : ITurnWork
 
     /// <summary>See <see cref="QuicEndpoint.ConnectAsync"/>; arguments are checked and copied.</summary>
     public ValueTask<QuicConnection> ConnectAsync(
-        IPEndPoint remote, ReadOnlyMemory<byte> peerKey, IReadOnlyList<string> alpn, CancellationToken cancellationToken) =>
-        Start(new ConnectOperation(this, remote, peerKey, alpn), cancellationToken);
+        IPEndPoint remote, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn, CancellationToken cancellationToken) =>
+        Start(new ConnectOperation(this, remote, peerKey, serverName, alpn), cancellationToken);
 
     /// <summary>See <see cref="QuicEndpoint.SetAcceptedAlpn"/>.</summary>
     public void SetAcceptedAlpn(IReadOnlyList<string> alpn) =>
@@ -168,10 +168,11 @@ internal sealed class QuicEndpointDriver : ITurnWork
     /// <summary>Inside: begins an attempt.</summary>
     /// <exception cref="QuicException">The endpoint has as many connections as it may, or a socket is
     /// missing.</exception>
-    public ConnectionDriver Connect(IPEndPoint remote, ReadOnlyMemory<byte> peerKey, IReadOnlyList<string> alpn)
+    public ConnectionDriver Connect(IPEndPoint remote, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn)
     {
-        var path = _sockets.Dial(remote);
-        if (_core.Connect(Now, path, peerKey, ServerNames.Of(peerKey.Span), alpn) is { } core)
+        // Who asks where it is seen means the endpoint's own socket.
+        var path = peerKey.IsEmpty ? _sockets.PathTo(remote) : _sockets.Dial(remote);
+        if (_core.Connect(Now, path, peerKey, serverName, alpn) is { } core)
             return Connections.Adopt(core);
         _sockets.CloseDial(path.DialSocket);
         throw new QuicException(

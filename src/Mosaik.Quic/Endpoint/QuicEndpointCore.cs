@@ -104,7 +104,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// <summary>Starts a connection; null when the endpoint has as many as it may.</summary>
     /// <param name="now">The time.</param>
     /// <param name="path">The peer's address and, if it matters, ours.</param>
-    /// <param name="peerKey">The 32-byte public key the peer must own.</param>
+    /// <param name="peerKey">The 32-byte public key the peer must own; empty for a server of address discovery.</param>
     /// <param name="serverName">SNI, or null.</param>
     /// <param name="alpn">Offered protocols by preference.</param>
     public QuicConnectionCore? Connect(
@@ -114,7 +114,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
             return null;
         var connection = QuicConnectionCore.Connect(
             _settings.Connection, this, ++_lastConnectionNumber, now, path, peerKey, serverName, alpn,
-            TakeKeptToken(peerKey.Span));
+            peerKey.IsEmpty ? null : TakeKeptToken(peerKey.Span));
         Register(connection);
         return connection;
     }

@@ -21,7 +21,7 @@ namespace Mosaik.Quic.Recovery;
 /// unidirectional; Offset = the limit.</description></item>
 /// <item><term><see cref="ResetStream"/>, <see cref="StopSending"/></term><description>Id = stream, Offset = error
 /// code.</description></item>
-/// <item><term><see cref="NewConnectionId"/>, <see cref="RetireConnectionId"/></term><description>Id = sequence
+/// <item><term><see cref="NewConnectionId"/>, <see cref="RetireConnectionId"/>, <see cref="ObservedAddress"/></term><description>Id = sequence
 /// number, Offset = path.</description></item>
 /// <item><term><see cref="PathChallenge"/>, <see cref="PathResponse"/></term><description>Offset = the eight
 /// bytes of data.</description></item>
@@ -58,6 +58,7 @@ internal enum SentFrameKind : byte
     Ping,
     MtuProbe,
     Datagram,
+    ObservedAddress,
     PathAbandon,
     PathStatus,
     MaxPathId,

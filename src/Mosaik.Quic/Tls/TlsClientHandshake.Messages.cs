@@ -100,8 +100,8 @@ internal sealed partial class TlsClientHandshake
     private bool FailOnExtension(ushort type, string message)
     {
         var offered = type is ExtensionType.SupportedGroups or ExtensionType.SignatureAlgorithms or ExtensionType.Alpn
-            or ExtensionType.ClientCertificateType or ExtensionType.ServerCertificateType
             or ExtensionType.SupportedVersions or ExtensionType.KeyShare or ExtensionType.QuicTransportParameters
+            || CertificateTypeExtensions.Contains(type)
             || (type == ExtensionType.ServerName && _settings.ServerName is not null)
             || (type == ExtensionType.Cookie && _cookie is not null);
         return Fail(
@@ -164,7 +164,7 @@ internal sealed partial class TlsClientHandshake
                     if (!TryReadAlpn(data))
                         return false;
                     break;
-                case ExtensionType.ClientCertificateType or ExtensionType.ServerCertificateType:
+                case ExtensionType.ClientCertificateType or ExtensionType.ServerCertificateType when HasRawKeys:
                     if (data.Length != 1)
                         return Fail(TlsAlert.DecodeError, "malformed certificate type");
                     if (data[0] != TlsConstants.RawPublicKeyType)
@@ -179,14 +179,14 @@ internal sealed partial class TlsClientHandshake
                     return FailOnExtension(type, "EncryptedExtensions");
             }
         }
-        if (certificateTypes != 2)
+        if (certificateTypes != CertificateTypeExtensions.Length)
             return Fail(TlsAlert.UnsupportedCertificate, "EncryptedExtensions without both certificate types");
         if (Alpn is null)
             return Fail(TlsAlert.NoApplicationProtocol, "the server chose no application protocol");
         if (!hasParameters)
             return Fail(TlsAlert.MissingExtension, "EncryptedExtensions without transport parameters");
         Transcript.Append(message);
-        _state = State.CertificateRequest;
+        _state = HasRawKeys ? State.CertificateRequest : State.Certificate;
         return true;
     }
 
@@ -231,6 +231,9 @@ internal sealed partial class TlsClientHandshake
 
     private bool HandleServerCertificate(ReadOnlySpan<byte> message)
     {
+        _state = State.CertificateVerify;
+        if (!HasRawKeys)
+            return HandleCertificates(message);
         // RFC 8446 §4.4.2.4: a server without a certificate is a decoding error.
         if (!HandleCertificate(message, TlsAlert.DecodeError, out var key))
             return false;
@@ -242,13 +245,12 @@ internal sealed partial class TlsClientHandshake
                 $"found peer {Convert.ToHexStringLower(key)}, expected "
                 + Convert.ToHexStringLower(_settings.ExpectedPeerKey.Span));
         }
-        _state = State.CertificateVerify;
         return true;
     }
 
     private bool HandleServerCertificateVerify(ReadOnlySpan<byte> message)
     {
-        if (!HandleCertificateVerify(message, ofServer: true))
+        if (!(HasRawKeys ? HandleCertificateVerify(message, ofServer: true) : HandleCertifiedSignature(message)))
             return false;
         _state = State.Finished;
         return true;
@@ -262,7 +264,10 @@ internal sealed partial class TlsClientHandshake
             return false;
         EnterApplication(schedule);
         var writer = new TlsWriter(256);
-        WriteAuthentication(writer, asServer: false, schedule.ClientHandshakeTraffic);
+        if (HasRawKeys)
+            WriteAuthentication(writer, asServer: false, schedule.ClientHandshakeTraffic);
+        else
+            WriteFinished(writer, schedule.ClientHandshakeTraffic);
         ReportTransportParameters(_peerParameters);
         SendCrypto(EncryptionLevel.Handshake, writer.Memory);
         InstallWriteKeys(EncryptionLevel.OneRtt, schedule.ClientApplicationTraffic);

@@ -143,7 +143,8 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
 
         extension = writer.BeginExtension(ExtensionType.SignatureAlgorithms);
         list = writer.Begin(2);
-        writer.UInt16(TlsConstants.Ed25519Scheme);
+        foreach (var scheme in HasRawKeys ? [TlsConstants.Ed25519Scheme] : CertifiedKey.Schemes)
+            writer.UInt16(scheme);
         writer.End(list);
         writer.End(extension);
 
@@ -157,8 +158,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         writer.End(list);
         writer.End(extension);
 
-        foreach (var type in (ReadOnlySpan<ushort>)
-            [ExtensionType.ClientCertificateType, ExtensionType.ServerCertificateType])
+        foreach (var type in CertificateTypeExtensions)
         {
             extension = writer.BeginExtension(type);
             writer.Byte(1);

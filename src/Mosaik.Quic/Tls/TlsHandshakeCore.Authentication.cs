@@ -65,9 +65,15 @@ internal abstract partial class TlsHandshakeCore
         writer.End(signature);
         writer.End(message);
         Transcript.Append(writer.WrittenFrom(start));
+        WriteFinished(writer, trafficSecret);
+    }
 
-        start = writer.Length;
-        message = writer.BeginMessage(HandshakeType.Finished);
+    /// <summary>Appends Finished to a flight and to the transcript.</summary>
+    private protected void WriteFinished(TlsWriter writer, ReadOnlySpan<byte> trafficSecret)
+    {
+        Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];
+        var start = writer.Length;
+        var message = writer.BeginMessage(HandshakeType.Finished);
         // Application secrets may be derived only after this; the schedule exists since ServerHello.
         Schedule!.ComputeFinished(trafficSecret, Transcript.Current(hash), writer.Take(Transcript.HashLength));
         writer.End(message);

@@ -21,8 +21,8 @@ namespace Mosaik.Quic.Tls;
 /// </para>
 /// <para>
 /// What it does not do: resumption, tickets, 0-RTT, key updates (those of QUIC are in <see cref="PacketKeys"/>),
-/// records, certificates other than raw Ed25519 keys. It does not judge who the peer is, except that a client insists
-/// on the key it dialled.
+/// records. It does not judge who the peer is, except that a client insists on the key it dialled. For address discovery
+/// there is a second form: the server shows X.509 certificates, and the client nothing.
 /// </para>
 /// </remarks>
 internal abstract partial class TlsHandshakeCore : IDisposable
@@ -70,8 +70,17 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     /// <summary>The negotiated application protocol; null before it is known.</summary>
     internal string? Alpn { get; private protected set; }
 
-    /// <summary>The authenticated key of the peer; empty before the handshake is complete.</summary>
-    internal ReadOnlyMemory<byte> PeerPublicKey => IsComplete ? _peerKey : default(ReadOnlyMemory<byte>);
+    /// <summary>The authenticated key of the peer; empty before the handshake is complete, and without raw keys.</summary>
+    internal ReadOnlyMemory<byte> PeerPublicKey => IsComplete && HasRawKeys ? _peerKey : default(ReadOnlyMemory<byte>);
+
+    /// <summary>On an anonymous client: the certificates of its server, whose first has signed if the handshake is complete.</summary>
+    internal IReadOnlyList<byte[]> PeerCertificates { get; private protected set; } = [];
+
+    /// <summary>Whether both ends show raw keys, as all nodes do.</summary>
+    private protected bool HasRawKeys => _settings is not (TlsClientSettings { IsAnonymous: true } or TlsServerSettings { Certificate: not null });
+
+    /// <summary>The extensions that ask for raw keys, or confirm them; without any, certificates are those of X.509.</summary>
+    private protected ReadOnlySpan<ushort> CertificateTypeExtensions => HasRawKeys ? RawKeyExtensions : [];
 
     /// <summary>
     /// On a client that was answered by another key than the dialled one: the key found; otherwise empty.
@@ -82,6 +91,8 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     /// The name that a client sends or a server was sent, if it is plain text; never used for a decision.
     /// </summary>
     internal string? ServerName { get; private protected set; }
+
+    private static ReadOnlySpan<ushort> RawKeyExtensions => [ExtensionType.ClientCertificateType, ExtensionType.ServerCertificateType];
 
     /// <summary>The level at which the next message of the peer is expected.</summary>
     private protected EncryptionLevel ReadLevel { get; set; }

@@ -35,15 +35,15 @@ internal sealed partial class TlsServerHandshake
         }
         if (!TrySelectSuite(hello.CipherSuites))
             return Fail(TlsAlert.HandshakeFailure, "no common cipher suite");
-        if (!ClientHello.Contains(schemes, TlsConstants.Ed25519Scheme))
-            return Fail(TlsAlert.HandshakeFailure, "the client does not accept Ed25519 signatures");
-        if (!CheckCertificateType(hello.Extensions, ExtensionType.ClientCertificateType)
-            || !CheckCertificateType(hello.Extensions, ExtensionType.ServerCertificateType)
-            || !TrySelectAlpn(hello.Extensions, out var alpn)
-            || !TrySelectShare(groups, shares, out var group, out var share))
+        if (!ClientHello.Contains(schemes, _settings.Certificate?.Scheme ?? TlsConstants.Ed25519Scheme))
+            return Fail(TlsAlert.HandshakeFailure, $"the client does not accept {(HasRawKeys ? "Ed25519 signatures" : "signatures of our certificate")}");
+        foreach (var type in CertificateTypeExtensions)
         {
-            return false;
+            if (!CheckCertificateType(hello.Extensions, type))
+                return false;
         }
+        if (!TrySelectAlpn(hello.Extensions, out var alpn) || !TrySelectShare(groups, shares, out var group, out var share))
+            return false;
         if (TlsExtensions.TryFind(hello.Extensions, ExtensionType.ServerName, out var name))
             ServerName = ReadServerName(name);
         hello.Random.CopyTo(ClientRandom);

@@ -118,14 +118,22 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
 
         var writer = new TlsWriter(512);
         WriteEncryptedExtensions(writer, alpn);
-        WriteCertificateRequest(writer);
-        WriteAuthentication(writer, asServer: true, schedule.ServerHandshakeTraffic);
+        if (_settings.Certificate is { } certified)
+        {
+            WriteCertificates(writer, certified);
+            WriteFinished(writer, schedule.ServerHandshakeTraffic);
+        }
+        else
+        {
+            WriteCertificateRequest(writer);
+            WriteAuthentication(writer, asServer: true, schedule.ServerHandshakeTraffic);
+        }
         EnterApplication(schedule);
         SendCrypto(EncryptionLevel.Handshake, writer.Memory);
         // The server may send at once; it reads 1-RTT only when the client is authenticated (RFC 9001 §5.7).
         InstallWriteKeys(EncryptionLevel.OneRtt, schedule.ServerApplicationTraffic);
         ReadLevel = EncryptionLevel.Handshake;
-        _state = State.Certificate;
+        _state = HasRawKeys ? State.Certificate : State.Finished;
         return true;
     }
 
@@ -158,8 +166,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         writer.Bytes(alpn);
         writer.End(list);
         writer.End(extension);
-        foreach (var type in (ReadOnlySpan<ushort>)
-            [ExtensionType.ClientCertificateType, ExtensionType.ServerCertificateType])
+        foreach (var type in CertificateTypeExtensions)
         {
             extension = writer.BeginExtension(type);
             writer.Byte(TlsConstants.RawPublicKeyType);

@@ -65,7 +65,7 @@ internal abstract record TlsSettings
             if (Encoding.UTF8.GetByteCount(name) is 0 or > byte.MaxValue)
                 throw new ArgumentException("An application protocol has 1 to 255 bytes.", nameof(settings));
         }
-        if (settings is TlsClientSettings { ExpectedPeerKey.Length: not Ed25519Strict.PublicKeyLength })
+        if (settings is TlsClientSettings { ExpectedPeerKey.Length: not Ed25519Strict.PublicKeyLength, IsAnonymous: false })
             throw new ArgumentException("A peer key has 32 bytes.", nameof(settings));
     }
 }
@@ -78,7 +78,16 @@ internal sealed record TlsClientSettings : TlsSettings
 
     /// <summary>The name to send as SNI, or null for none.</summary>
     internal string? ServerName { get; init; }
+
+    /// <summary>
+    /// The client shows no key and expects none: the server shows X.509 certificates, which the caller judges after the handshake.
+    /// </summary>
+    internal bool IsAnonymous { get; init; }
 }
 
 /// <summary>What a server needs.</summary>
-internal sealed record TlsServerSettings : TlsSettings;
+internal sealed record TlsServerSettings : TlsSettings
+{
+    /// <summary>What the server shows to anonymous clients, instead of exchanging raw keys; null = raw keys.</summary>
+    internal CertifiedKey? Certificate { get; init; }
+}

@@ -103,7 +103,8 @@ internal static class FrameTypes
     /// True for frames only a server sends; a server that receives one closes with PROTOCOL_VIOLATION.
     /// </summary>
     public static bool IsServerOnly(FrameType frame) =>
-        frame is FrameType.NewToken or FrameType.HandshakeDone or FrameType.AddAddress or FrameType.RemoveAddress;
+        frame is FrameType.NewToken or FrameType.HandshakeDone or FrameType.AddAddress or FrameType.RemoveAddress
+            or FrameType.ObservedAddress;
 
     /// <summary>
     /// True for frames that make the receiver send an ACK (RFC 9000 §1.2): all but PADDING, ACK, CONNECTION_CLOSE.

@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
+using Mosaik.Quic.Tls;
 
 namespace Mosaik.Relay.Driver;
 
@@ -55,6 +56,16 @@ internal sealed class RelayCertificate
                     LookAgain();
                 return _context;
             }
+        }
+    }
+
+    /// <summary>The same for QUIC; null if its key is of a kind that is not used there.</summary>
+    public CertifiedKey? Key
+    {
+        get
+        {
+            var context = Current;
+            return CertifiedKey.From(context.TargetCertificate, context.IntermediateCertificates);
         }
     }
 

@@ -32,7 +32,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     private readonly Signal _wake;
     private readonly CancellationTokenSource _end = new();
     private readonly long _epoch;
-    private AddressRefusal? _refusal;
+    private QuicAddressService? _quicAddresses;
     private bool _isFull;
     private int _disposed;
 
@@ -80,7 +80,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     public int? AddressPort => _addressServices.Count > 0 ? _addressServices[0].Port : null;
 
     /// <summary>How many requests for an address were answered.</summary>
-    public long AddressesTold => _addressServices.Sum(static s => s.Answered);
+    public long AddressesTold => _addressServices.Sum(static s => s.Answered) + (_quicAddresses?.Answered ?? 0);
 
     /// <summary>How many nodes are connected.</summary>
     public int ConnectedNodes => Read(static (core, _) => core.Nodes);
@@ -107,7 +107,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
             driver._loops.Add(Scheduler.Start(() => driver.AcceptAsync(listener)));
         foreach (var endPoint in driver.EndPoints)
             RelayServerLog.Listens(driver.Logger, endPoint);
-        driver._refusal = AddressRefusal.Open(options, driver.Logger);
+        driver._quicAddresses = QuicAddressService.Open(options, driver.Certificate, driver.Logger);
         driver._loops.Add(Scheduler.Start(driver.LookAfterAsync));
         return driver;
     }
@@ -181,8 +181,8 @@ internal sealed class RelayServerDriver : IAsyncDisposable
 
         _wake.Set();
         await Task.WhenAll([.. connections, .. _loops]).ConfigureAwait(false);
-        if (_refusal is not null)
-            await _refusal.DisposeAsync().ConfigureAwait(false);
+        if (_quicAddresses is not null)
+            await _quicAddresses.DisposeAsync().ConfigureAwait(false);
         _meter.Dispose();
     }
 

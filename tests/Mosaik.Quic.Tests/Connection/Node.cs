@@ -173,7 +173,8 @@ internal sealed class Peer(World world, QuicConnectionCore core) : IConnectionLi
             case ConnectionEventKind.MoveEnded:
                 MovesEnded++;
                 break;
-            case ConnectionEventKind.Unanswered or ConnectionEventKind.Datagram or ConnectionEventKind.PathChanged:
+            case ConnectionEventKind.Unanswered or ConnectionEventKind.Datagram or ConnectionEventKind.PathChanged
+                or ConnectionEventKind.AddressObserved:
                 break;
             default:
                 StreamEvents.Add(e.Stream);

@@ -36,7 +36,9 @@ public sealed partial class QuicTransport
         if (_relays is null || _options.RelayOnly)
             return [];
         var answers = await Task.WhenAll(
-            _relays.AddressServers.Select(s => _addressProbe.AskAsync(_endpoint, s.Host, s.Port, stop))).ConfigureAwait(false);
+            _relays.AddressServers.Select(s => s.IsQuic
+                ? _addressProbe.AskByQuicAsync(_endpoint, s.Host, s.Port, Logger, stop)
+                : _addressProbe.AskAsync(_endpoint, s.Host, s.Port, stop))).ConfigureAwait(false);
         return [.. answers.OfType<IPEndPoint>().Distinct()];
     }
 

@@ -1,14 +1,16 @@
 using System.Net;
 using System.Net.Sockets;
+using Microsoft.Extensions.Logging;
 using Mosaik.Quic;
+using Mosaik.Relay.Driver;
 using Mosaik.Relay.Protocol;
 using Mosaik.Waiting;
 
 namespace Mosaik.Networking.Transport.Relay;
 
 /// <summary>
-/// Asks relays from which address the datagrams of this node come (RFC 8489): a router on the way may have changed it. Questions leave
-/// from the port of the node's connections.
+/// Asks relays from which address the datagrams of this node come, by STUN (RFC 8489) or by QUIC: a router on the way may have
+/// changed it. Questions leave from the port of the node's connections.
 /// </summary>
 internal sealed class AddressProbe(TransportOptions options)
 {
@@ -17,8 +19,14 @@ internal sealed class AddressProbe(TransportOptions options)
 
     private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(500);
 
+    private static readonly TimeSpan QuicPatience = TimeSpan.FromSeconds(3);
+
+    /// <summary>A handshake costs a relay more than STUN: after a failure it is left alone for so long.</summary>
+    private static readonly TimeSpan QuicPause = TimeSpan.FromSeconds(20);
+
     private readonly Lock _lock = new();
     private readonly List<Question> _open = [];
+    private long? _quicFailedAt;
 
     /// <summary>Takes what has come to the port and is no QUIC. On any thread; quick.</summary>
     public void OnReceived(IPEndPoint from, ReadOnlyMemory<byte> datagram)
@@ -68,6 +76,36 @@ internal sealed class AddressProbe(TransportOptions options)
             lock (_lock)
                 _open.Remove(question);
         }
+    }
+
+    /// <summary>Asks one relay by QUIC, as nodes of iroh do; one call at a time.</summary>
+    /// <param name="endpoint">Sends the question.</param>
+    /// <param name="host">The relay's host, for which it has a certificate.</param>
+    /// <param name="port">Where it answers such questions.</param>
+    /// <param name="logger">Where a failure is told.</param>
+    /// <param name="stop">Ends the wait.</param>
+    /// <returns>Where this node is seen; null if nobody answers who can be believed.</returns>
+    public async Task<IPEndPoint?> AskByQuicAsync(QuicEndpoint endpoint, string host, int port, ILogger logger, CancellationToken stop)
+    {
+        var clock = options.TimeProvider;
+        if ((_quicFailedAt is { } failedAt && clock.GetElapsedTime(failedAt) < QuicPause) || await FindAsync(host, stop).ConfigureAwait(false) is not { } address)
+            return null;
+        using var time = new CancellationTokenSource(QuicPatience, clock);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, stop);
+        (IPEndPoint? Seen, string? Failure) answer;
+        try
+        {
+            answer = await QuicAddressQuestion.AskAsync(endpoint, new IPEndPoint(address, port), host, clock, null, either.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+        {
+            answer = (null, "no answer");
+        }
+
+        _quicFailedAt = answer.Failure is null ? null : clock.GetTimestamp();
+        if (answer.Failure is not null)
+            RelayLog.NoAddress(logger, host, port, answer.Failure);
+        return answer.Seen;
     }
 
     /// <summary>An address of a host, of IPv4 if it has one: there routers change addresses.</summary>

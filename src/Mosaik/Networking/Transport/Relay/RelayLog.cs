@@ -16,6 +16,9 @@ internal static partial class RelayLog
     [LoggerMessage(1204, LogLevel.Debug, "The connection with {Peer:S} goes on at {To}, and no longer at {From}")]
     public static partial void Moved(ILogger logger, PeerId peer, IPEndPoint from, IPEndPoint to);
 
+    [LoggerMessage(1205, LogLevel.Debug, "Relay {Host} does not tell at UDP port {Port} where it sees this node: {Reason}")]
+    public static partial void NoAddress(ILogger logger, string host, int port, string reason);
+
     [LoggerMessage(1203, LogLevel.Warning, "A connection to a relay did not close properly")]
     public static partial void CloseFailed(ILogger logger, Exception exception);
 }

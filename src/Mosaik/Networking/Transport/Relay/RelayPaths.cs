@@ -33,7 +33,7 @@ internal sealed class RelayPaths : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly HomeRelays _homes;
     private readonly RelayPool _pool;
-    private readonly Dictionary<string, int> _addressPorts = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, RelayPing> _pings = new(StringComparer.Ordinal);
     private readonly CancellationTokenSource _stop = new();
     private readonly Signal _wake;
     private readonly long _epoch;
@@ -67,13 +67,25 @@ internal sealed class RelayPaths : IAsyncDisposable
     /// <summary>Called when a connection to a relay stands, on any thread. Quick; must not throw.</summary>
     public Action? Connected { get; set; }
 
-    /// <summary>Hosts and ports of relays that tell nodes where they are seen.</summary>
-    public IReadOnlyList<(string Host, int Port)> AddressServers
+    /// <summary>
+    /// Hosts and ports of relays that tell nodes where they are seen: those with STUN. If there is none, the node's own by QUIC, which
+    /// costs it a handshake.
+    /// </summary>
+    public IReadOnlyList<(string Host, int Port, bool IsQuic)> AddressServers
     {
         get
         {
             lock (_lock)
-                return [.. _addressPorts.Take(MaxAddressServers).Select(static r => (new Uri(r.Key).IdnHost, r.Value))];
+            {
+                (string, int, bool)[] withStun =
+                [
+                    .. _pings.Where(static r => r.Value.AddressPort is not null).Take(MaxAddressServers)
+                        .Select(static r => (new Uri(r.Key).IdnHost, r.Value.AddressPort.GetValueOrDefault(), false)),
+                ];
+                return withStun is [] && _home is { } home && _pings.GetValueOrDefault(home).QuicAddressPort is { } port
+                    ? [(new Uri(home).IdnHost, port, true)]
+                    : withStun;
+            }
         }
     }
 
@@ -218,13 +230,7 @@ internal sealed class RelayPaths : IAsyncDisposable
         if (_stop.IsCancellationRequested)
             return;
         lock (_lock)
-        {
-            if (ping.AddressPort is { } port)
-                _addressPorts[url] = port;
-            else
-                _addressPorts.Remove(url);
-        }
-
+            _pings[url] = ping;
         Change(homes => homes.OnProbed(url, ping.Latency)); // the first who answers need not wait for the others
     }
 

@@ -1,0 +1,72 @@
+namespace Mosaik.Quic.Tls;
+
+/// <content>Certificate and CertificateVerify of a server with X.509 certificates (RFC 8446 §4.4.2, §4.4.3).</content>
+internal abstract partial class TlsHandshakeCore
+{
+    /// <summary>Appends both to a flight and to the transcript.</summary>
+    private protected void WriteCertificates(TlsWriter writer, CertifiedKey key)
+    {
+        var start = writer.Length;
+        var message = writer.BeginMessage(HandshakeType.Certificate);
+        writer.Byte(0);
+        var list = writer.Begin(3);
+        foreach (var certificate in key.Chain)
+        {
+            var entry = writer.Begin(3);
+            writer.Bytes(certificate);
+            writer.End(entry);
+            writer.UInt16(0);
+        }
+        writer.End(list);
+        writer.End(message);
+        Transcript.Append(writer.WrittenFrom(start));
+
+        start = writer.Length;
+        var signature = key.Sign(SignedByServer());
+        message = writer.BeginMessage(HandshakeType.CertificateVerify);
+        writer.UInt16(key.Scheme);
+        writer.UInt16((ushort)signature.Length);
+        writer.Bytes(signature);
+        writer.End(message);
+        Transcript.Append(writer.WrittenFrom(start));
+    }
+
+    /// <summary>Keeps the certificates of the server; the length of a message bounds their number.</summary>
+    private protected bool HandleCertificates(ReadOnlySpan<byte> message)
+    {
+        var reader = new TlsReader(message[TlsConstants.HeaderLength..]);
+        if (!reader.TryReadVector8(out var context) || !reader.TryReadVector24(out var list) || !reader.IsEmpty || list.IsEmpty)
+            return Fail(TlsAlert.DecodeError, "malformed Certificate");
+        if (!context.IsEmpty)
+            return Fail(TlsAlert.IllegalParameter, "Certificate with a request context");
+        var chain = new List<byte[]>();
+        for (reader = new TlsReader(list); !reader.IsEmpty;)
+        {
+            if (!reader.TryReadVector24(out var certificate) || !reader.TryReadVector16(out var extensions) || certificate.IsEmpty)
+                return Fail(TlsAlert.DecodeError, "malformed certificate entry");
+            if (!extensions.IsEmpty)
+                return Fail(TlsAlert.UnsupportedExtension, "a certificate entry with extensions");
+            chain.Add(certificate.ToArray());
+        }
+        PeerCertificates = chain;
+        Transcript.Append(message);
+        return true;
+    }
+
+    /// <summary>Checks that the key of the first certificate has signed the transcript.</summary>
+    private protected bool HandleCertifiedSignature(ReadOnlySpan<byte> message)
+    {
+        var reader = new TlsReader(message[TlsConstants.HeaderLength..]);
+        if (!reader.TryReadUInt16(out var scheme) || !reader.TryReadVector16(out var signature) || !reader.IsEmpty)
+            return Fail(TlsAlert.DecodeError, "malformed CertificateVerify");
+        if (!CertifiedKey.Schemes.Contains(scheme))
+            return Fail(TlsAlert.IllegalParameter, "CertificateVerify with a scheme that was not offered");
+        if (!CertifiedKey.Verify(PeerCertificates[0], scheme, SignedByServer(), signature))
+            return Fail(TlsAlert.DecryptError, "the signature of CertificateVerify is not that of the certificate");
+        Transcript.Append(message);
+        return true;
+    }
+
+    private byte[] SignedByServer() => BuildSignatureInput(
+        ofServer: true, Transcript.Current(stackalloc byte[TlsKeySchedule.MaxHashLength]), stackalloc byte[MaxSignatureInputLength]).ToArray();
+}
