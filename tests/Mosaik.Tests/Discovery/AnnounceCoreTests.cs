@@ -369,6 +369,24 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
+    public void A_plain_peer_that_has_synced_is_joined_while_there_is_room_and_one_at_a_time()
+    {
+        Online();
+        At(1000);
+        _core.OnPlainPeerCame(Id(1), Now);
+        Assert.Equal("", Take());   // a neighbor already
+        _core.OnPlainPeerCame(Id(20), Now);
+        _core.OnPlainPeerCame(Id(21), Now);
+        Assert.Equal("join 1", Take());
+        At(2000);
+        for (var neighbor = 2; neighbor <= Options.Gossip.ActiveViewCapacity; neighbor++)
+            _core.OnNeighborUp(Id(neighbor), true, Now);
+        Take();
+        _core.OnPlainPeerCame(Id(21), Now);
+        Assert.Equal("", Take());
+    }
+
+    [Fact]
     public void Nothing_is_announced_after_the_farewell()
     {
         Online();

@@ -32,6 +32,8 @@ internal sealed partial class DiscoveryDriver
             Run(start, isBackground: true);
         foreach (var peer in effects.Probes)
             Probe(peer);
+        foreach (var peer in effects.Pings)
+            _tasks.Start(() => TryPingAsync(peer));
         if (effects.Withdrawn.Count > 0)
             _announcer?.Withdraw(effects.Withdrawn);
         if (effects.Joins.Count > 0)
@@ -52,6 +54,18 @@ internal sealed partial class DiscoveryDriver
         if (effects.Restamp)
             SignBeside(() => Local.Restamp(WallMs));
         effects.Clear();
+    }
+
+    private async Task TryPingAsync(PeerId peer)
+    {
+        try
+        {
+            await Ping.RunAsync(this, peer, Node.Termination).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is MosaikException or OperationCanceledException)
+        {
+            DiscoveryLog.PingFailed(Logger, peer, e.Message); // there is another round
+        }
     }
 
     private void Publish(IReadOnlyList<PeerChange> changes, DiscoveryTime now)

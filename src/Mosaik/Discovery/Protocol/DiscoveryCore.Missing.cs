@@ -32,6 +32,8 @@ internal sealed partial class DiscoveryCore
         if (!IsLooking || now.Monotonic < _lookAt)
             return;
         _lookAt = now.Monotonic + MissingPeers.LookInterval;
+        _plainPings.TakeDue(
+            now.Monotonic, _catalog.State.Signed.Keys.Where(id => _isFreshSigned(id) && _catalog.GetSigned(id) is { Entry.IsPlain: true }), Effects.Pings);
         foreach (var entry in _catalog.TakeOverdue(now.WallMs))
             Miss(entry.Entry, now);
         if (_announce is { IsAlone: true })

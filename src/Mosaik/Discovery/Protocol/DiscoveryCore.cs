@@ -11,8 +11,8 @@ namespace Mosaik.Discovery.Protocol;
 /// <remarks>
 /// <para>Parts: the catalog (<see cref="CatalogStore"/>), when to sync with whom (<see cref="SyncTable"/>), when to
 /// refresh the own entry (<see cref="AnnounceClock"/>), when to broadcast it and whom to join
-/// (<see cref="AnnounceCore"/>), whom to look for (<see cref="MissingPeers"/>), whom to ping (<see cref="RttProber"/>),
-/// and what to do about entries with our own id (<see cref="IdentityGuard"/>). They do not know each other; the core
+/// (<see cref="AnnounceCore"/>), whom to look for (<see cref="MissingPeers"/>), whom to ping (<see cref="RttProber"/>,
+/// <see cref="PlainPeerPings"/>), and what to do about entries with our own id (<see cref="IdentityGuard"/>). They do not know each other; the core
 /// carries the facts between them: a new or updated peer is observed (unless it was fed in), a removed one forgotten or
 /// looked for.</para>
 /// <para>Use: any input, <see cref="GoOnline"/> among them once; after each input the owner executes the effects,
@@ -29,6 +29,7 @@ internal sealed partial class DiscoveryCore
     private readonly AnnounceClock _clock;
     private readonly AnnounceCore? _announce;
     private readonly RttProber _prober;
+    private readonly PlainPeerPings _plainPings = new();
     private readonly IdentityGuard _identity;
     private readonly WallClockWatch _wallClock;
     private bool _online;
@@ -85,6 +86,7 @@ internal sealed partial class DiscoveryCore
         _online = true;
         _clock.Start(now.Monotonic);
         _prober.Start(now.Monotonic);
+        _plainPings.Begin(now.Monotonic);
         foreach (var peer in _options.BootstrapPeers)
             Observe(peer.Id, SyncReason.Bootstrap, now);
     }
@@ -238,6 +240,7 @@ internal sealed partial class DiscoveryCore
     {
         using var input = Begin(now);
         _syncs.RetryFailed();
+        _plainPings.Begin(now.Monotonic);
         _announce?.OnCircumstancesChanged(now);
         _announce?.HandleTimeout(now, _joinable);
     }
@@ -302,6 +305,8 @@ internal sealed partial class DiscoveryCore
         {
             _syncs.OnInbound(id, now.Monotonic);
             _announce?.OnReached(id, now);
+            if (_catalog.GetSigned(id) is { Entry.IsPlain: true })
+                _announce?.OnPlainPeerCame(id, now);
             OnHeard(id, isFirstHand: true, now);
         }
         else if (!completed)

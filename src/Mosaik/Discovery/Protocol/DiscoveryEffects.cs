@@ -26,8 +26,11 @@ internal sealed class DiscoveryEffects
     /// <summary>Background syncs to start.</summary>
     public List<SyncStart> Syncs { get; } = [];
 
-    /// <summary>Peers to ping.</summary>
+    /// <summary>Peers whose round-trip time is wanted.</summary>
     public List<PeerId> Probes { get; } = [];
+
+    /// <summary>Peers to ping for the sake of a new connection, whatever others there are.</summary>
+    public List<PeerId> Pings { get; } = [];
 
     /// <summary>The own entry, as published last, is to be broadcast.</summary>
     public bool Announce { get; set; }
@@ -69,6 +72,7 @@ internal sealed class DiscoveryEffects
         Recalled.Clear();
         Syncs.Clear();
         Probes.Clear();
+        Pings.Clear();
         Announce = false;
         PassedOn.Clear();
         Joins.Clear();

@@ -197,6 +197,21 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     }
 
     /// <summary>
+    /// A plain peer has synced with us. Where no DNS answers it cannot join anybody by itself, so it is joined while there is room for a
+    /// neighbor; one peer per attempt.
+    /// </summary>
+    public void OnPlainPeerCame(PeerId id, DiscoveryTime now)
+    {
+        if (!_started || _left || IsAlone || _neighbors.Contains(id) || Effects.Joins.Contains(id)
+            || _neighbors.Count >= options.Gossip.ActiveViewCapacity || now.Monotonic < _attemptEnds)
+        {
+            return;
+        }
+        Effects.Joins.Add(id);
+        _attemptEnds = now.Monotonic + AttemptTime;
+    }
+
+    /// <summary>
     /// A peer is new in the catalog. If it was there already when the own entry was announced last, it has not heard
     /// that. Where this holds for more than a quarter of all peers two parts of the network have met, and the own entry
     /// is announced anew. In the larger part it does not: a sync tells the others of the few that have come.
