@@ -36,6 +36,7 @@ public sealed class NetworkTests : IDisposable
         { "Relay", new NetworkOptions { Relay = RelayMode.Custom() } },
         { "Relay", new NetworkOptions { Relay = RelayMode.Custom("relay.example") } },
         { "Relay", new NetworkOptions { Relay = RelayMode.Custom("https://relay.example/", null!) } },
+        { "RelayToken", new NetworkOptions { Relay = RelayMode.Custom("http://r/"), RelayToken = "schlüssel" } },
         { "RelayOnly", new NetworkOptions { RelayOnly = true } },
         { "RelayOnly", new NetworkOptions { RelayOnly = true, Relay = RelayMode.Custom("http://r/"), BindAddresses = [new(IPAddress.Loopback, 5)] } },
         { "TimeProvider", new NetworkOptions { TimeProvider = null! } },
@@ -50,6 +51,23 @@ public sealed class NetworkTests : IDisposable
         var error = await Assert.ThrowsAsync<MosaikConfigurationException>(async () => await Network.StartAsync(App, options));
         Assert.Equal($"NetworkOptions.{property}", error.Property);
         Assert.Contains(property, error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void No_options_show_a_token_or_a_key()
+    {
+        const string Token = "open sesame";
+        var key = SecretKey.FromText("key");
+        object[] all =
+        [
+            new NetworkOptions { SecretKey = key, RelayToken = Token },
+            new TransportOptions { SecretKey = key, RelayToken = Token },
+            new Relay.RelayServerOptions { AccessToken = Token },
+            new Relay.RelayClientOptions { Relay = new Uri("http://r/"), IdentitySeed = key.ExportSeed(), AccessToken = Token },
+            new Quic.QuicOptions { IdentitySeed = key.ExportSeed() },
+        ];
+
+        Assert.All(all, options => Assert.DoesNotMatch($"(?i){Token}|{key.ToSecretText()[..8]}", options.ToString()));
     }
 
     [Fact]

@@ -159,6 +159,22 @@ public sealed class StreamTellingTests : IDisposable
         await _world.WithinAsync(connection.WaitClosedAsync());
     });
 
+    [Fact]
+    public void Reading_ends_although_looking_for_producers_has_failed() => _world.Run(async () =>
+    {
+        var clock = new FailingClock(_world.Time, "FollowAsync");
+        var node = await _world.StartAsync(clock: clock);
+        var consumer = node.Streams.Consume<int>(Name);
+        var reading = consumer.WaitToReadAsync();
+        await _world.DelayAsync(1);
+
+        clock.IsArmed = true;
+        consumer.Reevaluate();
+
+        Assert.False(await _world.WithinAsync(reading));
+        Assert.False(clock.IsArmed);
+    });
+
     /// <summary>Throws once, in a method of this name: what nobody has foreseen.</summary>
     private sealed class FailingClock(TimeProvider inner, string method) : TimeProvider
     {
