@@ -112,8 +112,8 @@ internal abstract class NodeWorld : IDisposable
     public virtual void OnError(string node, string message, Exception? exception) =>
         Fail("EXCEPTION", $"{node} logs an error: {message} {exception}");
 
-    /// <summary>A node has logged a warning.</summary>
-    public virtual void OnWarning(int id)
+    /// <summary>A node has logged something above the steps of its protocols.</summary>
+    public virtual void OnEvent(string node, int id)
     {
         // Faults cause many.
     }
@@ -148,14 +148,14 @@ internal abstract class NodeWorld : IDisposable
     }
 
     /// <summary>Whether something becomes true within some time.</summary>
-    public async Task UntilAsync(Func<bool> condition, double seconds, string invariant, string what)
+    public async Task UntilAsync(Func<bool> condition, double seconds, string invariant, string what, TimeSpan? interval = null)
     {
         var end = Now + TimeSpan.FromSeconds(seconds);
         while (!condition() && Violation is null)
         {
             if (Now >= end)
                 Fail(invariant, $"not within {seconds} s: {what}. {Describe()}");
-            await DelayAsync(TimeSpan.FromMilliseconds(20));
+            await DelayAsync(interval ?? TimeSpan.FromMilliseconds(20));
         }
     }
 
@@ -211,10 +211,14 @@ internal abstract class NodeWorld : IDisposable
     {
         while (!IsStopping)
         {
-            await Task.WhenAll(Enumerable.Range(0, nodes).Select(i => SyncAsync(network(i), network((i + 1) % nodes))));
+            await MeetAsync(nodes, network);
             await DelayAsync(MeetInterval);
         }
     }
+
+    /// <summary>The same, once.</summary>
+    protected Task MeetAsync(int nodes, Func<int, Network?> network) =>
+        Task.WhenAll(Enumerable.Range(0, nodes).Select(i => SyncAsync(network(i), network((i + 1) % nodes))));
 
     /// <summary>When all nodes have gone nothing may be left of them (RE-1).</summary>
     protected async Task CheckNothingIsLeftAsync()

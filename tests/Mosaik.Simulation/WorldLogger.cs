@@ -15,14 +15,14 @@ internal sealed class WorldLogger(NodeWorld world, string node) : ILoggerFactory
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;
 
-    public bool IsEnabled(LogLevel logLevel) => logLevel >= (world.IsLogging ? LogLevel.Debug : LogLevel.Warning);
+    public bool IsEnabled(LogLevel logLevel) => logLevel >= (world.IsLogging ? LogLevel.Debug : LogLevel.Information);
 
     public void Log<TState>(
         LogLevel logLevel, EventId eventId, TState state, Exception? exception,
         Func<TState, Exception?, string> formatter)
     {
-        if (logLevel == LogLevel.Warning)
-            world.OnWarning(eventId.Id);
+        if (logLevel >= LogLevel.Information)
+            world.OnEvent(node, eventId.Id);
         if (logLevel < LogLevel.Error && !world.IsLogging)
             return;
         var message = formatter(state, exception);

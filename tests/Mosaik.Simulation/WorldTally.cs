@@ -6,7 +6,7 @@ namespace Mosaik.Simulation;
 /// <summary>Adds up what the seeds of one world did, whichever threads run them.</summary>
 internal sealed class WorldTally(IWorld world, ulong from, int count)
 {
-    private const int FailuresPrinted = 5;
+    private const int FailuresPrinted = 10;
     private readonly Lock _gate = new();
     private readonly FaultCounters _faults = new();
     private long _steps;

@@ -127,19 +127,16 @@ public abstract class CollectionReader : IAsyncDisposable
     private byte[] Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments)
     {
         ThrowIfDisposed();
-        byte[] command;
         try
         {
-            command = encode(arguments);
+            var command = encode(arguments);
             CommandEncoder.RequireFits(command.Length, _handle.Options.MaxCommandBytes);
+            return command;
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
             throw new CollectionEncodingException<TArguments>(StoreId, arguments, e);
         }
-
-        Instance.Merger.BeforeWrite(command);
-        return command;
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]

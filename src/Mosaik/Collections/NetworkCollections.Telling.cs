@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
+using Mosaik.Groups.Driver.Telling;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
@@ -30,6 +31,13 @@ public sealed partial class NetworkCollections
     {
         lock (_lock)
             return _open.TryGetValue(group, out var instance) && instance.Merger.IsMerging;
+    }
+
+    /// <summary>What the group of an open collection has published last.</summary>
+    internal GroupStatus StatusOf(GroupId group)
+    {
+        lock (_lock)
+            return _open[group].Group.When.Status.Current;
     }
 
     /// <summary>Where the number of types does not tell the kind the machine's signature does, which follows from it.</summary>

@@ -95,7 +95,7 @@ public sealed partial class NetworkCollections
                 {
                     Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name),
                 };
-                instance.Merger = new Merger(instance, rules, _context, _logger);
+                instance.Merger = new Merger(instance, _context, _logger);
                 instance.Count(wish, 1);
                 instance.Group = _groups.Join(key, MachineOf(instance, rules, signature, sync, capacity), group);
                 instance.Notice = new OfflineNotice(instance, _logger, _context.TimeProvider);

@@ -71,6 +71,51 @@ public sealed class MergeTests
         });
 
     [Fact]
+    public void What_is_seen_in_advance_cannot_be_added_once_more() => Split(
+        n => n.Collections.Map<string, int>("m"), 0, before: _ => Task.CompletedTask,
+        async (small, large, heal) =>
+        {
+            await small.SetAsync("lock", 1);
+            await large.SetAsync("theirs", 1);
+            var healing = heal();
+            while (!small.ContainsKey("theirs"))
+                await small.When.Updated();
+            Assert.False(large.ContainsKey("lock"));
+            Assert.False(await small.TryCompareExchangeAsync("lock", default, 2));
+            await healing;
+            Assert.All([small, large], map => Assert.Equal(1, map["lock"]));
+        });
+
+    [Fact]
+    public void A_removal_that_is_made_while_the_state_is_fetched_is_not_undone() => Split(
+        n => n.Collections.Set<int>("s"), 0, before: _ => Task.CompletedTask,
+        async (small, large, heal) =>
+        {
+            await small.AddManyAsync([1, 2]);
+            await large.AddAsync(3);
+            var healing = heal();
+            await small.When.Offline();
+            Assert.True(await small.TryRemoveAsync(1));
+            await healing;
+            Assert.All([small, large], set => Assert.Equal([2, 3], set.Order()));
+        });
+
+    [Fact]
+    public void Clearing_in_the_middle_of_a_large_merge_leaves_nothing() => Split(
+        n => n.Collections.Set<int>("s"), 0, before: _ => Task.CompletedTask,
+        async (small, large, heal) =>
+        {
+            await small.AddManyAsync(Enumerable.Range(0, 5000));
+            await large.AddAsync(-1);
+            var healing = heal();
+            while (!small.Contains(-1))
+                await small.When.Updated();
+            await small.ClearAsync();
+            await healing;
+            Assert.All([small, large], Assert.Empty);
+        });
+
+    [Fact]
     public void A_queue_has_the_entries_of_both_parts_as_far_as_there_is_room() => Split(
         n => n.Collections.PriorityQueue<int, string, string>("q", capacity: 5), 0,
         before: queue => queue.SetManyAsync([new(10, "gone", ""), new(20, "moved", ""), new(30, "changed", ""), new(40, "both", "")]).AsTask(),
@@ -106,9 +151,10 @@ public sealed class MergeTests
             Assert.Equal(isRearranged ? "b x ok ok y" : null, (await told).Contested is { } lost ? string.Join(' ', lost) : null);
         });
 
-    [Fact]
-    public void A_split_with_more_writes_than_the_log_retains_is_merged() => Split(
-        n => n.Collections.Map<int, int>("m", new CollectionOptions { Sync = new() { RetainedWrites = 40 } }), 0,
+    [Theory]
+    [InlineData(0), InlineData(1), InlineData(2)]
+    public void A_split_with_more_writes_than_the_log_retains_is_merged(int cut) => Split(
+        n => n.Collections.Map<int, int>("m", new CollectionOptions { Sync = new() { RetainedWrites = 40 } }), cut,
         before: async map =>
         {
             for (var i = 0; i < 100; i++)
@@ -211,6 +257,75 @@ public sealed class MergeTests
             world.Nodes.Transports.Links.Heal();
             await world.DelayAsync(60);
             Assert.All(jobs, map => Assert.Equal("again=2 other=1 switch=0", string.Join(' ', map.Select(e => $"{e.Key}={e.Value}").Order())));
+        });
+    }
+
+    [Theory]
+    [InlineData(0), InlineData(1)]
+    public void Of_two_values_that_have_reached_different_parts_the_later_one_stays(int heir)
+    {
+        using var world = new CollectionWorld();
+        world.Run(async () =>
+        {
+            // Members 0 and 1 are a part, and fall apart. Each merges into another part, and these meet.
+            var nodes = await world.StartAsync(7);
+            var maps = nodes.Select(n => n.Collections.Map<string, int>("m")).ToArray();
+            await world.OnlineAsync(maps);
+            await world.ReachAsync(await maps[0].SetAsync("back", 0), maps);
+            await DivideAsync(0, 0, 0, 0, 0, 0, 0);
+            await DivideAsync(0, 0, 1, 1, 2, 2, 2);
+            await world.ReachAsync(await maps[0].SetManyAsync([new("changed", 1), new("removed", 1), new("back", 1)]), maps[..2]);
+            await maps[2].SetAsync("two", 2);
+            await maps[4].SetAsync("three", 3);
+            await DivideAsync(0, 3, 1, 1, 2, 2, 2);
+            await maps[heir].SetManyAsync([new("changed", 2), new("back", 0)]);
+            await maps[heir].RemoveAsync("removed");
+            await DivideAsync(1, 2, 1, 1, 2, 2, 2);
+            Assert.Equal([2, 1], [maps[heir == 0 ? 2 : 4]["changed"], maps[heir == 0 ? 4 : 2]["changed"]]);
+            var told = FirstAsync(maps[2].DivergencesAsync());
+            await DivideAsync(0, 0, 0, 0, 0, 0, 0);
+
+            Assert.All(maps, map => Assert.Equal("back=0 changed=2 three=3 two=2", string.Join(' ', map.Select(e => $"{e.Key}={e.Value}").Order())));
+            Assert.Empty((await told).Contested);
+
+            async Task DivideAsync(params int[] parts)
+            {
+                world.Nodes.Transports.Links.Heal();
+                foreach (var part in parts.Distinct())
+                    world.Nodes.Cut(nodes.Where((_, i) => parts[i] == part), nodes.Where((_, i) => parts[i] != part));
+                await world.DelayAsync(45);
+            }
+        });
+    }
+
+    [Fact]
+    public void The_leader_of_a_part_that_gives_way_to_plain_members_alone_says_so_and_merges()
+    {
+        using var world = new CollectionWorld();
+        world.Run(async () =>
+        {
+            using var log = new ListLogger();
+            Network[] nodes = [await world.JoinAsync(log), await world.JoinAsync(), await world.JoinAsync()];
+            await world.Nodes.DiscoverAsync(nodes);
+            await using var leader = nodes[0].Collections.Set<int>("s");
+            await leader.AddManyAsync([1, 2]);
+            await using var follower = nodes[1].Collections.Set<int>("s");
+            await using var plain = nodes[2].Collections.Set<int>("s", new CollectionOptions { IsPlain = true });
+            await world.OnlineAsync(follower, plain);
+            await world.ReachAsync(await leader.AddAsync(3), plain);
+            await world.DelayAsync(1);
+            world.Nodes.Cut(nodes[..2], nodes[2..]);
+            await follower.AddAsync(4);
+            await world.DelayAsync(20);
+            await leader.RemoveAsync(1);
+            for (var i = 10; i < 15; i++)
+                await plain.AddAsync(i);
+            await plain.RemoveAsync(3);
+            world.Nodes.Transports.Links.Heal();
+            await world.DelayAsync(60);
+
+            Assert.All([leader, follower, plain], set => Assert.Equal([2, 4, 10, 11, 12, 13, 14], set.Order()));
+            Assert.Contains(log.Lines, l => l.Id == 4038);
         });
     }
 

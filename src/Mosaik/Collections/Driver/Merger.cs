@@ -1,7 +1,5 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
-using Mosaik.Collections.Persistent;
-using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
@@ -14,17 +12,12 @@ namespace Mosaik.Collections.Driver;
 
 /// <summary>Executes what the merges of a collection ask for, and tells what has come of them.</summary>
 /// <remarks>A <see cref="Merge"/> belongs to the group's loop, and is asked there.</remarks>
-internal sealed class Merger(CollectionInstance instance, Func<CollectionCore> rules, GroupsContext context, ILogger logger) : IMergeWatch
+internal sealed class Merger(CollectionInstance instance, GroupsContext context, ILogger logger) : IMergeWatch
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
 
     private readonly DivergenceHub<MergeReport> _reports = new(context.Scheduler);
     private readonly TaskSet _tasks = new(context.Scheduler);
-
-    // Held while commands of a merge are made and submitted, so that none of them comes behind a newer write of this node.
-    private readonly Lock _lock = new();
-    private readonly HashSet<UInt128> _keysAhead = [];
-    private View? _view;
     private int _running;
 
     /// <summary>Whether changes of a history that has ended here are still to be written.</summary>
@@ -42,25 +35,12 @@ internal sealed class Merger(CollectionInstance instance, Func<CollectionCore> r
     public IAsyncEnumerable<T> ReportsAsync<T>(Func<MergeReport, long, T> make, CancellationToken cancellationToken) =>
         ReadAsync(_reports.Subscribe(), make, cancellationToken);
 
-    /// <summary>
-    /// A user of this node is about to submit a command. What it changes may be there in the preview only: that is written first.
-    /// </summary>
-    public void BeforeWrite(byte[] command)
-    {
-        if (Volatile.Read(ref _view) is not null)
-            WriteAhead(command);
-    }
-
     /// <inheritdoc/>
     public void Began(Merge merge)
     {
         Interlocked.Increment(ref _running);
         _tasks.Start(() => RunAsync(merge));
     }
-
-    /// <inheritdoc/>
-    public void Previewed(Tree<StoredItem> items, CollectionState? preview) =>
-        Volatile.Write(ref _view, preview is null ? null : new View(items, preview));
 
     private async IAsyncEnumerable<T> ReadAsync<T>(
         DivergenceHub<MergeReport>.Reader reader, Func<MergeReport, long, T> make,
@@ -142,35 +122,9 @@ internal sealed class Merger(CollectionInstance instance, Func<CollectionCore> r
             else if (outcome is not null)
                 merge.OnCallEnded(outcome == CallOutcome.Executed);
             (isOver, call) = (merge.IsOver, null);
-            if (isOver || !instance.Group.IsOnline)
-                return true;
-            lock (_lock)
-            {
-                if (_keysAhead.Count == 0 && merge.Next(context.Now, Rank()) is { Count: > 0 } commands)
-                    call = ExecuteAsync(commands);
-            }
-
+            if (!isOver && instance.Group.IsOnline && merge.Next(context.Now, Rank()) is { Count: > 0 } commands)
+                call = ExecuteAsync(commands);
             return true;
-        }
-    }
-
-    private void WriteAhead(byte[] command)
-    {
-        lock (_lock)
-        {
-            if (Volatile.Read(ref _view) is not { } view)
-                return;
-            var writes = EntryMerge.Prerequisites(rules(), view.Items, view.Preview, command).Where(w => _keysAhead.Add(w.Key));
-            foreach (var portion in writes.Chunk(Merge.PortionCount))
-            {
-                var call = ExecuteAsync(portion.Select(static w => w.Command));
-                _tasks.Start(async () =>
-                {
-                    await call.ConfigureAwait(false); // what has failed is still in the preview, and has its turn
-                    lock (_lock)
-                        _keysAhead.ExceptWith(portion.Select(static w => w.Key));
-                });
-            }
         }
     }
 
@@ -200,6 +154,4 @@ internal sealed class Merger(CollectionInstance instance, Func<CollectionCore> r
         Failed,
         Impossible,
     }
-
-    private sealed record View(Tree<StoredItem> Items, CollectionState Preview);
 }

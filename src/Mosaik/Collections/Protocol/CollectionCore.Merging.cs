@@ -11,9 +11,10 @@ internal abstract partial class CollectionCore
     /// <summary>Goes back to a state of this kind, which costs nothing.</summary>
     public virtual void Restore(CollectionState state) => Items.Reset(state.Items);
 
-    /// <summary>The keys for which two states do not have the same object.</summary>
-    public IEnumerable<TreeChange<StoredItem>> Differences(Tree<StoredItem> before, Tree<StoredItem> after) =>
-        TreeDifference.Enumerate(before, after, IsKeyed ? StoredItem.CompareKeys : static (_, _) => 0);
+    /// <summary>The keys for which two states do not have the same bytes.</summary>
+    public IEnumerable<TreeChange<StoredItem>> Changes(Tree<StoredItem> before, Tree<StoredItem> after) =>
+        TreeDifference.Enumerate(before, after, IsKeyed ? StoredItem.CompareKeys : static (_, _) => 0)
+            .Where(static change => !StoredItem.AreSame(change.Before, change.After));
 
     /// <summary>What a state has for a key.</summary>
     public StoredItem? Find(Tree<StoredItem> items, StoredItem key) => !IsKeyed ? items.Count > 0 ? items[0] : null
@@ -43,6 +44,9 @@ internal abstract partial class CollectionCore
         else if (isThere)
             Items.Remove(path);
     }
+
+    /// <summary>Whether there is a command that replaces an item; null = nothing.</summary>
+    public virtual bool CanReplace(StoredItem? item) => true;
 
     /// <summary>The command that replaces an item by another one of its key, if it is still there as far as the kind can ask that.</summary>
     /// <param name="expected">The item; null = nothing.</param>

@@ -36,6 +36,7 @@ internal sealed class KeptItems(Replica replica) : IKeptState
 
         var tree = items.Build() ?? default;
         replica.Install(tree, cursor, new Installation(tree, []) { Ancestry = Ancestry.Read(pieces[0].Span) });
+        replica.History?.Checkpoints.OnRestored(replica.Core.Freeze(cursor.Index.Value));
     }
 
     private sealed class Saved(ReadOnlyMemory<byte> ancestry, Tree<StoredItem> items) : ISavedState

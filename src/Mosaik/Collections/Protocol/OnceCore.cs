@@ -26,6 +26,9 @@ internal sealed class OnceCore(ValueForm values) : CollectionCore
     }
 
     /// <inheritdoc/>
+    public override bool CanReplace(StoredItem? item) => item is null;
+
+    /// <inheritdoc/>
     public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
         CommandWriter.Encode((uint)Command.Write, (replacement ?? expected)!, static (ref w, item) => w.Part(item, 0)); // they differ
 

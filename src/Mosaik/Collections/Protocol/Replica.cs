@@ -39,7 +39,7 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
         for (var i = 0; i < commands.Length; i++)
         {
             var asked = core.Apply(commands[i]);
-            History?.OnCommand(commands[i], index, asked, core);
+            History?.OnCommand(commands[i], first.Term, index, asked, core);
 
             // The state right after the request, whatever else is in the batch: so all members offer the same.
             if (asked is { } request && request.Requester != self && (clock() - request.RequestedAt).Duration() <= replayGuard)
@@ -73,7 +73,7 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
     /// <param name="items">Its items.</param>
     /// <param name="anchor">Its place in the log.</param>
     /// <param name="installation">What <see cref="History"/> has made of it.</param>
-    public void Install(Tree<StoredItem> items, LogCursor anchor, Installation? installation = null)
+    public void Install(Tree<StoredItem> items, LogCursor anchor, Installation installation)
     {
         core.Load(items);
         var state = core.Freeze(anchor.Index.Value);

@@ -3,7 +3,7 @@ using Mosaik.Simulation.Collections.Kinds;
 namespace Mosaik.Simulation.Collections.Splits;
 
 /// <summary>
-/// What writers were told. Each key has one writer, so nothing is contested: in the end it has what that one has written last, in whatever
+/// What writers were told. Each key has one writer, so that only a write which is in two parts contests it: in the end it has what that one has written last, in whatever
 /// part that was. An element of a sequence is a key that is written once.
 /// </summary>
 internal sealed class SplitsLedger(NodeWorld world)
@@ -14,34 +14,40 @@ internal sealed class SplitsLedger(NodeWorld world)
     public int Acknowledged { get; private set; }
 
     /// <summary>A write was acknowledged.</summary>
+    /// <param name="writer">Its node.</param>
     /// <param name="key">Its key.</param>
     /// <param name="value">The value; null = it was removed.</param>
-    /// <param name="mayBeUndone">Whether it could cross a merge that brings the value from before, and cannot be told from that.</param>
-    public void Done(ulong key, ulong? value, bool mayBeUndone)
+    public void Done(int writer, ulong key, ulong? value)
     {
         var account = AccountOf(key);
-        if (!mayBeUndone)
-            account.Last.Clear();
-        account.Last.Add(value);
+        account.Earlier.Add((account.Last, world.Now));
+        (account.Writer, account.Last) = (writer, value);
         Acknowledged++;
     }
 
-    /// <summary>Nobody knows whether a write was carried out, nor in which part: it contests all others.</summary>
-    public void Unknown(ulong key, ulong? value) => AccountOf(key).Open.Add(value);
+    /// <summary>
+    /// A write may have been carried out in another part than that of its writer, who was not told or has sent it again. Both parts have
+    /// changed the key then, which is contested.
+    /// </summary>
+    public void MayBeElsewhere(ulong key, ulong? value) => AccountOf(key).Elsewhere.Add(value);
 
-    /// <summary>A write was under way when its node lost its leader. It is sent again, though the other part may have carried it out.</summary>
-    public void MayBeRepeated(ulong key, ulong? value) => AccountOf(key).Repeated.Add(value);
+    /// <summary>A writer is about to write a key again: its node still shows what it wrote last.</summary>
+    public void Read(ulong key, IEnumerable<Item> items)
+    {
+        var (account, value) = (AccountOf(key), items.Where(i => i.Key == key).Select(static i => (ulong?)i.Value).FirstOrDefault());
+        if (value != account.Last && !account.Elsewhere.Contains(value))
+            world.Fail("own-writes", $"the only writer of {key} reads {Text(value)}; it was told that it has {Text(account.Last)}");
+    }
 
     /// <summary>Whether the last state is what was written.</summary>
     /// <param name="items">The state.</param>
-    /// <param name="isSet">Whether an addition, like a removal, cannot be told from an earlier one.</param>
-    /// <param name="wasMergedInPart">Whether a member has merged without its base, so that a later one has merged the same again.</param>
-    public void Judge(IEnumerable<Item> items, bool isSet, bool wasMergedInPart)
+    /// <param name="safeUntil">For a writer, the time after which its writes may be lost.</param>
+    public void Judge(IEnumerable<Item> items, Func<int, TimeSpan> safeUntil)
     {
         var found = new Dictionary<ulong, ulong?>();
         foreach (var item in items)
         {
-            if (!found.TryAdd(item.Key, item.Value) && AccountOf(item.Key).Repeated.Count == 0)
+            if (!found.TryAdd(item.Key, item.Value))
                 world.Fail("merged-once", $"{item.Key} is there twice");
             if (!_accounts.ContainsKey(item.Key))
                 world.Fail("merged", $"nobody has written {item.Key}");
@@ -50,24 +56,24 @@ internal sealed class SplitsLedger(NodeWorld world)
         foreach (var (key, account) in _accounts)
         {
             var value = found.GetValueOrDefault(key);
-
-            // Comparing states cannot see a change that leads back to what was there.
-            var isExcused = (isSet || account.Last[^1] is null) && (wasMergedInPart || account.Repeated.Contains(value));
-            if (!account.Last.Contains(value) && !account.Open.Contains(value) && !isExcused)
-                world.Fail("merged", $"{key} has {Text(value)}; its only writer was told that it has {Text(account.Last[^1])}");
+            if (value != account.Last && !account.Elsewhere.Contains(value)
+                && !account.Earlier.Exists(e => e.Value == value && e.Until > safeUntil(account.Writer)))
+                world.Fail("merged", $"{key} has {Text(value)}; its only writer was told that it has {Text(account.Last)}");
         }
-
-        static string Text(ulong? value) => value is { } known ? $"{known}" : "nothing";
     }
+
+    private static string Text(ulong? value) => value is { } known ? $"{known}" : "nothing";
 
     private Account AccountOf(ulong key) => _accounts.TryGetValue(key, out var account) ? account : _accounts[key] = new Account();
 
     private sealed class Account
     {
-        public List<ulong?> Last { get; } = [null];
+        public int Writer { get; set; }
 
-        public List<ulong?> Open { get; } = [];
+        public ulong? Last { get; set; }
 
-        public List<ulong?> Repeated { get; } = [];
+        public List<(ulong? Value, TimeSpan Until)> Earlier { get; } = [];
+
+        public List<ulong?> Elsewhere { get; } = [];
     }
 }

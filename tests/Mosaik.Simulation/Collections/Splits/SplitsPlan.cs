@@ -26,10 +26,14 @@ internal sealed class SplitsPlan
         Newcomer = Chance(0.25) ? Nodes - 1 : -1;
         Splits = [.. Enumerable.Range(0, Chance(0.5) ? 1 : 2 + Below(2)).Select(DrawSplit)];
 
-        // Later it could lead a part of which no other member is left to say where the histories part.
-        IsReaderPlain = Reader >= 0 && Splits.Count == 1 && Chance(0.6);
-        Victim = Newcomer < 0 && !IsReaderPlain && Chance(0.25) ? Below(Nodes) : -1;
-        RetainedWrites = Splits.Count == 1 && Chance(0.4) ? 80 : 100_000;
+        // Between splits they would lead, and nothing says in which part a write has been then.
+        var parts = Splits[0].Parts;
+        HasPlainPart = Splits is [{ Late: < 0 }] && Newcomer < 0 && parts.Max() == 1 && Chance(0.4);
+        Plain = HasPlainPart ? [.. Enumerable.Range(0, Nodes).Where(i => parts[i] == 0)]
+            : Splits.Count == 1 && Chance(0.25) ? [.. new[] { 1, 2 }.Take(1 + Below(2))]
+            : [];
+        Victim = Newcomer < 0 && Plain.Count == 0 && Chance(0.3) ? Below(Nodes) : -1;
+        RetainedWrites = Splits.Count == 1 && Chance(0.3) ? 60 : 100_000;
         MaxLatency = Duration(1, 50);
         Pause = Duration(300, 600) * Nodes;
     }
@@ -41,8 +45,11 @@ internal sealed class SplitsPlan
     /// <summary>The member that only reads; -1 = none.</summary>
     public int Reader { get; }
 
-    /// <summary>Whether it behaves as one of Rust.</summary>
-    public bool IsReaderPlain { get; }
+    /// <summary>The members that behave as those of Rust.</summary>
+    public IReadOnlyList<int> Plain { get; }
+
+    /// <summary>Whether they are one part, and all others the other one.</summary>
+    public bool HasPlainPart { get; }
 
     /// <summary>The member that begins alone, and finds the others when the first split is over; -1 = none.</summary>
     public int Newcomer { get; }
@@ -55,6 +62,9 @@ internal sealed class SplitsPlan
     /// <summary>Few: a split has more writes than the log.</summary>
     public int RetainedWrites { get; }
 
+    /// <summary>Whether that is so.</summary>
+    public bool OutgrowsTheLog => RetainedWrites < 100;
+
     public TimeSpan MaxLatency { get; }
 
     /// <summary>The longest pause of a writer between two writes.</summary>
@@ -64,12 +74,12 @@ internal sealed class SplitsPlan
     public CollectionOptions OptionsOf(int node) => new()
     {
         Sync = new SnapshotSyncOptions { RetainedWrites = RetainedWrites },
-        IsPlain = IsReaderPlain && node == Reader,
+        IsPlain = Plain.Contains(node),
     };
 
     /// <inheritdoc/>
     public override string ToString() =>
-        $"{Subject.GetType().Name}, {Nodes} nodes, reader {Reader}{(IsReaderPlain ? " plain" : "")}, newcomer {Newcomer}, victim {Victim}, "
+        $"{Subject.GetType().Name}, {Nodes} nodes, reader {Reader}, plain [{string.Join(' ', Plain)}], newcomer {Newcomer}, victim {Victim}, "
         + $"{RetainedWrites} retained, latency {MaxLatency.TotalMilliseconds:0} ms; {string.Join("; ", Splits)}";
 
     private Split DrawSplit(int number)

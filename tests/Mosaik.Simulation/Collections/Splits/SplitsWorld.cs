@@ -1,9 +1,11 @@
 using System.Net;
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.Telling;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Collections.Kinds;
 using Mosaik.Testing;
+using Mosaik.Waiting;
 
 namespace Mosaik.Simulation.Collections.Splits;
 
@@ -14,19 +16,30 @@ namespace Mosaik.Simulation.Collections.Splits;
 /// <remarks>Where one split is all that happens, its parts also contest a key: the larger one's value stays, and the others are told.</remarks>
 internal sealed class SplitsWorld : NodeWorld
 {
-    private const int KeysPerWriter = 6;
+    private const int KeysPerWriter = 4;
+    private const int QuietShare = 4;
+    private const int LongestBurst = 4;
     private const ulong ContestedKey = ulong.MaxValue;
-    private const int MergedInPart = 5009;
+    private const int Fetched = 5001;
+    private const int TakenBack = 4038;
     private const double ConvergenceSeconds = 90;
+
+    private static readonly TimeSpan FirstSplit = TimeSpan.FromSeconds(12);
+    private static readonly TimeSpan BusyTime = TimeSpan.FromMilliseconds(700);
 
     private readonly SplitsPlan _plan;
     private readonly SplitsLedger _ledger;
     private readonly Network?[] _nodes;
     private readonly CollectionReader[] _handles;
+    private readonly Signal[] _fetched;
     private readonly SortedSet<int> _told = [];
+    private readonly List<Task> _meetings = [];
+    private TimeSpan _busyUntil;
     private ulong _values;
+    private readonly SortedSet<int> _losers = [];
+    private readonly SortedSet<int> _noticed = [];
+    private bool _hasFetchedFromPlain;
     private bool _isOver;
-    private bool _hasMergedInPart;
     private int _held = -1;
     private int _writing;
 
@@ -36,6 +49,7 @@ internal sealed class SplitsWorld : NodeWorld
         _plan = new SplitsPlan(RandomOf("plan"));
         _ledger = new SplitsLedger(this);
         (_nodes, _handles) = (new Network?[_plan.Nodes], new CollectionReader[_plan.Nodes]);
+        _fetched = [.. _nodes.Select(_ => new Signal(Scheduler, Time))];
         Transports.Links.Default = Links(_plan.MaxLatency, 0);
     }
 
@@ -43,7 +57,17 @@ internal sealed class SplitsWorld : NodeWorld
 
     private bool HasOneValue => _plan.Subject is ValueSubject or OnceSubject;
 
-    public override void OnWarning(int id) => _hasMergedInPart |= id == MergedInPart;
+    public override void OnEvent(string node, int id)
+    {
+        var index = node[1] - '0';
+        if (id == TakenBack)
+            _noticed.Add(index);
+        if (id != Fetched)
+            return;
+        _fetched[index].Set();
+        if (Now > FirstSplit && !_plan.Plain.Contains(index))
+            _hasFetchedFromPlain |= _plan.Plain.Any(i => _nodes[i] is { } plain && plain.Local.Id == StatusOf(index).Leader);
+    }
 
     protected override string Describe() => string.Join("; ", Running.Select(i =>
         $"n{i} {(_handles[i].When.Online().IsMet ? "online" : "offline")} revision {_handles[i].Revision}{(IsMerging(i) ? " merging" : "")}"));
@@ -59,10 +83,10 @@ internal sealed class SplitsWorld : NodeWorld
             _handles[i] = _plan.Subject.Open(_nodes[i]!.Collections, _plan.OptionsOf(i), i != _plan.Reader); // just started
         }
 
-        var meeting = Spawn("meeting", () => KeepInTouchAsync(_plan.Nodes, i => _nodes[i]));
+        Meet();
         var owner = _plan.Newcomer >= 0 ? _plan.Newcomer : 0;
         Task[] writers = [.. Running.Where(i => HasOneValue ? i == owner : i != _plan.Reader).Select(i => Spawn($"n{i} writes", () => WriteAsync(i)))];
-        await DelayAsync(TimeSpan.FromSeconds(12));
+        await PassAsync(FirstSplit);
         ulong? survivor = null;
         foreach (var split in _plan.Splits)
             survivor = await SplitAsync(split);
@@ -72,11 +96,11 @@ internal sealed class SplitsWorld : NodeWorld
         var since = TimeSpan.MaxValue;
         await UntilAsync(
             () => (since = !AreEqual() ? TimeSpan.MaxValue : since == TimeSpan.MaxValue ? Now : since) < Now - TimeSpan.FromSeconds(2),
-            ConvergenceSeconds, "convergence", "all members are online, have merged and show the same");
+            ConvergenceSeconds, "convergence", "all members are online, have merged and show the same", TimeSpan.FromMilliseconds(250));
         Judge(survivor);
 
         IsStopping = true;
-        await ExpectAsync(meeting, 20, "RE-4", "the last sync has ended");
+        await ExpectAsync(Task.WhenAll(_meetings), 20, "RE-4", "the last sync has ended");
         foreach (var i in Running)
             await StopAsync(i);
         await CheckNothingIsLeftAsync();
@@ -89,10 +113,17 @@ internal sealed class SplitsWorld : NodeWorld
     {
         Faults.Count(FaultKind.Partition);
         Divide(split.Parts);
-        await DelayAsync(split.Duration);
+        await PassAsync(split.Duration);
         var survivor = await ContestAsync(split);
+
+        // Against Rust members alone only a part's leader knows what to merge: a write of another member could come before that.
+        _isOver = _plan.HasPlainPart;
+        while (_isOver && _writing != 0)
+            await DelayAsync(TimeSpan.FromMilliseconds(100));
         var dies = split == _plan.Splits[0] && _plan.Victim >= 0 && await HasMateAsync(_plan.Victim, split);
         Divide([.. split.Parts.Select((_, i) => i == split.Late ? 1 : 0)]);
+        if (_plan.Newcomer >= 0)
+            Meet();
         if (dies)
         {
             // When its part has begun to merge, or else when the others have.
@@ -107,13 +138,27 @@ internal sealed class SplitsWorld : NodeWorld
 
         if (split.Late >= 0)
         {
-            await DelayAsync(split.Delay);
+            await PassAsync(split.Delay);
             Divide(new int[_plan.Nodes]);
+            if (_plan.Newcomer >= 0)
+                Meet();
         }
 
-        await DelayAsync(split.Rest);
+        await PassAsync(split.Rest);
         return survivor;
     }
+
+    /// <summary>Waits for the next change of the network, around which writers are busy.</summary>
+    private async Task PassAsync(TimeSpan time)
+    {
+        var last = time < BusyTime ? time : BusyTime;
+        await DelayAsync(time - last);
+        _busyUntil = Now + last + BusyTime;
+        await DelayAsync(last);
+    }
+
+    /// <summary>Everybody is told of the next one. Members that have met find each other again by themselves.</summary>
+    private void Meet() => _meetings.Add(Spawn("meeting", () => MeetAsync(_plan.Nodes, i => _nodes[i])));
 
     private void Divide(int[] parts)
     {
@@ -147,7 +192,7 @@ internal sealed class SplitsWorld : NodeWorld
     private async Task<ulong?> ContestAsync(Split split)
     {
         var parts = Running.GroupBy(i => split.Parts[i]).OrderByDescending(static p => p.Count()).ToArray();
-        if (_plan is not { Subject: MapSubject, Splits.Count: 1, Victim: < 0, IsReaderPlain: false } || split.Late >= 0 || parts.Length != 2
+        if (_plan is not { Subject: MapSubject, Splits.Count: 1, Victim: < 0, Plain.Count: 0 } || split.Late >= 0 || parts.Length != 2
             || parts[0].Count() == parts[1].Count() || Running.Any(i => !_handles[i].When.Online().IsMet))
             return null;
         foreach (var part in parts)
@@ -156,6 +201,7 @@ internal sealed class SplitsWorld : NodeWorld
         foreach (var node in parts[1])
         {
             _told.Add(node);
+            _losers.Add(node);
             _ = Spawn($"n{node} is told", async () =>
             {
                 await foreach (var divergence in ((MapReader<ulong, ulong>)_handles[node]).DivergencesAsync())
@@ -171,53 +217,52 @@ internal sealed class SplitsWorld : NodeWorld
 
     private async Task WriteAsync(int node)
     {
-        var (random, handle) = (RandomOf($"writer/{node}"), _handles[node]);
+        var (random, handle, burst) = (RandomOf($"writer/{node}"), _handles[node], 0);
 
         // What is written once is written while the network is divided.
         await DelayAsync(TimeSpan.FromSeconds(handle is Once<ulong> ? 20 : 6));
-        while (!_isOver && _nodes[node] is not null)
+        for (var slot = 0; !_isOver && _nodes[node] is not null;)
         {
-            if (_held != node && await WriteAsync(node, handle, random) && handle is Once<ulong>)
+            // Writes are what a seed costs: most are made where they can cross something, in the moments of a split and of a merge.
+            slot = burst > 0 && random.NextBelow(2) == 0 ? slot : random.NextBelow(KeysPerWriter);
+            var isDue = burst > 0 || Now < _busyUntil || _plan.OutgrowsTheLog || random.NextBelow(QuietShare) == 0;
+            if (isDue && _held != node && await WriteAsync(node, slot, handle, random) && handle is Once<ulong>)
                 return;
-            await DelayAsync(_plan.Pause * random.NextDouble());
+            var pause = (burst > 0 ? _plan.MaxLatency * 2 : _plan.Pause) * random.NextDouble();
+            burst = await _fetched[node].WaitAsync(pause) ? random.NextBelow(LongestBurst + 1) : Math.Max(0, burst - 1);
         }
     }
 
     /// <returns>Whether it may have been carried out.</returns>
-    private async Task<bool> WriteAsync(int node, CollectionReader handle, SimulationRandom random)
+    private async Task<bool> WriteAsync(int node, int slot, CollectionReader handle, SimulationRandom random)
     {
         var isRemoval = handle is not (Vec<ulong> or Once<ulong>) && random.NextBelow(3) == 0;
-        var key = handle is Vec<ulong> ? ++_values : HasOneValue ? 0 : (ulong)((node * 100) + random.NextBelow(KeysPerWriter));
+        var key = handle is Vec<ulong> ? ++_values : HasOneValue ? 0 : (ulong)((node * 100) + slot);
+        if (handle is not Vec<ulong> && _plan.Plain.Count == 0)
+            _ledger.Read(key, ItemsOf(handle));
         ulong? value = isRemoval ? null : handle is Set<ulong> or Vec<ulong> ? 0 : ++_values;
 
-        // A write that waits for a leader is made before its node has merged; that of another member may be on its way.
-        var isCrossing = !handle.When.Online().IsMet || OthersMerge();
-        using var done = new CancellationTokenSource();
-        var offline = handle.When.Offline().WaitAsync(done.Token).AsTask();
+        var before = StatusOf(node);
         _writing |= 1 << node;
         try
         {
             await Submit(handle, key, value, random);
-            if (offline.IsCompleted)
-                _ledger.MayBeRepeated(key, value);
-            isCrossing |= offline.IsCompleted || OthersMerge();
+            if (handle is not Vec<ulong> && MayBeRepeated(before, StatusOf(node)))
+                _ledger.MayBeElsewhere(key, value);
             Record(node, value is null ? "removed" : "wrote", (long)((key * 10_000) + (value ?? 0)));
-            _ledger.Done(key, value, isCrossing && (isRemoval || handle is Set<ulong> or PriorityQueue<ulong, ulong, ulong>));
+            _ledger.Done(node, key, value);
             return true;
         }
         catch (CollectionOfflineException e)
         {
             if (e.Outcome == OfflineOutcome.Unknown)
-                _ledger.Unknown(key, value);
+                _ledger.MayBeElsewhere(key, value);
             return e.Outcome == OfflineOutcome.Unknown;
         }
         finally
         {
             _writing &= ~(1 << node);
-            done.Cancel();
         }
-
-        bool OthersMerge() => Running.Any(i => i != node && IsMerging(i));
     }
 
     private static ValueTask<Revision> Submit(CollectionReader handle, ulong key, ulong? value, SimulationRandom random) => (handle, value) switch
@@ -234,7 +279,16 @@ internal sealed class SplitsWorld : NodeWorld
         _ => ((Vec<ulong>)handle).PushBackAsync(key),
     };
 
+    /// <summary>Whether a write can have gone to two leaders.</summary>
+    private static bool MayBeRepeated(GroupStatus before, GroupStatus after) =>
+        before.IsOnline ? after.Core.Term != before.Core.Term : after.Arrivals > before.Arrivals + 1;
+
+    private GroupStatus StatusOf(int node) => _nodes[node]!.Collections.StatusOf(_handles[node].GroupId); // none stops while it writes
+
     private bool IsMerging(int node) => _nodes[node]?.Collections.IsMerging(_handles[node].GroupId) == true;
+
+    private IEnumerable<Item> ItemsOf(CollectionReader handle) =>
+        _plan.Subject.See(handle)().Items.Where(static i => i.Key != ContestedKey).Select(i => HasOneValue ? new Item(0, i.Key) : i);
 
     private bool AreEqual()
     {
@@ -251,11 +305,15 @@ internal sealed class SplitsWorld : NodeWorld
             Fail("larger-part", $"the contested key has the value of part {content.Find(ContestedKey)?.Value}, not of part {survivor}");
         if (_told.Count > 0)
             Fail("told", $"n{_told.Min} had the other value of the contested key, and was not told");
+        if (!_losers.IsSubsetOf(_noticed))
+            Fail("told", $"n{_losers.Except(_noticed).First()} has not logged that entries were taken back");
         Record(0, "acknowledged", _ledger.Acknowledged);
-        _ledger.Judge(
-            content.Items.Where(static i => i.Key != ContestedKey).Select(i => HasOneValue ? new Item(0, i.Key) : i),
-            _plan.Subject is SetSubject,
-            wasMergedInPart: _hasMergedInPart && (_plan.Splits.Count > 1 || _plan.Splits[0].Late >= 0) && !_plan.IsReaderPlain);
+
+        // Rust members do not merge. As leaders they do not say where the histories part, which others know only if they have been among themselves.
+        _ledger.Judge(ItemsOf(_handles[Running[0]]), writer =>
+            !_plan.Plain.Contains(writer) && (_plan.HasPlainPart || !_hasFetchedFromPlain) ? Now
+            : writer == _plan.Newcomer ? TimeSpan.Zero
+            : FirstSplit - TimeSpan.FromSeconds(1));
     }
 
     private async Task StopAsync(int node)

@@ -5,7 +5,7 @@ internal sealed class SplitsWorldKind : IWorld
 {
     public string Name => "collections/splits";
 
-    public int Plan => 1;
+    public int Plan => 2;
 
     public string Summary => "3-6 whole nodes that write in two or three parts of a divided network; no uncontested write may be lost";
 

@@ -57,6 +57,29 @@ public sealed class AncestryTests
     }
 
     [Fact]
+    public void Versions_and_entries_are_read_as_they_were_written_and_changed_bytes_do_no_harm()
+    {
+        var (core, random, anchor) = (CollectionVectors.CoreOf("Set<ulong>"), new Random(3), new LogCursor(new Term(9), new LogIndex(12)));
+        var marker = new MergeMarker(MergeMarkerKind.Versions, Member, new()) { Versions = [new KeyVersion(0x0102, [new(7, 300), new(9, 1)])] };
+        var command = marker.Encode(core);
+        var request = core.Apply(command)!.Value;
+        Assert.Equal([0x19, 1, 2, 1, 0, 0, 0, 0, 0, 0, 2, 7, 0xAC, 0x02, 9, 1], command[^16..]);
+        Assert.Equal(marker.Versions[0].Writes, Assert.Single(MergeMarker.Of(request, command)!.Versions).Writes);
+        var past = new Past(10, [new LogEntry(new Term(7), new byte[] { 1, 1, 5 }), new LogEntry(anchor.Term, new byte[] { 0 })]).Encode().ToArray();
+        Assert.Equal([2, 7, 3, 1, 1, 5, 9, 1, 0], past);
+        Assert.Equal((10UL, 2), Past.Read(past, anchor) is { } read ? (read.Parting, read.Entries.Count) : default);
+        Assert.Null(Past.Read(past, new LogCursor(anchor.Term, LogIndex.One)));
+        for (var i = 0; i < 100_000; i++)
+        {
+            var (changed, entries) = (command[..^random.Next(3)], past[..^random.Next(3)]);
+            changed[^(1 + random.Next(14))] = entries[random.Next(entries.Length)] = (byte)random.Next(256);
+            Assert.InRange(Past.Read(entries, anchor)?.Parting ?? 0, 0UL, 11UL);
+            if (i % 10 == 0)
+                Assert.All(MergeMarker.Of(request, changed)!.Versions, v => Assert.InRange(v.Writes.Length, 1, KeyVersions.MaxTerms));
+        }
+    }
+
+    [Fact]
     public void Changed_bytes_are_refused_or_read_as_something_that_can_be_written()
     {
         var (ancestry, entries, random) = (Ancestry.Since(LogCursor.Zero), new VersionVector(), new Random(2));

@@ -93,7 +93,7 @@ public sealed class SnapshotTests
     }
 
     [Theory]
-    [InlineData(3), InlineData(30)]
+    [InlineData(3), InlineData(30), InlineData(100)] // the last: the leader's log does not go back to the parting
     public void What_a_lonely_leader_committed_is_taken_back(int others)
     {
         Start(0, tail: 50, "A", "B", "C");

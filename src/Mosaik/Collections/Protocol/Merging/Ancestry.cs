@@ -1,28 +1,25 @@
 using System.Buffers.Binary;
 using Mosaik.Groups;
-using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>
-/// What a state has come from: where each term of its log ends, and what was merged into it. Term and index name one entry everywhere, so
-/// two of these tell exactly where their histories part, though neither log goes back so far.
-/// </summary>
-/// <remarks>In groups with Rust members two leaders can have one term: the place that is found may be too late then.</remarks>
+/// <summary>What a state has come from: where each term of its log ends, and what was merged into it.</summary>
 internal sealed class Ancestry
 {
-    private const int MaxTerms = 256;
-    private const int MaxLength = 2 + (MaxTerms * 20) + (2 * VersionVector.MaxLength) + 10;
+    private const int MaxLength = TermEnds.MaxLength + (2 * VersionVector.MaxLength) + 10;
 
-    // The last entry of each term, ascending. Begins with the place before the first entry, as long as it is known from there on.
-    private readonly List<LogCursor> _ends;
+    private readonly TermEnds _ends;
 
-    private Ancestry(List<LogCursor> ends) => _ends = ends;
+    private Ancestry(TermEnds ends) => _ends = ends;
+
+    /// <summary>Where each term ends.</summary>
+    public TermEnds Terms => _ends;
 
     /// <summary>The last entry.</summary>
-    public LogCursor Last => _ends[^1];
+    public LogCursor Last => _ends.Last;
 
     /// <summary>Entries of other histories whose changes are in this one, as far as they were not contested.</summary>
     public VersionVector Merged { get; private set; } = new();
@@ -34,25 +31,14 @@ internal sealed class Ancestry
     public ulong LastMarker { get; private set; }
 
     /// <summary>That of a history of which nothing is known before an entry.</summary>
-    public static Ancestry Since(LogCursor first) => new([first]);
+    public static Ancestry Since(LogCursor first) => new(TermEnds.Since(first));
 
     /// <summary>Reads what <see cref="Encode"/> wrote; null when it is malformed.</summary>
     public static Ancestry? Read(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes);
-        if (!reader.TryReadCount(2, out var count) || count is 0 or > MaxTerms)
-            return null;
-        var ends = new List<LogCursor>(count);
-        for (; count > 0; count--)
-        {
-            if (!LogCursor.TryRead(ref reader, out var end) || !RaftWire.IsSane(end)
-                || (ends.Count > 0 && (end.Term <= ends[^1].Term || end.Index <= ends[^1].Index)))
-                return null;
-            ends.Add(end);
-        }
-
-        return VersionVector.Read(ref reader) is { } merged && VersionVector.Read(ref reader) is { } claimed
-            && reader.TryReadUInt64(out var lastMarker)
+        return TermEnds.Read(ref reader) is { } ends && VersionVector.Read(ref reader) is { } merged
+            && VersionVector.Read(ref reader) is { } claimed && reader.TryReadUInt64(out var lastMarker)
             ? new Ancestry(ends) { Merged = merged, Claimed = claimed, LastMarker = lastMarker }
             : null;
     }
@@ -63,18 +49,7 @@ internal sealed class Ancestry
         : null;
 
     /// <summary>The history goes on to an entry.</summary>
-    public void Advance(LogCursor last)
-    {
-        if (_ends[^1].Term == last.Term)
-        {
-            _ends[^1] = last;
-            return;
-        }
-
-        if (_ends.Count == MaxTerms)
-            _ends.RemoveAt(0);
-        _ends.Add(last);
-    }
+    public void Advance(LogCursor last) => _ends.Advance(last);
 
     /// <summary>A marker is in the log.</summary>
     public void Note(MergeMarker marker, ulong index)
@@ -82,39 +57,24 @@ internal sealed class Ancestry
         LastMarker = index;
         if (marker.Kind == MergeMarkerKind.Done)
             Merged = VersionVector.Union(Merged, marker.Entries);
-        else
+        else if (marker.Kind != MergeMarkerKind.Versions)
             Claimed = VersionVector.Union(Claimed, marker.Entries);
     }
 
     /// <summary>A copy that goes on to an entry, and no further.</summary>
-    public Ancestry At(LogCursor last)
-    {
-        var copy = new Ancestry([.. _ends]) { Merged = Merged, Claimed = Claimed, LastMarker = LastMarker };
-        copy.Advance(last);
-        return copy;
-    }
+    public Ancestry At(LogCursor last) => new(_ends.At(last)) { Merged = Merged, Claimed = Claimed, LastMarker = LastMarker };
 
-    /// <summary>The last entry that two histories of one founding have in common; null when that is too long ago.</summary>
-    public LogCursor? LastShared(Ancestry other)
-    {
-        for (var i = _ends.Count - 1; i >= 0; i--)
-        {
-            var own = _ends[i];
-            if (other._ends.FindLastIndex(e => e.Term == own.Term) is >= 0 and var at)
-                return own.Index < other._ends[at].Index ? own : other._ends[at];
-        }
-
-        return null;
-    }
+    /// <inheritdoc cref="TermEnds.LastShared"/>
+    public LogCursor? LastShared(Ancestry other) => _ends.LastShared(other._ends);
 
     /// <summary>The terms of the own log that have entries from an index on.</summary>
-    public IEnumerable<Term> TermsFrom(LogIndex index) => _ends.Where(e => e.Index >= index && !e.Term.IsZero).Select(static e => e.Term);
+    public IEnumerable<Term> TermsFrom(LogIndex index) => _ends.All.Where(e => e.Index >= index && !e.Term.IsZero).Select(static e => e.Term);
 
     /// <summary>The entries of the own log behind an index.</summary>
     public VersionVector After(LogIndex index, UniqueId? lineage)
     {
         var entries = new VersionVector();
-        foreach (var end in _ends)
+        foreach (var end in _ends.All)
         {
             if (end.Index > index && NameOf(end.Term, lineage) is { } name)
                 entries.Raise(name, end.Index.Value);
@@ -125,16 +85,14 @@ internal sealed class Ancestry
 
     /// <summary>The last entry of the own log that a vector has; 0 = none.</summary>
     public ulong LastIn(VersionVector vector, UniqueId? lineage) =>
-        _ends.Max(end => NameOf(end.Term, lineage) is { } name ? Math.Min(end.Index.Value, vector[name]) : 0);
+        _ends.All.Max(end => NameOf(end.Term, lineage) is { } name ? Math.Min(end.Index.Value, vector[name]) : 0);
 
     /// <summary>For <see cref="Read"/>.</summary>
     public ReadOnlyMemory<byte> Encode()
     {
         var bytes = new byte[MaxLength];
         var writer = new PostcardWriter(bytes);
-        writer.WriteCount(_ends.Count);
-        foreach (var end in _ends)
-            end.Write(ref writer);
+        _ends.Write(ref writer);
         Merged.Write(ref writer);
         Claimed.Write(ref writer);
         writer.WriteUInt64(LastMarker);

@@ -22,9 +22,6 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     private readonly List<Checkpoint> _all = [new(CollectionState.Empty, TimeSpan.MinValue)];
     private long _bytesAtNewest;
 
-    /// <summary>How many states are kept.</summary>
-    public int Count => _all.Count;
-
     /// <summary>More is committed, and the log is about to be pruned.</summary>
     /// <param name="state">The state now.</param>
     /// <param name="bytes">Of all commands so far.</param>
@@ -44,24 +41,77 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
             Save(log, pruned.Value, state.Revision, now);
     }
 
+    /// <summary>Lets go of the states from before the log that nobody needs any more, also where nothing is written.</summary>
+    public void Expire(TimeSpan now)
+    {
+        for (var i = _all.Count - 1; i >= 0; i--)
+        {
+            if (_all[i].Saved is not null && _all[i].KeptUntil <= now)
+                _all.RemoveAt(i);
+        }
+    }
+
+    /// <summary>The replica begins with a state that an earlier process has left.</summary>
+    public void OnRestored(CollectionState state) => _all.Add(new Checkpoint(state, TimeSpan.MinValue));
+
     /// <summary>A member is gone without a word: it may go on with others.</summary>
     public void OnLost(PeerId peer, TimeSpan now)
     {
         Keep(peer, now + LongestSplit);
         var before = _all.FindLast(c => c.Saved is null && c.TakenAt <= now - NoticeTime) ?? _all.Find(static c => c.Saved is null);
         before?.KeptFor[peer] = now + LongestSplit;
+
+        // The log has just been replaced, and that member may still have the old one.
+        if (_all.FindLast(static c => c.Saved is not null) is { } earlier && !(before?.TakenAt <= now - MeetingTime))
+            earlier.KeptFor[peer] = now + LongestSplit;
     }
 
     /// <summary>A member is there.</summary>
     public void OnBack(PeerId peer, TimeSpan now) => Keep(peer, now + MeetingTime);
 
-    /// <summary>The log is about to be replaced by another one, which has the same entries up to an index.</summary>
-    public void Rewind(ulong shared, ILogStore log, TimeSpan now)
+    /// <summary>The log is about to be replaced by another one.</summary>
+    /// <param name="shared">Up to where that has the same entries.</param>
+    /// <param name="following">Those that it has behind them, as far as they are known.</param>
+    /// <param name="log">The log.</param>
+    /// <param name="now">The time.</param>
+    public void Rewind(ulong shared, IReadOnlyList<LogEntry> following, ILogStore log, TimeSpan now)
     {
         _all.RemoveAll(c => c.Index > shared);
-        Save(log, ulong.MaxValue, shared, now);
-        foreach (var checkpoint in _all)
-            checkpoint.Saved = [.. checkpoint.Saved!.Take((int)Math.Min(shared - checkpoint.Index, int.MaxValue))]; // all are saved now
+
+        // For the parts that are still to come, whose members this one may never have met.
+        _all.LastOrDefault()?.KeptFor[default] = now + MeetingTime;
+        List<(Checkpoint Checkpoint, List<LogEntry> Entries)> kept = [];
+        foreach (var checkpoint in _all.Where(c => c.KeptUntil > now))
+        {
+            // A state that can be made from the one before need not be kept itself.
+            if (kept is [.., var (earlier, known)] && earlier.Index + (ulong)known.Count >= shared)
+            {
+                foreach (var (peer, until) in checkpoint.KeptFor.Where(k => !(earlier.KeptFor.TryGetValue(k.Key, out var own) && own > k.Value)))
+                    earlier.KeptFor[peer] = until;
+            }
+            else
+            {
+                kept.Add((checkpoint, Entries(checkpoint.Index, shared, log, options.RetainedBytes)));
+            }
+        }
+
+        _all.Clear();
+        foreach (var (checkpoint, entries) in kept)
+        {
+            checkpoint.Saved = checkpoint.Index + (ulong)entries.Count == shared ? [.. entries, .. following] : entries;
+            _all.Add(checkpoint);
+        }
+
+        Limit(_all.Count);
+    }
+
+    /// <summary>The entries behind an index, up to another one or until one is missing, from the log and from before it.</summary>
+    public List<LogEntry> Entries(ulong after, ulong last, ILogStore log, long maxBytes)
+    {
+        var entries = new List<LogEntry>();
+        for (var index = after + 1; index <= last && Find(index, log) is { } entry && (maxBytes -= Past.SizeOf(entry)) >= 0; index++)
+            entries.Add(entry);
+        return entries;
     }
 
     /// <summary>Nothing is known of the past.</summary>
@@ -90,7 +140,20 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     }
 
     private static IReadOnlyList<LogEntry> Between(ILogStore log, ulong before, ulong last) =>
-        last > before ? log.GetRange(LogRange.Of(before + 1, last)) : [];
+        last > before && before >= log.Available.Start.Value ? log.GetRange(LogRange.Of(before + 1, last)) : [];
+
+    private LogEntry? Find(ulong index, ILogStore log)
+    {
+        if (log.TryGet(new LogIndex(index), out var entry))
+            return entry;
+        foreach (var checkpoint in _all)
+        {
+            if (checkpoint.Saved is { } saved && index > checkpoint.Index && index - checkpoint.Index <= (ulong)saved.Count)
+                return saved[(int)(index - checkpoint.Index - 1)];
+        }
+
+        return null;
+    }
 
     private void Keep(PeerId peer, TimeSpan until)
     {
@@ -120,6 +183,11 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
             saved++;
         }
 
+        Limit(saved);
+    }
+
+    private void Limit(int saved)
+    {
         for (; saved > MaxBeforeLog; saved--)
             _all.Remove(_all.Take(saved).MinBy(static c => c.KeptUntil)!); // there are some
     }

@@ -1,6 +1,7 @@
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using Mosaik.Collections.Persistent;
+using Mosaik.Groups;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Merging;
@@ -52,7 +53,7 @@ internal sealed class ElementMerge(CollectionCore rules, PeerId self, MergeScope
     }
 
     /// <inheritdoc/>
-    public override void OnCommand(byte[] command, Tree<StoredItem> items)
+    public override void OnCommand(byte[] command, LogCursor entry, Tree<StoredItem> items)
     {
         if ((IsShared || IsOwnTurn) && command[0] == (byte)VecCore.Command.PushBackMany && MayBeMerging(command))
         {

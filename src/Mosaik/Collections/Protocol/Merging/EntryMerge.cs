@@ -1,80 +1,61 @@
 using Mosaik.Collections.Persistent;
+using Mosaik.Groups;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>The three-way merge of everything that is compared key by key; a single value is the only entry.</summary>
+/// <summary>The merge of everything that is compared key by key; a single value is the only entry.</summary>
 /// <remarks>
 /// Its core holds the result in advance: the state, and the changes that are still to be written. Readers see that, so that their writes
 /// do not vanish in between, and what is left to write is where it differs from the state.
 /// </remarks>
-internal sealed class EntryMerge(CollectionCore rules, PeerId self, MergeScope scope) : Merge(rules, self, scope)
+internal sealed partial class EntryMerge(CollectionCore rules, PeerId self, MergeScope scope) : Merge(rules, self, scope)
 {
     // Items that stand for their keys.
     private readonly Queue<StoredItem> _open = new();
     private readonly List<StoredItem> _sent = [];
+
+    // Keys of which only the versions are to be told, and how many of them are on their way.
+    private List<ulong> _unwritten = [];
+    private int _unwrittenSent;
+
+    // Keys for which the last marker has announced versions that this member is ahead of.
+    private readonly HashSet<ulong> _behind = [];
+
+    // For commands that come without versions: the values that the history which has ended has overwritten, and those that users have since.
     private HashSet<UInt128> _superseded = [];
+    private readonly HashSet<UInt128> _overwritten = [];
+    private KeyVersions _versions = new(new());
     private Tree<StoredItem> _items;
 
     /// <inheritdoc/>
     public override bool HasWork => _open.Count + _sent.Count > 0;
 
-    /// <summary>
-    /// What has to be executed before a command of this node, so that it does to the state what it would do to what its caller has seen.
-    /// </summary>
-    /// <param name="rules">A core to try it with.</param>
-    /// <param name="items">The state.</param>
-    /// <param name="preview">What readers see.</param>
-    /// <param name="command">The command.</param>
-    public static IEnumerable<(UInt128 Key, byte[] Command)> Prerequisites(
-        CollectionCore rules, Tree<StoredItem> items, CollectionState preview, byte[] command)
+    /// <inheritdoc/>
+    public override IEnumerable<int> Compare(Replay replay, CollectionState own, Tree<StoredItem> theirs, Merge? unfinished)
     {
-        rules.Restore(preview);
-        rules.Apply(command);
-        foreach (var change in rules.Differences(preview.Items, rules.FreezeItems()))
+        var comparison = new Comparison(Rules, replay, Scope, Report);
+        foreach (var steps in comparison.Run((unfinished?.Preview(own.Revision) ?? own).Items, theirs))
+            yield return steps;
+        (_items, _superseded, _versions, _unwritten) = (theirs, replay.Superseded, replay.Own, comparison.Unwritten);
+        Rules.Load(theirs);
+
+        // Removals first: they make room in a queue.
+        foreach (var change in comparison.Writes.Where(static w => w.After is null).Concat(comparison.Writes.Where(static w => w.After is not null)))
         {
-            if (rules.Find(items, change.Either) is var now && !StoredItem.AreSame(now, change.Before))
-                yield return (Replay.HashOf(rules, change.Either, null), rules.Exchange(now, change.Before));
+            Rules.Put(change.Either, change.After);
+            _open.Enqueue(change.Either);
+            yield return 1;
         }
     }
 
     /// <inheritdoc/>
-    public override IEnumerable<int> Compare(Replay replay, CollectionState own, Tree<StoredItem> theirs, Merge? unfinished)
+    public override IEnumerable<int> HandOver(Replay next)
     {
-        var mine = (unfinished?.Preview(own.Revision) ?? own).Items;
-        (_items, _superseded) = (theirs, replay.Superseded);
-        Rules.Load(theirs);
-
-        // Removals first: they make room in a queue.
-        var written = new List<StoredItem>();
-        foreach (var change in Rules.Differences(replay.Base, mine))
+        next.Superseded.UnionWith(_superseded);
+        foreach (var name in _versions.Names)
         {
-            if (IsFree(change, Rules.Find(theirs, change.Either)))
-                Plan(change.Either, change.After, written);
-            yield return 1;
-        }
-
-        // Changed and changed back here, and another member has brought the first change.
-        foreach (var key in Scope.IsClaimed || Scope.IsCrossed ? replay.Outdated : [])
-        {
-            if (Rules.Find(mine, key) is var item && StoredItem.AreSame(item, Rules.Find(replay.Base, key)))
-                Plan(key, item, written);
-            yield return 1;
-        }
-
-        foreach (var item in written)
-        {
-            Rules.Put(item, item);
-            _open.Enqueue(item);
-            yield return 1;
-        }
-
-        // What another member has merged is not written again, whatever has become of it since. It is told all the same.
-        foreach (var change in Rules.Differences(replay.AtParting, replay.Base))
-        {
-            var (key, item) = (change.Either, change.After);
-            if (!StoredItem.AreSame(change.Before, item) && StoredItem.AreSame(item, Rules.Find(mine, key)))
-                Tell(item, Rules.Find(theirs, key));
+            next.Own.Add(name, _versions.KeyOf(name), _versions[name]);
             yield return 1;
         }
     }
@@ -83,33 +64,40 @@ internal sealed class EntryMerge(CollectionCore rules, PeerId self, MergeScope s
     public override CollectionState Preview(ulong revision) => Rules.Freeze(revision);
 
     /// <inheritdoc/>
-    public override void OnCommand(byte[] command, Tree<StoredItem> items)
+    public override void OnCommand(byte[] command, LogCursor entry, Tree<StoredItem> items)
     {
-        foreach (var change in Rules.Differences(_items, items))
+        var write = new EntryName(Ancestry.NameOf(entry.Term, Scope.Lineage) ?? 0, entry.Index.Value);
+        var isOfMerge = MergeMarker.IsSigned(Rules, command);
+        if (!isOfMerge)
+            YieldTo(command, write, items);
+        foreach (var change in Rules.Changes(_items, items))
         {
-            var (key, now) = (change.Either, change.After);
+            var (key, now, name) = (change.Either, change.After, KeyVersions.NameOf(Rules, change.Either));
             var wanted = Rules.Find(key);
-            var wasOpen = !StoredItem.AreSame(change.Before, wanted);
-            if (StoredItem.AreSame(now, wanted))
-            {
-                if (wasOpen)
-                    OnProgress();
-            }
-            else if (IsShared && _superseded.Contains(Replay.HashOf(Rules, key, now)) && MayBeMerging(command))
+            var (wasOpen, isWanted) = (!StoredItem.AreSame(change.Before, wanted), StoredItem.AreSame(now, wanted));
+            _ahead.Remove(name);
+            if (!isWanted && IsOutdated(name, key, now, command, isOfMerge) && Rules.CanReplace(now))
             {
                 OnProgress();
                 _open.Enqueue(key);
+                _yielding.Add(name);
+                continue;
             }
-            else
+
+            _versions.OnChanged(name, key, write, isOfMerge);
+            if (isWanted)
             {
-                // A user's write, and newer than anything that is merged.
-                Rules.Put(key, now);
-                if (wasOpen)
-                {
-                    Report.Merged = Math.Max(0, Report.Merged - 1);
-                    Tell(wanted, now);
-                }
+                OnProgress();
+                continue;
             }
+
+            // A user's write, and newer than anything that is merged; or that of a part which has come first.
+            if (!isOfMerge)
+                _overwritten.Add(Replay.HashOf(Rules, key, wanted));
+            if (wasOpen)
+                GiveWay(key, now);
+            else
+                Rules.Put(key, now);
         }
 
         _items = items;
@@ -122,60 +110,115 @@ internal sealed class EntryMerge(CollectionCore rules, PeerId self, MergeScope s
         foreach (var key in isExecuted ? [] : _sent)
             _open.Enqueue(key);
         _sent.Clear();
+        if (isExecuted)
+            _unwritten.RemoveRange(_unwritten.Count - _unwrittenSent, _unwrittenSent);
+        _unwrittenSent = 0;
+    }
+
+    /// <inheritdoc/>
+    protected override void OnVersions(IReadOnlyList<KeyVersion> versions)
+    {
+        _behind.Clear();
+        foreach (var (name, writes) in versions)
+        {
+            var isNew = !_versions.HasSeen(name, writes);
+            var isAhead = Array.Exists(_versions[name], own => !own.IsIn(writes) && !Scope.Known.Has(own));
+            if (isAhead && !isNew)
+                _behind.Add(name);
+            else if (isNew && !isAhead && _versions.KeyOf(name) is { } key)
+                Rules.Put(key, Rules.Find(_items, key)); // that member has had the own value, and knows what has come of it
+        }
+
+        _versions.OnAnnounced(versions);
+    }
+
+    /// <inheritdoc/>
+    protected override bool DropMerged(VersionVector merged, bool isAll)
+    {
+        for (var left = _open.Count; left > 0; left--)
+        {
+            var key = _open.Dequeue();
+            var (now, writes) = (Rules.Find(_items, key), _versions[KeyVersions.NameOf(Rules, key)]);
+            if (StoredItem.AreSame(now, Rules.Find(key)))
+                continue;
+            if (writes.Length > 0 && Scope.HasNames ? Array.TrueForAll(writes, merged.Has) : isAll)
+                GiveWay(key, now);
+            else
+                _open.Enqueue(key);
+        }
+
+        return !HasWork;
     }
 
     /// <inheritdoc/>
     protected override List<byte[]> NextPortion()
     {
-        var (commands, bytes) = (new List<byte[]>(), 0L);
-        while (commands.Count < PortionCount && bytes < PortionBytes && _open.TryDequeue(out var key))
+        var (portion, hasWaiting) = (new Portion(this), false);
+        for (var left = _open.Count; left > 0 && !portion.IsFull; left--)
         {
-            var (now, wanted) = (Rules.Find(_items, key), Rules.Find(key));
+            var key = _open.Dequeue();
+            if (_ahead.Remove(KeyVersions.NameOf(Rules, key)))
+            {
+                // Sent before a user's write, which it would undo if it came once more. That is through when this call is.
+                hasWaiting = true;
+                _open.Enqueue(key);
+            }
+            else if (portion.TryAdd(key))
+            {
+                _sent.Add(key);
+            }
+        }
+
+        while (!HasWork && _unwrittenSent < Math.Min(_unwritten.Count, PortionCount))
+            portion.Announce(_unwritten[^++_unwrittenSent]);
+        return portion.IsEmpty && !hasWaiting ? [] : portion.ToCommands();
+    }
+
+    /// <summary>Whether a command brings a value that the wanted one has taken the place of.</summary>
+    private bool IsOutdated(ulong name, StoredItem key, StoredItem? now, byte[] command, bool isOfMerge)
+    {
+        if (isOfMerge && _versions.IsAnnounced(name))
+            return _behind.Contains(name);
+        var value = Replay.HashOf(Rules, key, now);
+        return (isOfMerge && _overwritten.Contains(value)) || (IsShared && _superseded.Contains(value) && MayBeMerging(command));
+    }
+
+    private void GiveWay(StoredItem key, StoredItem? now)
+    {
+        Report.Merged = Math.Max(0, Report.Merged - 1);
+        Report.Contested.Add(new TreeChange<StoredItem>(Rules.Find(key), now));
+        Rules.Put(key, now);
+    }
+
+    /// <summary>The commands of one call, behind a marker with their versions.</summary>
+    private sealed class Portion(EntryMerge merge)
+    {
+        private readonly List<byte[]> _commands = [];
+        private readonly List<KeyVersion> _versions = [];
+        private long _bytes;
+
+        public bool IsFull => _commands.Count >= PortionCount || _bytes >= PortionBytes;
+
+        public bool IsEmpty => _commands.Count + _versions.Count == 0;
+
+        /// <summary>False when the state has what is wanted.</summary>
+        public bool TryAdd(StoredItem key)
+        {
+            var (now, wanted) = (merge.Rules.Find(merge._items, key), merge.Rules.Find(key));
             if (StoredItem.AreSame(now, wanted))
-                continue;
-            commands.Add(MergeMarker.Sign(Rules.Exchange(now, wanted)));
-            bytes += commands[^1].Length;
-            _sent.Add(key);
-        }
-
-        return commands;
-    }
-
-    /// <summary>Whether an own change is to be written over what the others have; tells of it if not.</summary>
-    private bool IsFree(TreeChange<StoredItem> change, StoredItem? now)
-    {
-        var (old, own) = change;
-        if (StoredItem.AreSame(old, own))
-            return false;
-        var isUntouched = StoredItem.AreSame(now, old);
-        var outlivesRemoval = now is null && own is not null;
-
-        // Brought by a member that left earlier, or a write that was under way at the split and is in both histories.
-        var isOlderOwn = _superseded.Contains(Replay.HashOf(Rules, change.Either, now));
-        if (!StoredItem.AreSame(now, own) && (isUntouched || outlivesRemoval || isOlderOwn))
+                return false;
+            _commands.Add(MergeMarker.Sign(merge.Rules.Exchange(now, wanted)));
+            _bytes += _commands[^1].Length;
+            Announce(KeyVersions.NameOf(merge.Rules, key));
             return true;
-        Tell(own, now);
-        return false;
-    }
-
-    private void Plan(StoredItem key, StoredItem? item, List<StoredItem> written)
-    {
-        Report.Merged++;
-        if (item is not null)
-        {
-            written.Add(item);
-            return;
         }
 
-        Rules.Put(key, null);
-        _open.Enqueue(key);
-    }
+        public void Announce(ulong name)
+        {
+            if (merge.Scope.HasNames && merge._versions[name] is { Length: > 0 } writes)
+                _versions.Add(new KeyVersion(name, writes));
+        }
 
-    private void Tell(StoredItem? own, StoredItem? now)
-    {
-        if (StoredItem.AreSame(own, now))
-            Report.Merged++;
-        else
-            Report.Contested.Add(new TreeChange<StoredItem>(own, now));
+        public List<byte[]> ToCommands() => [merge.Announce(_versions), .. _commands];
     }
 }

@@ -1,4 +1,5 @@
 using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol.Sync;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
@@ -18,21 +19,13 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
 {
     private const int MaxUniqueTerms = 256;
 
-    /// <summary>Longer than parts take to meet in several steps.</summary>
-    private static readonly TimeSpan CrossingTime = TimeSpan.FromMinutes(10);
-
     // Terms that a .NET member has led. Only these name entries for certain where there are Rust members.
     private readonly List<Term> _uniqueTerms = [];
 
-    // What keys have had for a time in the history that ended last, and until when another part may still bring that.
-    private (HashSet<UInt128> Values, TimeSpan Until)? _superseded;
-
-    // The last entry that others can have: this node has been alone since, and has given its state to nobody.
-    private LogCursor? _lastSent;
-    private bool _hasStarted;
     private CollectionState _state = CollectionState.Empty;
     private long _bytes;
     private Merge? _merge;
+    private Term _submittedIn;
 
     /// <summary>What the state has come from.</summary>
     public Ancestry Ancestry { get; private set; } = Ancestry.Since(LogCursor.Zero);
@@ -40,22 +33,28 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
     /// <summary>States of the past.</summary>
     public Checkpoints Checkpoints { get; } = new(options);
 
+    /// <summary>Which entries can have got to others.</summary>
+    public Reach Reach { get; } = new();
+
     /// <summary>Whether changes of a history that has ended here are still to be written.</summary>
     public bool IsMerging => _merge is { IsOver: false };
 
     /// <summary>A command was applied to the replica's core.</summary>
-    public void OnCommand(byte[] command, ulong index, SnapshotRequest? request, CollectionCore core)
+    public void OnCommand(byte[] command, Term term, ulong index, SnapshotRequest? request, CollectionCore core)
     {
         _bytes += command.Length;
         if (request is null)
         {
-            if (_merge is { IsOver: false })
-                _merge.OnCommand(command, core.FreezeItems());
+            if (_merge is not { IsOver: false } merge)
+                return;
+            merge.AreSignaturesKept = !merge.Scope.IsMixed || _uniqueTerms.Contains(term);
+            merge.OnCommand(command, new LogCursor(term, new LogIndex(index)), core.FreezeItems());
         }
         else if (MergeMarker.Of(request.Value, command) is { } marker)
         {
             Ancestry.Note(marker, index);
-            _merge?.OnMarker(marker, Ancestry.Merged);
+            if (_merge is { IsOver: false })
+                _merge.OnMarker(marker, Ancestry.Merged);
         }
     }
 
@@ -70,30 +69,26 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
     public void OnCommitted(ISyncHost host, LogIndex pruned)
     {
         Checkpoints.Advance(_state, _bytes, host.Log, pruned, host.Now);
-        if (_superseded?.Until <= host.Now)
-            _superseded = null;
-        if ((_uniqueTerms is [.., var last] && last == host.Term)
-            || !(host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { IsExtended: true })))
+        Reach.OnCommitted(host);
+        if ((_uniqueTerms is [.., var last] && last == host.Term) || !IsLedByExtended(host))
             return;
         if (_uniqueTerms.Count == MaxUniqueTerms)
             _uniqueTerms.RemoveAt(0);
         _uniqueTerms.Add(host.Term);
     }
 
-    /// <summary>Time passes. The first time, the log has what an earlier process has left.</summary>
+    /// <summary>Time passes.</summary>
     public void OnAdvance(ISyncHost host)
     {
-        if (!_hasStarted && host.Bonds.Count == 0)
-            _lastSent = host.Log.Last;
-        _hasStarted = true;
+        Reach.OnAdvance(host);
+        Checkpoints.Expire(host.Now);
     }
 
     /// <summary>A member is there.</summary>
-    public void OnBondUp(ISyncHost host, PeerId peer)
+    public void OnBondUp(ISyncHost host, BondView bond)
     {
-        Checkpoints.OnBack(peer, host.Now);
-        if (_lastSent == host.Log.Last)
-            _lastSent = null; // it may have all there is, and then gets what follows
+        Checkpoints.OnBack(bond.Peer, host.Now);
+        Reach.OnBondUp(host, bond);
     }
 
     /// <summary>A member is gone.</summary>
@@ -101,58 +96,96 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
     {
         if (!bond.HasDeparted)
             Checkpoints.OnLost(bond.Peer, host.Now);
-        if (host.Bonds.Count == 0)
-            _lastSent ??= host.Log.Last;
+        Reach.OnBondDown(host, bond);
+        _merge?.OnLeaderLost();
     }
 
-    /// <summary>A member is about to get the state, or the entries that it lacks.</summary>
-    public void OnServing() => _lastSent = null;
+    /// <summary>A command of this node is about to go to the leader. False: it has to wait until this node has the leader's history.</summary>
+    public bool TryPrepare(ISyncHost host, ReadOnlyMemory<byte> command)
+    {
+        // It would meet a state without the earlier writes of this node, which a merge would then bring behind it.
+        if (!host.Online && !host.Committed.Index.IsZero)
+            return false;
+        if (_merge is not { IsOver: false } merge)
+            return true;
+        if (_submittedIn != host.Term)
+            merge.OnLeaderLost();
+        _submittedIn = host.Term;
+        if (merge.Prerequisites(command.ToArray(), _state) is { Count: > 0 } commands)
+            host.Precede([.. commands]);
+        return true;
+    }
+
+    /// <summary>Where the history of a member parts from this one; null when that is too long ago.</summary>
+    public LogCursor? PartingWith(ISyncHost host, Ancestry? theirs, UniqueId? lineage) =>
+        host.LineageToSend is { } founding && lineage is not null && founding != lineage ? LogCursor.Zero
+        : theirs is null ? null
+        : Ancestry.LastShared(theirs);
+
+    /// <summary>The entries between a parting and a snapshot; null when some are not kept, or they are too many.</summary>
+    public Past? PastBetween(ISyncHost host, LogIndex parting, LogIndex anchor) =>
+        parting < anchor && Checkpoints.Entries(parting.Value, anchor.Value, host.Log, Past.MaxBytes) is var entries
+            && (ulong)entries.Count == anchor.Value - parting.Value
+            ? new Past(parting.Value, entries)
+            : null;
 
     /// <summary>Finds out what the own history has that a fetched state lacks.</summary>
     /// <param name="host">The group, still with the own log.</param>
     /// <param name="items">The state.</param>
-    /// <param name="anchor">Its place in the leader's log.</param>
-    /// <param name="theirs">What it has come from, if a member has said so.</param>
+    /// <param name="offer">What was said of it.</param>
     /// <param name="lineage">Its founding.</param>
     /// <param name="bound">The last entry that both logs can have, if the leader has said so.</param>
-    public Installation Prepare(
-        ISyncHost host, Tree<StoredItem> items, LogCursor anchor, Ancestry? theirs, UniqueId? lineage, LogCursor? bound)
+    public Installation Prepare(ISyncHost host, Tree<StoredItem> items, SnapshotOffer offer, UniqueId? lineage, LogCursor? bound)
     {
-        var founding = host.LineageToSend;
-        var isApart = _lastSent == LogCursor.Zero || (founding is not null && lineage is not null && founding != lineage);
-        if (_lastSent is { } sent && (bound is null || sent.Index < bound.Value.Index))
-            bound = sent;
-        var found = isApart ? LogCursor.Zero : theirs is null ? null : Ancestry.LastShared(theirs);
-        var isCertain = isApart || (found is { } common && AreUnique(host, common.Index));
-        var shared = found is null || bound?.Index < found.Value.Index ? bound : found;
-        var kept = host.KeptBefore(anchor, lineage, shared)?.Index;
-        var (parting, certain) = (kept ?? host.Committed.Index, isCertain ? (kept ?? host.Committed.Index).Value : default(ulong?));
-        if (kept is null && _merge is null)
-            return new Installation(items, []) { Ancestry = theirs, Shared = shared, Certain = certain };
+        var (founding, theirs) = (host.LineageToSend, offer.Ancestry);
+        var found = PartingWith(host, theirs, lineage);
+
+        // An ancestry without a common term begins with a state that has come from Rust members.
+        var isUntold = found is null && host.IsMixed && (theirs is not null || !IsLedByExtended(host));
+        var sent = Earlier(Reach.OfAll, isUntold ? Reach.OfRust : null);
+        found = sent == LogCursor.Zero ? sent : found;
+        var isCertain = found == LogCursor.Zero || (found is { } common && AreUnique(host, common.Index));
+        var shared = Earlier(found ?? theirs?.Terms.LastUpTo(host.Committed.Term), Earlier(bound, sent));
+        var kept = host.KeptBefore(offer.Anchor, lineage, shared)?.Index;
+        var parting = kept ?? host.Committed.Index;
+        var past = isCertain && offer.Past?.Parting == parting.Value ? offer.Past : null;
+        var certain = isCertain ? parting.Value : default(ulong?);
+        if (kept is null && !IsMerging)
+            return new Installation(items, []) { Ancestry = theirs, Shared = shared, Certain = certain, Past = past };
 
         // Where terms do not name entries nobody can say what is merged already.
         var told = AreUnique(host, parting.Next) ? theirs : null;
         var known = told is null ? new VersionVector() : VersionVector.Union(told.Merged, told.After(default, lineage));
-        var unfinished = _merge is not null && !known.Covers(_merge.Scope.Lost) ? _merge : null;
-        var scope = ScopeOf(parting, founding, told, known, unfinished) with { IsMixed = host.IsMixed, IsCertain = isCertain || kept is null };
+        var unfinished = _merge is { IsOver: false } && !known.Covers(_merge.Scope.Lost) ? _merge : null;
+        var scope = ScopeOf(parting, founding, told, known, unfinished) with
+        {
+            HasNames = told is not null,
+            Known = known,
+            Lineage = lineage,
+            IsMixed = host.IsMixed,
+            IsCertain = isCertain || kept is null,
+        };
         var merged = Math.Max(parting.Value, told is null ? 0 : Ancestry.LastIn(told.Merged, founding));
+        var seen = VersionVector.Union(Ancestry.Merged, Ancestry.After(default, founding), unfinished?.Scope.Lost ?? new());
+        var replay = new Replay(rules(), parting.Value, merged, items, new KeyVersions(seen));
         var core = rules();
         Merge merge = core is VecCore ? new ElementMerge(core, self, scope) : new EntryMerge(core, self, scope);
-        var replay = new Replay(rules, parting.Value, merged, items, known);
-        if (scope.IsCrossed || unfinished is not null)
-            replay.Superseded.UnionWith(_superseded?.Values ?? []);
-        var steps = Compare(merge, replay, Checkpoints.From(parting.Value, host.Log, _state), items, unfinished);
-        return new Installation(items, steps) { Ancestry = theirs, Shared = shared, Certain = certain, Merge = merge, Superseded = replay.Superseded };
+
+        // Where nothing was merged into either history all their writes are their own, and the states say enough.
+        var hasMerges = unfinished is not null || Math.Max(Ancestry.LastMarker, told?.LastMarker ?? 0) > parting.Value;
+        var steps = replay.Run(Checkpoints.From(parting.Value, host.Log, _state), founding)
+            .Concat(unfinished?.HandOver(replay) ?? [])
+            .Concat(hasMerges && past is not null && scope.HasNames ? replay.Follow(past, lineage, known) : [])
+            .Concat(Compare(merge, replay, items, unfinished));
+        return new Installation(items, steps) { Ancestry = theirs, Shared = shared, Certain = certain, Past = past, Merge = merge };
     }
 
-    /// <summary>The own log is about to be replaced.</summary>
-    public void Leave(ISyncHost host, Installation installation)
+    /// <summary>The own log is about to be replaced by one that begins behind an anchor.</summary>
+    public void Leave(ISyncHost host, LogCursor anchor, Installation installation)
     {
-        _lastSent = null;
-        if (installation.Superseded is { } values)
-            _superseded = (values, host.Now + CrossingTime);
+        Reach.OnReplaced(host, anchor);
         if (installation.Certain is { } shared)
-            Checkpoints.Rewind(shared, host.Log, host.Now);
+            Checkpoints.Rewind(shared, installation.Past?.Entries ?? [], host.Log, host.Now);
         else
             Checkpoints.Clear();
     }
@@ -160,19 +193,13 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
     /// <summary>The replica has another state; returns what readers are to see.</summary>
     /// <param name="state">The state.</param>
     /// <param name="anchor">Its place in the log.</param>
-    /// <param name="installation">What <see cref="Prepare"/> has made of it; null = nothing is known of its past, or of the own one.</param>
-    public CollectionState OnInstalled(CollectionState state, LogCursor anchor, Installation? installation)
+    /// <param name="installation">What <see cref="Prepare"/> has made of it.</param>
+    public CollectionState OnInstalled(CollectionState state, LogCursor anchor, Installation installation)
     {
-        if (installation is null)
+        Ancestry = installation.Ancestry?.At(anchor) ?? Ancestry.Since(anchor);
+        if (installation.Merge is { } merge)
         {
-            Checkpoints.Clear();
-            _lastSent = null;
-        }
-
-        Ancestry = installation?.Ancestry?.At(anchor) ?? Ancestry.Since(anchor);
-        if (installation?.Merge is { } merge)
-        {
-            if (_merge is { } earlier)
+            if (_merge is { IsOver: false } earlier)
             {
                 earlier.Overtake();
                 merge.Report.Include(earlier.Report);
@@ -183,6 +210,11 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
 
         return Show(state);
     }
+
+    private static LogCursor? Earlier(LogCursor? one, LogCursor? other) => one is null || other?.Index < one.Value.Index ? other : one;
+
+    private static bool IsLedByExtended(ISyncHost host) =>
+        host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { IsExtended: true });
 
     private bool AreUnique(ISyncHost host, LogIndex from) => !host.IsMixed || Ancestry.TermsFrom(from).All(_uniqueTerms.Contains);
 
@@ -197,10 +229,8 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
         return new MergeScope(lost, touched, theirs.Claimed.Beyond(theirs.Merged).Overlaps(lost), isCrossed);
     }
 
-    private IEnumerable<int> Compare(Merge merge, Replay replay, List<Stretch> stretches, Tree<StoredItem> theirs, Merge? unfinished)
+    private IEnumerable<int> Compare(Merge merge, Replay replay, Tree<StoredItem> theirs, Merge? unfinished)
     {
-        foreach (var steps in replay.Run(stretches))
-            yield return steps;
         merge.Report.IsComplete = merge.Scope.IsCertain && replay.IsExact;
         foreach (var steps in merge.Compare(replay, _state, theirs, unfinished))
             yield return steps;
@@ -213,11 +243,8 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
     private CollectionState Show(CollectionState state)
     {
         _state = state;
-        if (_merge is not { } merge)
-            return state;
-        var preview = merge.IsOver ? null : merge.Preview(state.Revision);
-        watch.Previewed(state.Items, preview);
-        _merge = merge.IsOver ? null : merge;
-        return preview ?? state;
+        if (!IsMerging)
+            _merge = null;
+        return _merge?.Preview(state.Revision) ?? state;
     }
 }

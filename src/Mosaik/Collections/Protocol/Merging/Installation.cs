@@ -31,8 +31,8 @@ internal sealed class Installation(Tree<StoredItem> items, IEnumerable<int> step
     /// <summary>What is to be written again; null = nothing of the own history is lost.</summary>
     public Merge? Merge { get; init; }
 
-    /// <summary>What <see cref="Replay.Superseded"/> has, once the work is done.</summary>
-    public HashSet<UInt128>? Superseded { get; init; }
+    /// <summary>The entries of the other history behind <see cref="Certain"/>, if its leader has sent them.</summary>
+    public Past? Past { get; init; }
 
     /// <summary>Does a slice of the work; whether all is done.</summary>
     public bool TryFinish()

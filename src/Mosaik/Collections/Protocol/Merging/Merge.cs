@@ -1,4 +1,5 @@
 using Mosaik.Collections.Persistent;
+using Mosaik.Groups;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Merging;
@@ -44,6 +45,9 @@ internal abstract class Merge(CollectionCore rules, PeerId self, MergeScope scop
     /// <summary>Whether another merge has taken over what was left.</summary>
     public bool IsOvertaken { get; private set; }
 
+    /// <summary>Whether the leader keeps the bytes behind commands. A Rust one drops them.</summary>
+    public bool AreSignaturesKept { get; set; } = true;
+
     /// <summary>Whether there are changes to write.</summary>
     public abstract bool HasWork { get; }
 
@@ -63,8 +67,20 @@ internal abstract class Merge(CollectionCore rules, PeerId self, MergeScope scop
     /// <param name="unfinished">An earlier merge into the history that ends.</param>
     public abstract IEnumerable<int> Compare(Replay replay, CollectionState own, Tree<StoredItem> theirs, Merge? unfinished);
 
-    /// <summary>A command was applied, which has led to these items.</summary>
-    public abstract void OnCommand(byte[] command, Tree<StoredItem> items);
+    /// <summary>The history into which it writes ends, too: tells the next merge what its entries do not. Yields like <see cref="Compare"/>.</summary>
+    public virtual IEnumerable<int> HandOver(Replay next) => [];
+
+    /// <summary>The command of an entry was applied, which has led to these items.</summary>
+    public abstract void OnCommand(byte[] command, LogCursor entry, Tree<StoredItem> items);
+
+    /// <summary>What has to go before a command of this node, so that it does to the state what it would do to what its caller has seen.</summary>
+    public virtual List<byte[]> Prerequisites(byte[] command, CollectionState state) => [];
+
+    /// <summary>What was sent may not arrive.</summary>
+    public virtual void OnLeaderLost()
+    {
+        // A call that has failed says so by itself.
+    }
 
     /// <summary>What readers see instead of a state; null = that state.</summary>
     public virtual CollectionState? Preview(ulong revision) => null;
@@ -74,9 +90,15 @@ internal abstract class Merge(CollectionCore rules, PeerId self, MergeScope scop
     /// <param name="merged">All that is merged by now.</param>
     public void OnMarker(MergeMarker marker, VersionVector merged)
     {
-        if (marker.Kind == MergeMarkerKind.Done)
+        if (marker.Kind == MergeMarkerKind.Versions)
         {
-            IsOver |= (marker.Member == self && _hasSaidDone) || merged.Covers(scope.Lost);
+            _hasProgress |= marker.Member == _writer;
+            OnVersions(marker.Versions);
+        }
+        else if (marker.Kind == MergeMarkerKind.Done)
+        {
+            var isAll = merged.Covers(scope.Lost);
+            IsOver |= DropMerged(merged, isAll) && (isAll || (marker.Member == self && _hasSaidDone));
             if (_writer is null || _writer == marker.Member)
                 (_isTaken, _writer, IsShared) = (false, null, false);
         }
@@ -126,8 +148,22 @@ internal abstract class Merge(CollectionCore rules, PeerId self, MergeScope scop
     /// <summary>The next commands; none when all is written.</summary>
     protected abstract List<byte[]> NextPortion();
 
-    /// <summary>Whether a command is one of a merge, as far as that can be told: a Rust leader drops what says so.</summary>
-    protected bool MayBeMerging(byte[] command) => scope.IsMixed || MergeMarker.IsSigned(rules, command);
+    /// <summary>A marker has announced versions.</summary>
+    protected virtual void OnVersions(IReadOnlyList<KeyVersion> versions)
+    {
+        // Only keys have some.
+    }
+
+    /// <summary>A member is done: drops the changes that it has dealt with. False when others are left.</summary>
+    /// <param name="merged">All that is merged by now.</param>
+    /// <param name="isAll">Whether that is all that this merge is about.</param>
+    protected virtual bool DropMerged(VersionVector merged, bool isAll) => true;
+
+    /// <summary>The marker that goes before commands.</summary>
+    protected byte[] Announce(IReadOnlyList<KeyVersion> versions) => new MergeMarker(MergeMarkerKind.Versions, self, new()) { Versions = versions }.Encode(rules);
+
+    /// <summary>Whether a command is one of a merge, as far as that can be told.</summary>
+    protected bool MayBeMerging(byte[] command) => !AreSignaturesKept || MergeMarker.IsSigned(rules, command);
 
     /// <summary>Somebody has written one of the changes.</summary>
     protected void OnProgress() => _hasProgress = true;

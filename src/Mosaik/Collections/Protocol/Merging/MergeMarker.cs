@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -18,6 +19,11 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionV
 {
     private const ulong EntriesType = 0x17;
     private const byte Signature = 0x18;
+    private const ulong VersionsType = 0x19;
+    private const int MaxWriteLength = 20;
+
+    /// <summary>What the commands behind it bring, and keys that need none.</summary>
+    public IReadOnlyList<KeyVersion> Versions { get; init; } = [];
 
     /// <summary>The marker that a request is; null for a true request.</summary>
     /// <param name="request">The request.</param>
@@ -25,7 +31,7 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionV
     public static MergeMarker? Of(SnapshotRequest request, ReadOnlySpan<byte> command)
     {
         var seconds = request.RequestedAt.ToUnixTimeSeconds();
-        if (seconds is < 0 or > (long)MergeMarkerKind.Done)
+        if (seconds is < 0 or > (long)MergeMarkerKind.Versions)
             return null;
         var fields = new CommandReader(command, isCheck: true);
         _ = fields.Number();
@@ -33,8 +39,12 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionV
 
         // What follows a command is nobody's fault, and a Rust leader drops it.
         var reader = new PostcardReader(command[fields.Position..]);
-        var entries = reader.TryReadUInt64(out var type) && type == EntriesType ? VersionVector.Read(ref reader) : null;
-        return new MergeMarker((MergeMarkerKind)seconds, request.Requester, entries ?? new VersionVector());
+        var type = reader.TryReadUInt64(out var number) ? number : 0;
+        var entries = type == EntriesType ? VersionVector.Read(ref reader) : null;
+        return new MergeMarker((MergeMarkerKind)seconds, request.Requester, entries ?? new VersionVector())
+        {
+            Versions = type == VersionsType ? ReadVersions(ref reader) : [],
+        };
     }
 
     /// <summary>A command with a byte behind it, which says that it belongs to the merge whose turn it is.</summary>
@@ -48,12 +58,58 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionV
     public byte[] Encode(CollectionCore rules)
     {
         var request = rules.Encode(new SnapshotRequest(Member, DateTimeOffset.FromUnixTimeSeconds((long)Kind)));
-        if (Entries.IsEmpty)
-            return request;
-        var writer = new PostcardWriter(new byte[1 + VersionVector.MaxLength]);
-        writer.WriteUInt64(EntriesType);
-        Entries.Write(ref writer);
+        var writer = new PostcardWriter(new byte[MaxWriteLength + VersionVector.MaxLength + Versions.Sum(static v => MaxWriteLength * (1 + v.Writes.Length))]);
+        if (!Entries.IsEmpty)
+        {
+            writer.WriteUInt64(EntriesType);
+            Entries.Write(ref writer);
+        }
+        else if (Versions.Count > 0)
+        {
+            writer.WriteUInt64(VersionsType);
+            WriteVersions(ref writer);
+        }
+
         return [.. request, .. writer.Written];
+    }
+
+    /// <summary>None when they are malformed.</summary>
+    private static KeyVersion[] ReadVersions(scoped ref PostcardReader reader)
+    {
+        if (!reader.TryReadCount(sizeof(ulong), out var count) || count > Merge.PortionCount)
+            return [];
+        var versions = new KeyVersion[count];
+        for (var i = 0; i < count; i++)
+        {
+            if (!reader.TryReadRaw(sizeof(ulong), out var name) || !reader.TryReadCount(2, out var terms) || terms is 0 or > KeyVersions.MaxTerms)
+                return [];
+            versions[i] = new KeyVersion(BinaryPrimitives.ReadUInt64LittleEndian(name), new EntryName[terms]);
+            foreach (ref var write in versions[i].Writes.AsSpan())
+            {
+                if (!reader.TryReadUInt64(out var term) || !reader.TryReadUInt64(out var index))
+                    return [];
+                write = new EntryName(term, index);
+            }
+        }
+
+        return versions;
+    }
+
+    private void WriteVersions(ref PostcardWriter writer)
+    {
+        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
+        writer.WriteCount(Versions.Count);
+        foreach (var (name, writes) in Versions)
+        {
+            BinaryPrimitives.WriteUInt64LittleEndian(bytes, name);
+            writer.WriteRaw(bytes);
+            writer.WriteCount(writes.Length);
+            foreach (var (term, index) in writes)
+            {
+                writer.WriteUInt64(term);
+                writer.WriteUInt64(index);
+            }
+        }
     }
 }
 
@@ -68,4 +124,7 @@ internal enum MergeMarkerKind
 
     /// <summary>It has written everything.</summary>
     Done = 2,
+
+    /// <summary>The values of some keys have come from these writes, once the commands behind it are applied.</summary>
+    Versions = 3,
 }

@@ -1,3 +1,5 @@
+using Mosaik.Primitives;
+
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>Which entries a merge is about, and what is known of others that merge the same.</summary>
@@ -7,11 +9,20 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <param name="IsCrossed">Whether something was merged into the ending history that may have reached the other one, too.</param>
 internal sealed record MergeScope(VersionVector Lost, VersionVector Touched, bool IsClaimed, bool IsCrossed)
 {
-    /// <summary>Whether there are Rust members: as leaders they drop what tells of merges.</summary>
+    /// <summary>The entries whose changes the other history had when it was fetched; none where terms do not name entries.</summary>
+    public VersionVector Known { get; init; } = new();
+
+    /// <summary>The founding of the other history.</summary>
+    public UniqueId? Lineage { get; init; }
+
+    /// <summary>Whether there are Rust members.</summary>
     public bool IsMixed { get; init; }
 
     /// <summary>Whether it is known exactly where the histories part.</summary>
     public bool IsCertain { get; init; }
+
+    /// <summary>Whether terms name entries, so that versions mean the same to all members.</summary>
+    public bool HasNames { get; init; }
 
     /// <summary>Whether the other history may have some of the changes without saying so.</summary>
     public bool MayBeBegun => IsClaimed || IsCrossed || IsMixed || Lost.IsEmpty;

@@ -1,108 +1,133 @@
 using System.IO.Hashing;
 using Mosaik.Collections.Persistent;
+using Mosaik.Groups;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>Goes through a history that ends once more, for the states that a merge compares with.</summary>
-/// <param name="newRules">Makes a core of the kind.</param>
+/// <summary>Goes through the histories once more from where they part, for the states and the versions that a merge compares.</summary>
+/// <param name="rules">A core of its own.</param>
 /// <param name="shared">The last entry that the other history has too.</param>
 /// <param name="merged">The last one whose changes it has: the same, unless another member has merged some.</param>
 /// <param name="theirs">The state of the other history.</param>
-/// <param name="known">The entries whose changes it has.</param>
-internal sealed class Replay(Func<CollectionCore> newRules, ulong shared, ulong merged, Tree<StoredItem> theirs, VersionVector known)
+/// <param name="own">Takes the versions of the keys that the history which ends has changed.</param>
+internal sealed class Replay(CollectionCore rules, ulong shared, ulong merged, Tree<StoredItem> theirs, KeyVersions own)
 {
     private const int BytesPerStep = 64;
 
-    private readonly CollectionCore _rules = newRules();
-    private Tree<StoredItem>? _atParting = shared == 0 ? default(Tree<StoredItem>) : null;
-    private CollectionCore? _base = merged == 0 ? newRules() : null;
-
-    // Whose turn it is to merge into this history, and whether the other one has what that member brings.
-    private (PeerId Member, bool IsKnown)? _turn;
+    private CollectionState? _atParting = shared == 0 ? CollectionState.Empty : null;
+    private CollectionState? _base = merged == 0 ? CollectionState.Empty : null;
 
     /// <summary>The state that both histories had last.</summary>
-    public Tree<StoredItem> AtParting => _atParting ?? default;
+    public Tree<StoredItem> AtParting => _atParting?.Items ?? default;
 
-    /// <summary>The last state whose changes the other history has, with what was merged into both since.</summary>
-    public Tree<StoredItem> Base => _base?.FreezeItems() ?? default;
+    /// <summary>The last state whose changes the other history has.</summary>
+    public Tree<StoredItem> Base => _base?.Items ?? default;
 
-    /// <summary>False: these are later states, because the right ones are not kept. Then less is merged, and nothing wrongly.</summary>
-    public bool IsExact { get; private set; } = true;
+    /// <summary>False: the base is a later state, because the right one is not kept. Then less is merged, and nothing wrongly.</summary>
+    public bool IsExact => _base?.Revision == merged;
+
+    /// <summary>The versions in the history that ends, as far as its entries are kept.</summary>
+    public KeyVersions Own => own;
+
+    /// <summary>Those of the same keys in the other one; null = its entries are not known, or nothing was merged into either.</summary>
+    public KeyVersions? Theirs { get; private set; }
 
     /// <summary>
     /// What keys have had for a time since the base, by <see cref="HashOf"/>. A member that left this history earlier brings such values.
     /// </summary>
     public HashSet<UInt128> Superseded { get; } = [];
 
-    /// <summary>Items with keys for which the other history has such a value.</summary>
-    public List<StoredItem> Outdated { get; } = [];
+    /// <summary>Keys that may have been changed back here, and for which the other history may have an earlier value.</summary>
+    public Dictionary<ulong, StoredItem> Outdated { get; } = [];
 
     /// <summary>Names what a key has: an item, or nothing.</summary>
     public static UInt128 HashOf(CollectionCore rules, StoredItem key, StoredItem? item) =>
         item is null ? XxHash128.HashToUInt128(rules.IsKeyed ? key.KeyBytes : default, seed: 1) : XxHash128.HashToUInt128(item.Bytes);
 
-    /// <summary>Does it; yields how much work each step was.</summary>
-    public IEnumerable<int> Run(List<Stretch> stretches)
+    /// <summary>Goes through the history that ends; yields how much work each step was.</summary>
+    public IEnumerable<int> Run(List<Stretch> stretches, UniqueId? founding)
     {
-        var (hasKeys, index) = (_rules is not VecCore, 0UL);
+        var index = 0UL;
         foreach (var (state, entries) in stretches)
         {
-            _rules.Restore(state);
-            (_turn, index) = (index == state.Revision ? _turn : null, state.Revision);
-            Look(index);
+            if (index != state.Revision)
+                own.Clear();
+            rules.Restore(state);
+            Look(index = state.Revision);
             foreach (var entry in entries)
             {
-                if (_base is not null && _atParting is not null && !hasKeys)
+                if (_base is not null && _atParting is not null && rules is VecCore)
                     yield break;
-                var (command, before) = (entry.Bytes.ToArray(), _base is null ? default : _rules.FreezeItems());
-                if (_rules.Apply(command) is { } request)
+                var name = new EntryName(Ancestry.NameOf(entry.Term, founding) ?? 0, ++index);
+                var (changes, marker, isOfMerge) = Apply(entry, isCompared: index > shared && rules is not VecCore);
+                if (marker is { Kind: MergeMarkerKind.Versions })
+                    own.OnAnnounced(marker.Versions);
+                foreach (var change in changes)
                 {
-                    Note(MergeMarker.Of(request, command));
-                }
-                else if (_base is { } common && hasKeys)
-                {
-                    var isKnown = _turn is { IsKnown: true } && MergeMarker.IsSigned(_rules, command);
-                    foreach (var change in _rules.Differences(before, _rules.FreezeItems()))
-                    {
-                        if (isKnown)
-                            common.Put(change.Either, change.After);
-                        else
-                            Note(change, common.Find(change.Either));
-                        yield return 1;
-                    }
+                    own.OnChanged(KeyVersions.NameOf(rules, change.Either), change.Either, name, isOfMerge);
+                    if (_base is not null)
+                        Note(change);
+                    yield return 1;
                 }
 
-                Look(++index);
-                yield return 1 + (command.Length / BytesPerStep);
+                Look(index);
+                yield return 1 + (entry.Bytes.Length / BytesPerStep);
             }
         }
     }
 
+    /// <summary>Goes through the other history, after the own one.</summary>
+    /// <param name="past">Its entries behind the parting.</param>
+    /// <param name="lineage">Its founding.</param>
+    /// <param name="known">The entries whose changes it has.</param>
+    public IEnumerable<int> Follow(Past past, UniqueId? lineage, VersionVector known)
+    {
+        if (_atParting?.Revision != past.Parting || rules is VecCore)
+            yield break;
+        var (versions, index) = (Theirs = new KeyVersions(known), past.Parting);
+        rules.Restore(_atParting);
+        foreach (var entry in past.Entries)
+        {
+            var name = new EntryName(Ancestry.NameOf(entry.Term, lineage) ?? 0, ++index);
+            var (changes, marker, isOfMerge) = Apply(entry, isCompared: true);
+            if (marker is { Kind: MergeMarkerKind.Versions })
+                versions.OnAnnounced(marker.Versions.Where(v => own[v.Name].Length > 0));
+            foreach (var change in changes)
+            {
+                if (KeyVersions.NameOf(rules, change.Either) is var key && own[key].Length > 0)
+                    versions.OnChanged(key, Outdated[key] = change.Either, name, isOfMerge);
+                yield return 1;
+            }
+
+            yield return 1 + (entry.Bytes.Length / BytesPerStep);
+        }
+    }
+
+    private (IEnumerable<TreeChange<StoredItem>> Changes, MergeMarker? Marker, bool IsOfMerge) Apply(LogEntry entry, bool isCompared)
+    {
+        var (command, before) = (entry.Bytes.ToArray(), isCompared ? rules.FreezeItems() : default);
+        var request = rules.Apply(command);
+        if (!isCompared)
+            return ([], null, false);
+        return request is null
+            ? (rules.Changes(before, rules.FreezeItems()), null, MergeMarker.IsSigned(rules, command))
+            : ([], MergeMarker.Of(request.Value, command), false);
+    }
+
     private void Look(ulong index)
     {
-        if (_atParting is null && index >= shared)
-            _atParting = _rules.FreezeItems();
-        if (_base is not null || index < merged)
-            return;
-        (_base, IsExact) = (newRules(), index == merged);
-        _base.Restore(_rules.Freeze(index));
+        if (index >= shared)
+            _atParting ??= rules.Freeze(index);
+        if (index >= merged)
+            _base ??= rules.Freeze(index);
     }
 
-    private void Note(MergeMarker? marker)
-    {
-        if (marker is { Kind: MergeMarkerKind.Done })
-            _turn = _turn?.Member == marker.Member ? null : _turn;
-        else if (marker is not null && (_turn is null || marker.Kind == MergeMarkerKind.Takeover))
-            _turn = (marker.Member, known.Covers(marker.Entries));
-    }
-
-    private void Note(TreeChange<StoredItem> change, StoredItem? old)
+    private void Note(TreeChange<StoredItem> change)
     {
         var (key, was) = (change.Either, change.Before);
-        if (StoredItem.AreSame(was, change.After) || StoredItem.AreSame(was, old))
-            return;
-        if (Superseded.Add(HashOf(_rules, key, was)) && StoredItem.AreSame(was, _rules.Find(theirs, key)))
-            Outdated.Add(key);
+        if (!StoredItem.AreSame(was, rules.Find(Base, key)) && Superseded.Add(HashOf(rules, key, was))
+            && StoredItem.AreSame(was, rules.Find(theirs, key)))
+            Outdated[KeyVersions.NameOf(rules, key)] = key;
     }
 }

@@ -13,14 +13,23 @@ internal sealed class VersionVector
 
     private readonly List<(ulong Term, ulong Index)> _ends = [];
 
-    /// <summary>The terms, each with its last entry.</summary>
-    public IReadOnlyList<(ulong Term, ulong Index)> Ends => _ends;
-
     /// <summary>Whether it names no entry.</summary>
     public bool IsEmpty => _ends.Count == 0;
 
     /// <summary>The last entry of a term; 0 = none.</summary>
-    public ulong this[ulong term] => _ends.Find(e => e.Term == term).Index;
+    public ulong this[ulong term]
+    {
+        get
+        {
+            foreach (var end in _ends)
+            {
+                if (end.Term == term)
+                    return end.Index;
+            }
+
+            return 0;
+        }
+    }
 
     /// <summary>Reads what <see cref="Write"/> wrote; null when it is malformed.</summary>
     public static VersionVector? Read(scoped ref PostcardReader reader)
@@ -60,6 +69,9 @@ internal sealed class VersionVector
             _ends.RemoveAt(0);
         _ends.Add((term, index));
     }
+
+    /// <summary>Whether it has an entry.</summary>
+    public bool Has(EntryName entry) => entry.Index <= this[entry.Term];
 
     /// <summary>The terms of which it has more than another one.</summary>
     public VersionVector Beyond(VersionVector other)

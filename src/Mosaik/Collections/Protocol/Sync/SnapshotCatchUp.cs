@@ -22,6 +22,9 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
 {
     private static readonly TimeSpan FirstWait = TimeSpan.FromSeconds(1);
 
+    /// <summary>How long after it was met a leader may turn out to have another history.</summary>
+    private static readonly TimeSpan MeetingTime = TimeSpan.FromSeconds(10);
+
     private readonly ISyncHost _host;
     private readonly Replica _replica;
     private readonly SnapshotSyncOptions _options;
@@ -38,6 +41,9 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
     private TimeSpan _wait = FirstWait;
     private bool _isDone;
 
+    // An offer that says more for a merge may follow: the leader's, or any but those of Rust members. Others wait until it is time to ask again.
+    private bool _awaitsBetter;
+
     // All items of the chosen snapshot, while they are compared with the own ones.
     private Installation? _fetched;
 
@@ -49,6 +55,11 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
         _parts = new(new PartLimits(options.FetchTimeout, LongestRest, options.OutstandingPerSource, options.FetchBatchSize));
         _askAt = _beganAt = host.Now;
         replica.Watch?.Began();
+
+        // A Rust leader says no more than where its log ends; all that it appends is of its own term.
+        if (!leader.IsExtended)
+            _shared = first.Previous;
+        _awaitsBetter = replica.History is not null && !host.Committed.Index.IsZero && (leader.IsExtended || MayHearOfParting());
         Buffer(first);
     }
 
@@ -90,6 +101,13 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
         }
 
         ExpireFetches(now);
+        if (_awaitsBetter && now >= _beganAt + FirstWait)
+        {
+            _awaitsBetter = false;
+            if (_offers.Count > 0)
+                ChooseAgain();
+        }
+
         if (_chosen is null && now >= _askAt)
         {
             // Again and again, less and less often: the request can be lost with a leader's term.
@@ -126,12 +144,26 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
     {
         var canContinue = _wait == FirstWait && _leader.IsExtended && !_host.Committed.Index.IsZero;
         return canContinue
-            ? SnapshotMessage.RequestFrame(_host.Committed, _host.LineageToSend)
+            ? SnapshotMessage.RequestFrame(_host.Committed, _host.LineageToSend, _replica.History?.Ancestry)
             : SnapshotMessage.RequestFrame();
+    }
+
+    /// <summary>Whether a Rust leader may be that of another part, and there is a member that can tell.</summary>
+    private bool MayHearOfParting()
+    {
+        foreach (var bond in _host.Bonds)
+        {
+            if (bond.IsExtended)
+                return _host.Now < _leader.MadeAt + MeetingTime;
+        }
+
+        return false;
     }
 
     private bool OnOffer(BondView sender, SnapshotMessage.Offer offer)
     {
+        if (offer.Past?.Entries.All(entry => _replica.Core.IsWellFormed(entry.Bytes.Span)) == false)
+            return false;
         var isOfThisLog = offer.Anchor.Term == _host.Term || sender.Peer == _leader.Peer;
         if (!isOfThisLog || !IsUsable(offer.Anchor)
             || (_host.Settings.IsMajority && offer.Roster?.In(_host.Settings.Voters) is null))
@@ -143,7 +175,9 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
             return true; // another state under the same place; the first one counts
         known.Sources.Add(sender.Peer);
         known.Ancestry ??= offer.Ancestry;
-        if (_chosen is null || (_chosen.IsOfRust && sender.IsExtended))
+        known.Past ??= offer.Past;
+        _awaitsBetter &= _leader.IsExtended ? sender.Peer != _leader.Peer : !sender.IsExtended;
+        if (!_awaitsBetter && (_chosen is null || (_chosen.IsOfRust && sender.IsExtended)))
             Choose(known); // from many at once, and checked
         return _chosen != known || known.Count > 0 || TryInstall();
     }
@@ -211,8 +245,7 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
 
         // A Rust member names no founding, but who leads the first term has founded.
         var lineage = _lineage ?? (!_leader.IsExtended && _host.Term == Term.One ? Lineage.Of(_leader.Member) : null);
-        _fetched = _replica.History?.Prepare(_host, state, chosen.Anchor, chosen.Ancestry, lineage, _shared)
-            ?? new Installation(state, []) { Shared = _shared };
+        _fetched = _replica.History?.Prepare(_host, state, chosen, lineage, _shared) ?? new Installation(state, []) { Shared = _shared };
         return TryFinish();
     }
 
@@ -221,7 +254,7 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
         if (_chosen is not { } chosen || _fetched is not { } fetched || !fetched.TryFinish())
             return true;
         _isDone = true;
-        _replica.History?.Leave(_host, fetched);
+        _replica.History?.Leave(_host, chosen.Anchor, fetched);
         _replica.Install(fetched.Items, chosen.Anchor, fetched);
         _replica.Watch?.Installed(_host.Now - _beganAt, chosen.Count);
         _host.Install(_leader, chosen.Anchor, _lineage, chosen.Roster?.In(_host.Settings.Voters), fetched.Shared);

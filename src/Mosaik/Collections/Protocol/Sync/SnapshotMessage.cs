@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking.Frames;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -12,7 +13,8 @@ namespace Mosaik.Collections.Protocol.Sync;
 internal abstract record SnapshotMessage
 {
     private const ulong RosterType = 0x13;
-    private const ulong AncestryType = 0x15;
+    private const ulong AncestryType = TermEnds.TlvType;
+    private const ulong PastType = 0x19;
     private const int MaxSmall = 96;
 
     private SnapshotMessage()
@@ -41,11 +43,10 @@ internal abstract record SnapshotMessage
         switch ((Kind)kind)
         {
             case Kind.Offer:
-                var (roster, ancestry) = (default(RosterAt), default(Ancestry));
-                return reader.TryReadUInt64(out var count) && count <= int.MaxValue
-                    && (!isExtended || TryReadTail(ref reader, anchor, out roster, out ancestry))
-                    ? new Offer(anchor, (int)count, roster, ancestry)
-                    : null;
+                if (!reader.TryReadUInt64(out var count) || count > int.MaxValue)
+                    return null;
+                var offer = new Offer(anchor, (int)count, null);
+                return isExtended ? ReadTail(ref reader, offer) : offer;
             case Kind.Fetch:
                 return reader.TryReadUInt64(out var start) && reader.TryReadUInt64(out var end)
                     ? new Fetch(anchor, start, end)
@@ -60,40 +61,34 @@ internal abstract record SnapshotMessage
     }
 
     /// <summary>Asks the leader for a snapshot, or for what is behind a cursor of the own log.</summary>
-    public static SharedFrame RequestFrame(LogCursor? last = null, UniqueId? lineage = null)
+    public static SharedFrame RequestFrame(LogCursor? last = null, UniqueId? lineage = null, Ancestry? ancestry = null)
     {
-        var frame = SharedFrame.Rent(MaxSmall + MessageTail.MaxLength);
+        var terms = ancestry?.Encode() ?? default;
+        var frame = SharedFrame.Rent(MaxSmall + MessageTail.MaxLength + terms.Length);
         var writer = Begin(frame, Kind.Request);
         if (last is { } cursor)
         {
             cursor.Write(ref writer);
             new MessageTail(lineage, null).Write(ref writer);
+            WriteTlv(ref writer, AncestryType, terms);
         }
 
         return RaftFrames.Seal(frame, ref writer);
     }
 
     /// <summary>Offers a snapshot.</summary>
-    public static SharedFrame OfferFrame(LogCursor anchor, int count, RosterAt? roster, Ancestry? ancestry = null)
+    public static SharedFrame OfferFrame(LogCursor anchor, int count, RosterAt? roster, Ancestry? ancestry = null, Past? past = null)
     {
         var entry = roster?.Encode() ?? default;
         var terms = ancestry?.Encode() ?? default;
-        var frame = SharedFrame.Rent(MaxSmall + entry.Length + terms.Length);
+        var entries = past?.Encode() ?? default;
+        var frame = SharedFrame.Rent(MaxSmall + entry.Length + terms.Length + entries.Length);
         var writer = Begin(frame, Kind.Offer);
         anchor.Write(ref writer);
         writer.WriteCount(count);
-        if (roster is not null)
-        {
-            writer.WriteUInt64(RosterType);
-            writer.WriteBytes(entry.Span);
-        }
-
-        if (ancestry is not null)
-        {
-            writer.WriteUInt64(AncestryType);
-            writer.WriteBytes(terms.Span);
-        }
-
+        WriteTlv(ref writer, RosterType, entry);
+        WriteTlv(ref writer, AncestryType, terms);
+        WriteTlv(ref writer, PastType, entries);
         return RaftFrames.Seal(frame, ref writer);
     }
 
@@ -138,37 +133,54 @@ internal abstract record SnapshotMessage
         return writer;
     }
 
+    private static void WriteTlv(ref PostcardWriter writer, ulong type, ReadOnlyMemory<byte> value)
+    {
+        if (value.IsEmpty)
+            return;
+        writer.WriteUInt64(type);
+        writer.WriteBytes(value.Span);
+    }
+
     /// <summary>Whoever does not know of the cursor neither sends nor reads it.</summary>
     private static Request? ReadRequest(scoped ref PostcardReader reader, bool isExtended)
     {
         if (!isExtended || reader.IsAtEnd)
             return new Request(null, null);
-        return LogCursor.TryRead(ref reader, out var last) && RaftWire.IsSane(last) && MessageTail.TryRead(ref reader, isExtended, out var tail)
-            ? new Request(last, tail.Lineage)
+        if (!LogCursor.TryRead(ref reader, out var last) || !RaftWire.IsSane(last))
+            return null;
+        var terms = TermEnds.FindIn(reader);
+        var ancestry = terms.IsEmpty ? null : Ancestry.Read(terms);
+        return MessageTail.TryRead(ref reader, isExtended, out var tail) && (terms.IsEmpty || ancestry is not null)
+            ? new Request(last, tail.Lineage, ancestry)
             : null;
     }
 
-    private static bool TryReadTail(scoped ref PostcardReader reader, LogCursor anchor, out RosterAt? roster, out Ancestry? ancestry)
+    private static Offer? ReadTail(scoped ref PostcardReader reader, Offer offer)
     {
-        (roster, ancestry) = (null, null);
+        var (roster, ancestry, past) = (default(RosterAt), default(Ancestry), default(Past));
         while (!reader.IsAtEnd)
         {
             if (!reader.TryReadUInt64(out var type) || !reader.TryReadBytes(out var value))
-                return false;
-            if (type == RosterType && (roster is not null || !RosterAt.TryRead(value, out roster)))
-                return false;
-            if (type == AncestryType && (ancestry is not null || (ancestry = Ancestry.Read(value))?.Last != anchor))
-                return false;
+                return null;
+            var isGood = type switch
+            {
+                RosterType => roster is null && RosterAt.TryRead(value, out roster),
+                AncestryType => ancestry is null && (ancestry = Ancestry.Read(value))?.Last == offer.Anchor,
+                PastType => past is null && (past = Past.Read(value, offer.Anchor)) is not null,
+                _ => true,
+            };
+            if (!isGood)
+                return null;
         }
 
-        return true;
+        return offer with { Roster = roster, Ancestry = ancestry, Past = past };
     }
 
     /// <summary>Give me the state, or what is behind the last entry that I have for certain.</summary>
-    internal sealed record Request(LogCursor? Last, UniqueId? Lineage) : SnapshotMessage;
+    internal sealed record Request(LogCursor? Last, UniqueId? Lineage, Ancestry? Ancestry = null) : SnapshotMessage;
 
     /// <summary>Here is one.</summary>
-    internal sealed record Offer(LogCursor Anchor, int Count, RosterAt? Roster, Ancestry? Ancestry = null) : SnapshotMessage;
+    internal sealed record Offer(LogCursor Anchor, int Count, RosterAt? Roster, Ancestry? Ancestry = null, Past? Past = null) : SnapshotMessage;
 
     /// <summary>Give me these items of it; the end is not included.</summary>
     internal sealed record Fetch(LogCursor Anchor, ulong Start, ulong End) : SnapshotMessage;

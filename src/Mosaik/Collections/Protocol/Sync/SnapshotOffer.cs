@@ -24,6 +24,9 @@ internal sealed class SnapshotOffer(LogCursor anchor, int count, RosterAt? roste
     /// <summary>What it has come from, if a member has said so.</summary>
     public Ancestry? Ancestry { get; set; }
 
+    /// <summary>The entries before it that this member lacks, if the leader has sent them.</summary>
+    public Past? Past { get; set; }
+
     /// <summary>The members that offer it, ascending.</summary>
     public SortedSet<PeerId> Sources { get; } = [];
 }

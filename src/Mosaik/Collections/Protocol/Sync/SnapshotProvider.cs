@@ -24,11 +24,17 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
     private readonly List<RetainedSnapshot> _retained = [];
     private readonly Dictionary<PeerId, TimeSpan> _askedAt = [];
+
+    // Where the histories of members that have asked part from this one.
+    private readonly Dictionary<PeerId, LogIndex> _partings = [];
     private readonly ServingQueue<SnapshotMessage.Fetch> _asked = new(host);
     private readonly RetainedTail _tail = new(host, options.RetainedWrites, options.RetainedBytes);
 
     /// <inheritdoc/>
     public LogIndex SafeToPrune => _tail.SafeToPrune;
+
+    /// <inheritdoc/>
+    public TermEnds? Terms => replica.History?.Ancestry.Terms;
 
     /// <inheritdoc/>
     public TimeSpan NextDeadline
@@ -77,17 +83,22 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             if (host.Bonds.Find(requester) is not { } bond || (!bond.IsExtended && !CanServeRust(snapshot, bond)))
                 continue;
             snapshot.IsForRust |= !bond.IsExtended;
-            Offer(requester, snapshot, roster, bond.IsExtended ? ancestry : null);
+            var past = _partings.Remove(requester, out var parting) ? replica.History?.PastBetween(host, parting, anchor.Index) : null;
+            Offer(requester, snapshot, roster, bond.IsExtended ? ancestry : null, past);
         }
     }
 
     /// <inheritdoc/>
-    public void BondUp(BondView bond) => replica.History?.OnBondUp(host, bond.Peer);
+    public bool TryPrepare(ReadOnlyMemory<byte> command) => replica.History?.TryPrepare(host, command) ?? true;
+
+    /// <inheritdoc/>
+    public void BondUp(BondView bond) => replica.History?.OnBondUp(host, bond);
 
     /// <inheritdoc/>
     public void BondDown(BondView bond)
     {
         _askedAt.Remove(bond.Peer);
+        _partings.Remove(bond.Peer);
         _asked.Forget(bond);
         replica.History?.OnBondDown(host, bond);
     }
@@ -103,7 +114,9 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
     private void Answer(BondView sender, SnapshotMessage.Request request)
     {
-        replica.History?.OnServing();
+        replica.History?.Reach.OnServing(sender);
+        if (request.Ancestry is not null && replica.History?.PartingWith(host, request.Ancestry, request.Lineage) is { } parting)
+            _partings[sender.Peer] = parting.Index;
         if (request.Last is { } last && last.Index >= host.Log.Available.Start)
         {
             if (host.IsSameEntry(last, sender, request.Lineage))
@@ -141,9 +154,10 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         Offer(requester.Peer, Retain(anchor, replica.Core.Freeze(anchor.Index.Value).Items), host.CommittedRosterEntry);
     }
 
-    private void Offer(PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, RosterEntry Entry)? roster, Ancestry? ancestry = null)
+    private void Offer(
+        PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, RosterEntry Entry)? roster, Ancestry? ancestry = null, Past? past = null)
     {
-        host.Send(requester, SnapshotMessage.OfferFrame(snapshot.Anchor, snapshot.Count, RosterAt.Of(roster), ancestry));
+        host.Send(requester, SnapshotMessage.OfferFrame(snapshot.Anchor, snapshot.Count, RosterAt.Of(roster), ancestry, past));
         replica.Watch?.Offered();
     }
 

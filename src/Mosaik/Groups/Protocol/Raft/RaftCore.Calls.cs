@@ -50,6 +50,8 @@ internal sealed partial class RaftCore
             _turn.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Unauthorized);
         else if (_election is not null)
             _turn.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Candidate);
+        else if (!_provider.TryPrepare(commands[0]))
+            _turn.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
         else if (_leading is { } leading)
             leading.Take(token, null, null, commands, mode);
         else if (State != RaftState.Running)

@@ -33,6 +33,8 @@ internal sealed partial class RaftCore : ISyncHost
 
     bool ISyncHost.AgreesOnFounding(BondView sender, UniqueId? lineage) => _founding.AgreesWith(sender, lineage);
 
+    bool ISyncHost.HasAcknowledged(BondView bond, LogIndex index) => _leading?.Committee.HasAcknowledged(bond, index.Value) == true;
+
     bool ISyncHost.IsWellFormed(EntryBlock entries) => _log.IsWellFormed(entries);
 
     bool ISyncHost.TryTruncate(LogIndex from, PeerId leader) => TryTruncate(from.Value, leader);
@@ -45,6 +47,14 @@ internal sealed partial class RaftCore : ISyncHost
     {
         _leading?.Take(null, null, null, [command], SubmitMode.Feed);
         return _leading is not null;
+    }
+
+    void ISyncHost.Precede(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
+    {
+        if (_leading is { } leading)
+            leading.Take(null, null, null, commands, SubmitMode.Feed);
+        else if (_following is { } leader && _bonds.Find(leader.Member) is { } bond && RaftFrames.SizeOf(commands) <= _settings.MaxForwardBytes)
+            _turn.Send(bond, RaftFrames.ForwardCommand(commands, null, bond.IsExtended ? _term : null));
     }
 
     void ISyncHost.Repeat(BondView to, LogCursor cursor) => _leading?.Repeat(to, cursor);

@@ -94,8 +94,8 @@ internal sealed partial class RaftCore
             : new PresentElectorate(settings, _bonds, machine, random, _reunion);
         _timer = new ElectionTimer(settings, _turn, machine, _electorate, random);
         _headStart = new HeadStart(settings, _turn, _bonds, machine, _electorate);
-        _parts = new Parts(settings, _turn, _bonds, _log, _founding);
         _provider = _sync.CreateProvider(this);
+        _parts = new Parts(settings, _turn, _bonds, _log, _founding, _provider);
     }
 
     /// <summary>What this node does in the current term.</summary>

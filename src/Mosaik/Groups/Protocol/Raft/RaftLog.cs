@@ -185,9 +185,15 @@ internal sealed partial class RaftLog
         if (_founding.IsOther(lineage) && !from.Index.IsZero)
             return LogCursor.Zero;
 
-        // A log that does not go back so far cannot say better than the leader.
-        if (shared is { } theirs && (LogParting.LastShared(_store, theirs) ?? theirs) is var last && last.Index < from.Index)
-            return last;
+        // A log that does not go back so far cannot say better than the leader, but that none of it stays.
+        if (shared is { } theirs)
+        {
+            var before = _store.Available.Start.Previous;
+            var last = LogParting.LastShared(_store, theirs) ?? new LogCursor(theirs.Term, theirs.Index < before ? theirs.Index : before);
+            if (last.Index < from.Index)
+                return last;
+        }
+
         return anchor.Index < from.Index || (anchor.Index == from.Index && anchor.Term != from.Term) ? anchor : null;
     }
 

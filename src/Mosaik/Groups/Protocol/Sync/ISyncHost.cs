@@ -65,6 +65,9 @@ internal interface ISyncHost
     /// <summary>Whether own entries of term 1 are known to be the sender's.</summary>
     bool AgreesOnFounding(BondView sender, UniqueId? lineage);
 
+    /// <summary>Whether this node leads, and a member has told it that it has everything up to an index.</summary>
+    bool HasAcknowledged(BondView bond, LogIndex index);
+
     /// <summary>Whether entries have a form that this profile allows.</summary>
     bool IsWellFormed(EntryBlock entries);
 
@@ -84,6 +87,9 @@ internal interface ISyncHost
     /// Submits a command of the machine's own making, on the leader only and without an answer; false elsewhere.
     /// </summary>
     bool TryFeed(ReadOnlyMemory<byte> command);
+
+    /// <summary>Puts commands before the call that is being submitted, without an answer. They are lost if that is, or too large.</summary>
+    void Precede(ReadOnlySpan<ReadOnlyMemory<byte>> commands);
 
     /// <summary>
     /// On the leader: sends one member the entries behind a cursor once more. Where it has the one at the cursor, it has them

@@ -11,11 +11,17 @@ internal interface ISyncProvider
     /// <summary>When <see cref="Advance"/> is due.</summary>
     TimeSpan NextDeadline { get; }
 
+    /// <summary>Where the terms of what is committed end, also before the log; null = only the log knows.</summary>
+    TermEnds? Terms => null;
+
     /// <summary>A message of state sync.</summary>
     SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message);
 
     /// <summary>The committed index advanced.</summary>
     void Committed(LogCursor committed);
+
+    /// <summary>A call of this node that begins with a command is about to be submitted. False: it is not, for lack of a leader.</summary>
+    bool TryPrepare(ReadOnlyMemory<byte> command) => true;
 
     /// <summary>A bond was made.</summary>
     void BondUp(BondView bond);

@@ -26,6 +26,7 @@ internal sealed class StateCatchUp : ISyncCatchUp
 
     private readonly ISyncHost _host;
     private readonly IStateStore _store;
+    private readonly TermEnds _terms;
     private readonly BondView _leader;
     private readonly CatchUpBuffer _buffer;
     private readonly SortedSet<PeerId> _refused = [];
@@ -44,9 +45,9 @@ internal sealed class StateCatchUp : ISyncCatchUp
     // The last entry that the leader's log can share with the own one, if the leader has said that not all of it is there.
     private LogCursor? _shared;
 
-    public StateCatchUp(ISyncHost host, IStateStore store, BondView leader, in AppendEntries first)
+    public StateCatchUp(ISyncHost host, IStateStore store, TermEnds terms, BondView leader, in AppendEntries first)
     {
-        (_host, _store, _leader) = (host, store, leader);
+        (_host, _store, _terms, _leader) = (host, store, terms, leader);
         _buffer = new CatchUpBuffer(host.Settings.MaxBufferedBytes);
         _buffer.Add(first);
         _deadline = host.Now;
@@ -229,7 +230,12 @@ internal sealed class StateCatchUp : ISyncCatchUp
         var offer = _offer!; // the phase follows an offer
         _store.Load(pieces);
         _pieces.Clear();
-        _host.Install(_leader, offer.Anchor, offer.Lineage, offer.Roster, _shared);
+
+        // The leader's log may begin behind the parting, and where it does not its answer is only a bound.
+        var shared = (_terms.Last == _host.Committed ? offer.Terms?.LastShared(_terms) : null) ?? offer.Terms?.LastUpTo(_host.Committed.Term) ?? _shared;
+        _terms.ResetTo(offer.Terms ?? TermEnds.Since(offer.Anchor));
+        _host.Install(_leader, offer.Anchor, offer.Lineage, offer.Roster, shared);
+        _shared = null;
         Fetch(offer.Anchor.Index.Value + 1);
     }
 

@@ -51,6 +51,12 @@ internal abstract record StateMessage
             Kind.Unavailable => reader.TryReadUInt64(out var id) ? new Unavailable(id) : null,
             _ => null,
         };
+        if (value is Offer plain && TermEnds.FindIn(reader) is { IsEmpty: false } found)
+        {
+            var field = new PostcardReader(found);
+            value = TermEnds.Read(ref field) is { } terms && terms.Last == plain.Anchor ? plain with { Terms = terms } : null;
+        }
+
         if (value is null || !MessageTail.TryRead(ref reader, isExtended: true, out var tail))
             return null;
         return value switch
@@ -65,7 +71,8 @@ internal abstract record StateMessage
     public SharedFrame ToFrame()
     {
         var roster = this is Offer { Roster: { } entry } ? entry.Entry.Encode().ToArray() : null;
-        var frame = SharedFrame.Rent(checked(MaxSmall + (roster?.Length ?? 0) + (this is Piece { Bytes.Length: var length } ? length : 0)));
+        var rest = this is Piece { Bytes.Length: var length } ? length : this is Offer ? TermEnds.MaxLength : 0;
+        var frame = SharedFrame.Rent(checked(MaxSmall + (roster?.Length ?? 0) + rest));
         var writer = RaftFrames.Begin(frame, RaftMessageKind.StateSync);
         switch (this)
         {
@@ -93,6 +100,8 @@ internal abstract record StateMessage
                 }
 
                 new MessageTail(offer.Lineage, null).Write(ref writer);
+                if (offer.Terms is { } terms)
+                    WriteTerms(ref writer, terms);
                 break;
             case Next next:
                 WriteId(ref writer, Kind.Next, next.Id);
@@ -114,6 +123,14 @@ internal abstract record StateMessage
     {
         writer.WriteVariant((uint)kind);
         writer.WriteUInt64(id);
+    }
+
+    private static void WriteTerms(ref PostcardWriter writer, TermEnds terms)
+    {
+        var value = new PostcardWriter(new byte[TermEnds.MaxLength]);
+        terms.Write(ref value);
+        writer.WriteUInt64(TermEnds.TlvType);
+        writer.WriteBytes(value.Written);
     }
 
     private static bool TryReadCursor(scoped ref PostcardReader reader, out LogCursor cursor) =>
@@ -148,7 +165,11 @@ internal abstract record StateMessage
 
     /// <summary>It is that after this entry. In Majority with the roster it stands on.</summary>
     internal sealed record Offer(
-        ulong Id, LogCursor Anchor, (LogIndex Index, RosterEntry Entry)? Roster, UniqueId? Lineage) : StateMessage;
+        ulong Id, LogCursor Anchor, (LogIndex Index, RosterEntry Entry)? Roster, UniqueId? Lineage) : StateMessage
+    {
+        /// <summary>In Available: what the state has come from.</summary>
+        public TermEnds? Terms { get; init; }
+    }
 
     /// <summary>The next piece.</summary>
     internal sealed record Next(ulong Id) : StateMessage;

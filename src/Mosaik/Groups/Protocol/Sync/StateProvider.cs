@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// them.
 /// </summary>
 /// <remarks>At most one state per member is under way; one that nobody reads for a while is dropped.</remarks>
-internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedTail tail) : ISyncProvider
+internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedTail tail, TermEnds terms) : ISyncProvider
 {
     private static readonly TimeSpan LongestPause = TimeSpan.FromMinutes(2);
 
@@ -18,6 +18,9 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
 
     /// <inheritdoc/>
     public LogIndex SafeToPrune => tail.SafeToPrune;
+
+    /// <inheritdoc/>
+    public TermEnds? Terms => terms;
 
     /// <inheritdoc/>
     public TimeSpan NextDeadline
@@ -57,7 +60,12 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     }
 
     /// <inheritdoc/>
-    public void Committed(LogCursor committed) => tail.Advance(committed.Index);
+    public void Committed(LogCursor committed)
+    {
+        tail.Advance(committed.Index);
+        if (!host.Settings.IsMajority)
+            terms.Advance(host.Log, committed);
+    }
 
     /// <inheritdoc/>
     public void BondUp(BondView bond)
@@ -110,7 +118,10 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
 
         var state = store is IFetchingStore fetching ? fetching.Offer() : store.Save();
         _transfers.Add(sender.Peer, new Transfer(id, state) { Until = host.Now + LongestPause });
-        Send(sender, new StateMessage.Offer(id, host.Committed, host.CommittedRosterEntry, host.LineageToSend));
+        Send(sender, new StateMessage.Offer(id, host.Committed, host.CommittedRosterEntry, host.LineageToSend)
+        {
+            Terms = terms.Last == host.Committed ? terms : null,
+        });
     }
 
     private void Continue(BondView sender, ulong id)

@@ -9,6 +9,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// </summary>
 internal sealed class StateScheme(IStateStore store) : ISyncScheme
 {
+    private readonly TermEnds _terms = TermEnds.Since(LogCursor.Zero);
+
     /// <summary>Committed entries that are kept.</summary>
     public int TailEntries { get; init; } = 100_000;
 
@@ -22,10 +24,13 @@ internal sealed class StateScheme(IStateStore store) : ISyncScheme
     public IKeptState State => store;
 
     /// <inheritdoc/>
-    public ISyncProvider CreateProvider(ISyncHost host) =>
-        new StateProvider(host, store, new RetainedTail(host, TailEntries, TailBytes));
+    public ISyncProvider CreateProvider(ISyncHost host)
+    {
+        _terms.ResetTo(TermEnds.Since(LogCursor.Zero));
+        return new StateProvider(host, store, new RetainedTail(host, TailEntries, TailBytes), _terms);
+    }
 
     /// <inheritdoc/>
     public ISyncCatchUp CreateCatchUp(ISyncHost host, BondView leader, in AppendEntries first) =>
-        new StateCatchUp(host, store, leader, first);
+        new StateCatchUp(host, store, _terms, leader, first);
 }

@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// Left to the terms, the part that had to elect a leader would win, which is that of the flaky node. Both sides judge by the same two
 /// descriptions, so they agree; and once all bonds are old nothing is said, so no refusal lasts.
 /// </remarks>
-internal sealed class Parts(RaftSettings settings, Turn turn, BondTable bonds, RaftLog log, Founding founding)
+internal sealed class Parts(RaftSettings settings, Turn turn, BondTable bonds, RaftLog log, Founding founding, ISyncProvider provider)
 {
     /// <summary>How long a member is new. Longer than parts need to agree on a leader.</summary>
     private static readonly TimeSpan MeetingTime = TimeSpan.FromSeconds(10);
@@ -54,6 +54,9 @@ internal sealed class Parts(RaftSettings settings, Turn turn, BondTable bonds, R
 
     private List<LogCursor> TermEnds()
     {
+        // A split can be longer than the log that is kept.
+        if (provider.Terms is { } terms && terms.Last == log.Committed)
+            return [.. terms.All.TakeLast(PartInfo.MaxTerms).Reverse()];
         List<LogCursor> ends = [log.Committed];
         while (ends.Count < PartInfo.MaxTerms && ends[^1] is { Term.IsZero: false } last
             && LogParting.LastShared(log.Store, new LogCursor(new Term(last.Term.Value - 1), last.Index)) is { } before)
