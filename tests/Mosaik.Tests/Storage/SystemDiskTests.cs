@@ -43,6 +43,31 @@ public sealed class SystemDiskTests : IDisposable
     }
 
     [Fact]
+    public async Task A_rename_outlasts_a_program_that_looks_at_the_file()
+    {
+        var disk = new SystemDisk(_folder);
+        disk.CreateFile("new.tmp").Dispose();
+        Task renaming;
+        using (File.OpenHandle(Path.Combine(_folder, "new.tmp"), share: FileShare.Read))
+        {
+            renaming = Task.Run(() => disk.Rename("new.tmp", "new"));
+            await Task.WhenAny(renaming, Task.Delay(100)); // Windows refuses it meanwhile
+        }
+
+        await renaming;
+        Assert.Equal(["new"], disk.List());
+    }
+
+    [Fact]
+    public void A_path_may_be_long_and_have_any_letters()
+    {
+        var disk = new SystemDisk(Path.Combine(_folder, new string('a', 150), "Grüße 5 €", new string('b', 150)));
+        disk.CreateFile("new.tmp").Dispose();
+        disk.Rename("new.tmp", "new");
+        Assert.Equal(["new"], disk.List());
+    }
+
+    [Fact]
     public void A_folder_inside_is_made_and_is_no_file()
     {
         var disk = new SystemDisk(_folder);

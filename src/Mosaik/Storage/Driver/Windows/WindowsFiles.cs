@@ -8,9 +8,13 @@ internal sealed partial class WindowsFiles : FileCalls
 {
     // MOVEFILE_REPLACE_EXISTING and MOVEFILE_WRITE_THROUGH.
     private const int ReplaceAndWriteThrough = 0x1 | 0x8;
+    private const int AccessDenied = unchecked((int)0x80070005);
     private const int SharingViolation = unchecked((int)0x80070020);
     private const int HandleDiskFull = unchecked((int)0x80070027);
     private const int DiskFull = unchecked((int)0x80070070);
+
+    /// <summary>How long a rename waits for a program that has one of the files open, as virus scanners have with every new one.</summary>
+    private static readonly TimeSpan RenamePatience = TimeSpan.FromSeconds(5);
 
     public override void CreateFolder(string path) => Directory.CreateDirectory(path);
 
@@ -26,8 +30,17 @@ internal sealed partial class WindowsFiles : FileCalls
 
     public override void Rename(string from, string to)
     {
-        if (!MoveFile(from, to, ReplaceAndWriteThrough))
-            throw new IOException($"{Marshal.GetLastPInvokeErrorMessage()}: '{to}'", Marshal.GetHRForLastWin32Error());
+        var (source, target) = (OfAnyLength(from), OfAnyLength(to));
+        var (error, result) = (0, 0);
+        SpinWait.SpinUntil(IsSettled, RenamePatience);
+        if (error != 0)
+            throw new IOException($"{Marshal.GetPInvokeErrorMessage(error)}: '{to}'", result);
+
+        bool IsSettled()
+        {
+            (error, result) = MoveFile(source, target, ReplaceAndWriteThrough) ? (0, 0) : (Marshal.GetLastPInvokeError(), Marshal.GetHRForLastWin32Error());
+            return result is not (AccessDenied or SharingViolation);
+        }
     }
 
     public override SafeFileHandle? TryLock(string path)
@@ -43,6 +56,14 @@ internal sealed partial class WindowsFiles : FileCalls
     }
 
     public override bool IsFull(IOException error) => error.HResult is DiskFull or HandleDiskFull;
+
+    /// <summary>A full path in the form that may have more than 260 characters, as the base class library makes it for its own calls.</summary>
+    private static string OfAnyLength(string path) => path switch
+    {
+        ['\\', '\\', '?' or '.', '\\', ..] => path,
+        ['\\', '\\', .. var share] => @"\\?\UNC\" + share,
+        _ => @"\\?\" + path,
+    };
 
     [LibraryImport("kernel32", EntryPoint = "MoveFileExW", SetLastError = true, StringMarshalling = StringMarshalling.Utf16)]
     [return: MarshalAs(UnmanagedType.Bool)]
