@@ -8,6 +8,7 @@ namespace Mosaik.EndToEnd.Tests;
 /// <summary>What Windows tells the programs of a console.</summary>
 public enum ConsoleEvent
 {
+    ControlC = 0,
     ControlBreak = 1,
     WindowClosed = 2,
     Shutdown = 6,

@@ -12,10 +12,10 @@ internal sealed partial class GroupProcess : IAsyncDisposable
 
     private GroupProcess(string key, string[] arguments, string? data, Action<GroupProcess, string, string> onLine)
     {
-        var start = new ProcessStartInfo("dotnet") { RedirectStandardInput = true, RedirectStandardOutput = true };
+        var command = ToolProcess.CommandOf("Mosaik.EndToEnd.Member");
+        var start = new ProcessStartInfo(command[0], command[1..]) { RedirectStandardInput = true, RedirectStandardOutput = true };
         start.Environment["DOTNET_TieredPGO"] = "0"; // lives for seconds: most of its time is compiling
         start.Environment["MEMBER_DATA"] = data;
-        start.ArgumentList.Add(Programs.PathOf("Mosaik.EndToEnd.Member"));
         foreach (var argument in arguments)
             start.ArgumentList.Add(argument);
         _process = Process.Start(start) ?? throw new InvalidOperationException("cannot start a member");

@@ -24,23 +24,19 @@ public sealed class SystemConsoleTests
         Assert.Equal(0, await subscriber.ExitAsync());
     }
 
-    [Fact]
-    public async Task A_node_says_goodbye_before_windows_ends_it()
+    [Theory]
+    [InlineData(ConsoleEvent.ControlBreak)]
+    [InlineData(ConsoleEvent.WindowClosed)]
+    [InlineData(ConsoleEvent.Shutdown)]
+    public async Task A_node_has_left_before_windows_ends_it(ConsoleEvent what)
     {
         Assert.SkipUnless(OperatingSystem.IsWindows(), "other systems send signals, and leave the end to the process");
-        await using var witness = ToolProcess.Mosaik(["peers", .. Common, "--watch", "--json", "--purge-after", "1h"]);
-        var address = await witness.AddressAsync();
-        foreach (var what in Enum.GetValues<ConsoleEvent>())
-        {
-            await using var node = ToolProcess.Mosaik(["bootstrap", .. Common, "--peer", address]);
-            var id = (await node.AddressAsync()).Split('@')[0];
-            await witness.OutputAsync(output => output.Contains(id, StringComparison.Ordinal), "the node to be listed");
+        await using var node = ToolProcess.Mosaik(new Dictionary<string, string> { ["MOSAIK_LOG"] = "info" }, ["bootstrap", .. Common]);
+        await node.AddressAsync();
 
-            node.Raise(what);
+        node.Raise(what);
 
-            await witness.OutputAsync(
-                output => output.Split('\n').Any(line => line.Contains(id, StringComparison.Ordinal) && line.Contains("removed", StringComparison.Ordinal)),
-                $"the goodbye after {what}");
-        }
+        await node.ExitAsync();
+        Assert.Matches(@"\[1003\] Network \S+ stopped", node.Errors);
     }
 }

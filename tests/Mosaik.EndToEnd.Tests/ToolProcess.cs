@@ -40,10 +40,7 @@ internal sealed class ToolProcess : IAsyncDisposable
         string assembly, string[] arguments, IReadOnlyDictionary<string, string>? environment, string? reader = null, bool isRead = true)
     {
         var published = assembly == Tool ? Environment.GetEnvironmentVariable(PublishedTool) : null;
-        string[] command = published is not null
-            ? [published, .. arguments]
-            : OperatingSystem.IsWindows() ? [Path.ChangeExtension(Programs.PathOf(assembly), ".exe"), .. arguments]
-            : ["dotnet", Programs.PathOf(assembly), .. arguments];
+        string[] command = published is not null ? [published, .. arguments] : [.. CommandOf(assembly), .. arguments];
         if (reader is not null)
             command = ["sh", "-c", $"{{ \"$@\"; echo exit code $? >&2; }} | {reader}", "sh", .. command];
         var start = new ProcessStartInfo(command[0], command[1..])
@@ -60,6 +57,10 @@ internal sealed class ToolProcess : IAsyncDisposable
         _stdout = isRead ? ReadOutputAsync() : _process.StandardOutput.BaseStream.ReadAsync(new byte[1]).AsTask();
         _stderr = ReadErrorsAsync();
     }
+
+    /// <summary>What starts a program of this repository. The runtime under Wine has no <c>dotnet</c>.</summary>
+    public static string[] CommandOf(string assembly) =>
+        OperatingSystem.IsWindows() ? [Path.ChangeExtension(Programs.PathOf(assembly), ".exe")] : ["dotnet", Programs.PathOf(assembly)];
 
     /// <summary>Lines written to stdout so far.</summary>
     public long Lines => Interlocked.Read(ref _lines);
@@ -189,12 +190,12 @@ internal sealed class ToolProcess : IAsyncDisposable
 
     /// <summary>
     /// SIGINT, as Ctrl+C sends it; SIGTERM where this process, and hence its children, were started with SIGINT ignored,
-    /// as shells do with jobs in the background. Ctrl+Break on Windows.
+    /// as shells do with jobs in the background.
     /// </summary>
     public void Interrupt()
     {
         if (OperatingSystem.IsWindows())
-            Raise(ConsoleEvent.ControlBreak);
+            Raise(ConsoleEvent.ControlC);
         else if (SendSignal(_process.Id, IsInterruptIgnored() ? SignalTerminate : SignalInterrupt) != 0)
             throw new InvalidOperationException($"kill failed: {Marshal.GetLastPInvokeError()}");
     }
@@ -203,7 +204,7 @@ internal sealed class ToolProcess : IAsyncDisposable
     public void Raise(ConsoleEvent what)
     {
         using var handlers = ConsoleEvents.Raise(_process, what);
-        if (what == ConsoleEvent.ControlBreak)
+        if (what is ConsoleEvent.ControlC or ConsoleEvent.ControlBreak)
             return;
         Assert.True(handlers.WaitOne(Deadline), $"the process does not end after {what}");
         _process.Kill();
