@@ -164,6 +164,29 @@ public sealed class MultipathTests
     }
 
     [Fact]
+    public void A_new_path_whose_client_does_not_answer_is_sent_three_times_what_came_on_it()
+    {
+        var pair = new RelayedPair();
+        var (routers, opened, answered) = (pair.World.Filter!, 0, 0);   // the pair has set it
+        pair.World.Filter = datagram =>
+        {
+            if (datagram.To.Equals(pair.ClientNode.Address) && opened > 0)
+            {
+                answered += datagram.Bytes.Length == PathSet.SmallestUsefulDatagram ? 0 : datagram.Bytes.Length;    // but for probes
+                return false;
+            }
+            var isDirect = datagram.To.Equals(pair.ServerNode.Address);
+            if (isDirect && opened > 0)
+                return false;
+            opened += isDirect && datagram.Bytes.Length == PathState.MinDatagramSize ? datagram.Bytes.Length : 0;
+            return routers(datagram);
+        };
+        pair.World.RunFor(60);
+        Assert.InRange(answered, 2 * opened, PathState.AmplificationFactor * opened);
+        pair.Transfer(pair.Server, 10_000);
+    }
+
+    [Fact]
     public void A_move_to_nobody_ends_and_changes_nothing()
     {
         var pair = new RelayedPair().Direct();
