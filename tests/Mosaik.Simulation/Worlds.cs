@@ -21,6 +21,7 @@ internal static class Worlds
 
     private static readonly IWorld[] Variants =
     [
+        new QuicWorldKind(hasRelay: true),
         new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true), new CollectionsWorldKind(CollectionsVariant.Founding),
         new CollectionsWorldKind(CollectionsVariant.Plain),
         new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks), new CalmWorldKind(),
