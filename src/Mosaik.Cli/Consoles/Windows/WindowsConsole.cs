@@ -41,7 +41,7 @@ internal sealed partial class WindowsConsole : SystemConsole
     public override void Restore()
     {
         if (_foundMode is { } mode)
-            SetConsoleMode(GetStdHandle(StandardOutput), mode); // fails if the window has gone
+            _ = SetConsoleMode(GetStdHandle(StandardOutput), mode); // fails if the window has gone
     }
 
     public override bool TryUseEscapes()
