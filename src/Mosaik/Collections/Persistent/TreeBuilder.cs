@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Mosaik.Collections.Persistent;
 
 /// <summary>
@@ -21,6 +23,7 @@ internal sealed class TreeBuilder<T>
     public int Count { get; private set; }
 
     /// <summary>Puts an item behind all others.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Add(ulong rank, T item)
     {
         if (_leaf.Length == TreeNode.Capacity)

@@ -48,6 +48,7 @@ internal sealed partial class TreeEditor<T>
     /// <param name="probe">What is looked for.</param>
     /// <param name="path">Where it is, or would be: until the next change.</param>
     /// <param name="item">The item, if it is there.</param>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public bool TryFind<TProbe>(scoped in TProbe probe, out TreePath path, out T? item)
         where TProbe : struct, ITreeProbe<T>, allows ref struct
     {
@@ -73,6 +74,7 @@ internal sealed partial class TreeEditor<T>
     }
 
     /// <summary>Puts an item behind all others.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Add(ulong rank, T item)
     {
         if (_end is { Length: < TreeNode.Capacity } end)
@@ -99,6 +101,7 @@ internal sealed partial class TreeEditor<T>
     }
 
     /// <summary>Puts an item where a path leads.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Insert(in TreePath path, ulong rank, T item)
     {
         var root = Own();
@@ -138,6 +141,7 @@ internal sealed partial class TreeEditor<T>
     }
 
     /// <summary>The leaf that a path leads to, for one item more.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private static TreeNode OwnLeaf(TreeNode node, in TreePath path)
     {
         for (var level = 0; node is InnerNode inner; level++)
@@ -173,6 +177,7 @@ internal sealed partial class TreeEditor<T>
         return root.Length == 0 ? TreeNode.Empty : root;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private static void Replace(TreeNode node, in TreePath path, int level, ulong rank, T item)
     {
         var at = path[level];
@@ -188,6 +193,7 @@ internal sealed partial class TreeEditor<T>
     }
 
     /// <summary>Inserts below a node of this editor; what did not fit is in a new node to its right.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private TreeNode? Insert(TreeNode node, in TreePath path, int level, ulong rank, T item, bool isFirst, bool isLast)
     {
         var at = path[level];
@@ -199,6 +205,7 @@ internal sealed partial class TreeEditor<T>
         return right is null ? null : Fill(inner, at + 1, right.Ranks[0], right, isFirst: false, isLast);
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private TreeNode? Fill(TreeNode node, int at, ulong rank, object slot, bool isFirst, bool isLast)
     {
         if (node.Length < TreeNode.Capacity)

@@ -12,6 +12,7 @@ internal static class TreeSearch<T>
     /// <param name="path">Receives the way, the slot in the leaf included.</param>
     /// <param name="at">The slot in the leaf.</param>
     /// <param name="isFound">Whether it is there.</param>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static TreeNode Find<TProbe>(
         TreeNode node, scoped in TProbe probe, scoped ref TreePath path, out int at, out bool isFound)
         where TProbe : struct, ITreeProbe<T>, allows ref struct

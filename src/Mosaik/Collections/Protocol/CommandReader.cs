@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -54,10 +56,13 @@ internal ref struct CommandReader
     public void Miss() => HasMissed = true;
 
     /// <summary>A value with its length in front.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public ReadOnlySpan<byte> Value(ValueForm form)
     {
         if (!IsGood || !_reader.TryReadBytes(out var value))
             return default;
+        if (form.IsCanonical(value))
+            return value;
         if (!form.TryCanonicalize(value, out var canonical))
         {
             Fail();
@@ -92,10 +97,11 @@ internal ref struct CommandReader
     /// <param name="parts">How many parts it has.</param>
     /// <param name="first">A part.</param>
     /// <param name="second">A part.</param>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public readonly StoredItem Item(int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default)
     {
         var length = SizeOf(first) + (parts > 1 ? SizeOf(second) : 0);
-        if (length <= SmallItem.MaxLength && IsInOnePiece(start, length))
+        if (length <= (IsAllOfCommand(start) ? SmallItem.MaxLength : SmallItem.MaxCopiedLength) && IsInOnePiece(start, length))
             return SmallItem.Of(_bytes.Slice(start, length));
         var (bytes, from) = Keep(start, parts, first, second);
         return length <= SmallItem.MaxLength ? SmallItem.Of(bytes.AsSpan(from)) : new ArrayItem(bytes, from);
@@ -110,16 +116,13 @@ internal ref struct CommandReader
     /// <param name="first">A part.</param>
     /// <param name="second">A part.</param>
     /// <param name="third">A part.</param>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public readonly (byte[] Bytes, int Start) Keep(
         int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default, ReadOnlySpan<byte> third = default)
     {
         var length = SizeOf(first) + (parts > 1 ? SizeOf(second) : 0) + (parts > 2 ? SizeOf(third) : 0);
         if (IsInOnePiece(start, length))
-        {
-            return start <= MostWaste && _command is not null && Position == _command.Length
-                ? (_command, start)
-                : (_bytes.Slice(start, length).ToArray(), 0);
-        }
+            return IsAllOfCommand(start) ? (_command, start) : (_bytes.Slice(start, length).ToArray(), 0);
 
         var copy = new byte[length];
         var writer = new PostcardWriter(copy); // has room for everything, so it stays in the array
@@ -130,6 +133,9 @@ internal ref struct CommandReader
             writer.WriteBytes(third);
         return (copy, 0);
     }
+
+    [MemberNotNullWhen(true, nameof(_command))]
+    private readonly bool IsAllOfCommand(int start) => start <= MostWaste && _command is not null && Position == _command.Length;
 
     private readonly bool IsInOnePiece(int start, int length) => !_isRewritten && Position - start == length;
 

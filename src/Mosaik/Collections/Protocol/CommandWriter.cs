@@ -39,6 +39,7 @@ internal ref struct CommandWriter : IDisposable
     /// <param name="variant">Which it is.</param>
     /// <param name="items">What the caller gave.</param>
     /// <param name="writeItem">Writes one of them.</param>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static byte[] EncodeMany<T>(uint variant, IReadOnlyList<T> items, FieldWriter<T> writeItem) =>
         Encode(variant, (items, writeItem), static (ref writer, list) =>
         {
@@ -52,6 +53,7 @@ internal ref struct CommandWriter : IDisposable
 
     /// <summary>A value.</summary>
     [SkipLocalsInit]
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Value<T>(T value)
     {
         var scratch = new PostcardWriter(stackalloc byte[StackBuffer]);

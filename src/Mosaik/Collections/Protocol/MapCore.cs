@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>A map: one value for each key, the last written one.</summary>
@@ -29,6 +31,7 @@ internal sealed class MapCore(ValueForm keys, ValueForm values) : KeyedCore(keys
     public override uint SnapshotVariant => (uint)Command.TakeSnapshot;
 
     /// <inheritdoc/>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {
         var start = reader.Position;
@@ -73,6 +76,7 @@ internal sealed class MapCore(ValueForm keys, ValueForm values) : KeyedCore(keys
         }
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private void Set(ref CommandReader command)
     {
         var start = command.Position;
@@ -82,6 +86,7 @@ internal sealed class MapCore(ValueForm keys, ValueForm values) : KeyedCore(keys
             Set(new KeyProbe(key), command.Item(start, 2, key, value));
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private void Set(scoped in KeyProbe probe, StoredItem item)
     {
         if (Items.TryFind(in probe, out var path, out _))

@@ -1,11 +1,44 @@
+using System.Runtime.CompilerServices;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>How the keys, values or priorities of a collection become bytes, seen without their type.</summary>
-internal abstract class ValueForm
+/// <param name="bits">Of a whole number; <see cref="ByteArray"/>; 0 = any other type.</param>
+internal abstract class ValueForm(int bits)
 {
+    /// <summary>In place of the bits of a number: a length, and so many bytes.</summary>
+    protected const int ByteArray = -1;
+
+    private const int LongestVarint = 10;
+    private const byte More = 0x80;
+
+    /// <summary>
+    /// Whether bytes are those of a number or of a byte array as they have to be; false = <see cref="TryCanonicalize"/> has to tell. It is
+    /// not generic, so that a process that has just started runs it optimized.
+    /// </summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public bool IsCanonical(ReadOnlySpan<byte> bytes)
+    {
+        if (bits == 0)
+            return false;
+        var (length, number, part) = (0, 0UL, More);
+        while (part >= More)
+        {
+            if (length == bytes.Length)
+                return false;
+            part = bytes[length];
+            if (length == LongestVarint - 1 && part > 1)
+                return false; // more than 64 bits
+            number |= (ulong)(part & (More - 1)) << (7 * length++);
+        }
+
+        if (part == 0 && length > 1)
+            return false; // not the shortest form
+        return bits == ByteArray ? number == (ulong)(bytes.Length - length) : length == bytes.Length && (bits == 64 || number >> bits == 0);
+    }
+
     /// <summary>
     /// Received bytes as every member keeps them: numbers in their shortest form, nothing behind the value. Members
     /// compare and order encodings, so one value must have one.
@@ -21,7 +54,7 @@ internal abstract class ValueForm
 
 /// <summary>The same with its type.</summary>
 /// <typeparam name="T">The type of the values.</typeparam>
-internal sealed class ValueForm<T> : ValueForm
+internal sealed class ValueForm<T>() : ValueForm(BitsOf())
 {
     /// <summary>The form of a type.</summary>
     public static ValueForm<T> Instance { get; } = new();
@@ -74,4 +107,11 @@ internal sealed class ValueForm<T> : ValueForm
 
     /// <summary>The value of canonical bytes.</summary>
     public T Decode(ReadOnlySpan<byte> bytes) => Converter.Decode(bytes);
+
+    private static int BitsOf() =>
+        typeof(T) == typeof(ulong) || typeof(T) == typeof(long) ? 64
+        : typeof(T) == typeof(uint) || typeof(T) == typeof(int) ? 32
+        : typeof(T) == typeof(ushort) || typeof(T) == typeof(short) ? 16
+        : typeof(T) == typeof(byte[]) ? ByteArray
+        : 0;
 }

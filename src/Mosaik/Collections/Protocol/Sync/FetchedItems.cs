@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Mosaik.Collections.Persistent;
 
@@ -25,17 +26,18 @@ internal abstract class FetchedItems
 internal sealed class OrderedItems(bool isKeyed) : FetchedItems
 {
     private readonly TreeBuilder<StoredItem> _items = new();
-    private (ulong Rank, StoredItem Item)? _last;
+    private (ulong Rank, StoredItem? Item) _last;
 
     /// <inheritdoc/>
     public override int Count => _items.Count;
 
     /// <inheritdoc/>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public override bool TryAdd(ReadOnlySpan<(ulong Rank, StoredItem Item)> items)
     {
         foreach (var item in items)
         {
-            if (isKeyed && _last is { } last && Compare(last, item) >= 0)
+            if (isKeyed && item.Rank <= _last.Rank && _last.Item is { } last && Compare((_last.Rank, last), item) >= 0)
                 return false;
             _items.Add(item.Rank, item.Item);
             _last = item;

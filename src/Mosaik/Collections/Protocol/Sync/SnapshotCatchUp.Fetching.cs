@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Runtime.CompilerServices;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync.Fetching;
 using Mosaik.Primitives;
@@ -117,6 +118,7 @@ internal sealed partial class SnapshotCatchUp
         return _items.Count < _chosen.Count || TryInstall();
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private bool TryDecode(SnapshotMessage.Chunk chunk, (ulong Rank, StoredItem Item)[] items)
     {
         var reader = new CommandReader(chunk.Items.Span, isCheck: false);

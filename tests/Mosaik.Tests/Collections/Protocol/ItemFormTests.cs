@@ -1,0 +1,48 @@
+using Mosaik.Collections.Protocol;
+using Mosaik.Postcard;
+
+namespace Mosaik.Tests.Collections.Protocol;
+
+/// <summary>The short ways by which bytes become items.</summary>
+public sealed class ItemFormTests
+{
+    [Fact]
+    public void Bytes_are_taken_as_canonical_at_sight_only_if_they_are()
+    {
+        var random = new Random(1);
+        var bytes = new byte[12];
+        for (var i = 0; i < 100_000; i++)
+        {
+            random.NextBytes(bytes);
+            for (var at = 0; at < bytes.Length; at++)
+                bytes[at] = random.Next(4) switch { 0 => (byte)random.Next(4), 1 => 0x80, _ => bytes[at] };
+            var part = bytes.AsSpan(0, random.Next(bytes.Length + 1));
+            Check<ulong>(part);
+            Check<long>(part);
+            Check<uint>(part);
+            Check<int>(part);
+            Check<ushort>(part);
+            Check<short>(part);
+            Check<byte[]>(part);
+        }
+
+        static void Check<T>(ReadOnlySpan<byte> bytes) => Assert.Equal(
+            ValueForm<T>.Instance.Converter.TryDecode(bytes, out _, PostcardForm.Canonical).IsSuccess, ValueForm<T>.Instance.IsCanonical(bytes));
+    }
+
+    [Fact]
+    public void An_item_of_a_snapshot_has_its_bytes_in_itself_up_to_255()
+    {
+        var core = new MapCore(ValueForm<ulong>.Instance, ValueForm<byte[]>.Instance);
+        for (var size = 0; size < 300; size++)
+        {
+            var value = new byte[size];
+            new Random(size).NextBytes(value);
+            var bytes = MapCommands<ulong, byte[]>.SetOne(new(7, value))[1..];
+            var reader = new CommandReader(bytes, isCheck: false);
+            var item = core.ReadItem(ref reader, out _)!; // it is well formed
+            Assert.Equal(bytes, item.Bytes.ToArray());
+            Assert.Equal(bytes.Length > 255, item is ArrayItem);
+        }
+    }
+}
