@@ -24,13 +24,15 @@ public sealed partial class NodeProcess : INode
     /// birth: a runtime that is born on one core believes that the machine has no other and compiles its code ten times
     /// later, which the threads of the floors do not suffer either.
     /// </summary>
-    public static NodeProcess Launch(string role, int? core)
+    public static NodeProcess Launch(string role, int? core, params ReadOnlySpan<(string Name, string Value)> environment)
     {
         var info = new ProcessStartInfo(Environment.ProcessPath!) { RedirectStandardInput = true, RedirectStandardOutput = true };
         if (string.Equals(Path.GetFileNameWithoutExtension(Environment.ProcessPath), "dotnet", StringComparison.Ordinal))
             info.ArgumentList.Add(Environment.GetCommandLineArgs()[0]);
         info.ArgumentList.Add("node");
         info.ArgumentList.Add(role);
+        foreach (var (name, value) in environment)
+            info.Environment[name] = value;
         return new NodeProcess(
             Process.Start(info) ?? throw new InvalidOperationException($"Cannot start {info.FileName}."), core);
     }

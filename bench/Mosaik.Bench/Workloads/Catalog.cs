@@ -3,6 +3,7 @@ using Mosaik.Bench.Floors;
 using Mosaik.Bench.Peers;
 using Mosaik.Bench.Workloads.Collections;
 using Mosaik.Bench.Workloads.Disks;
+using Mosaik.Bench.Workloads.Fresh;
 using Mosaik.Bench.Workloads.Groups;
 using Mosaik.Bench.Workloads.Micro;
 using Mosaik.Bench.Workloads.Streams;
@@ -18,7 +19,10 @@ internal static class Catalog
     private const string Encrypted = "datapath-x10";
 
     public static IReadOnlyList<Workload> All { get; } =
-        [X1(), Q1(), Q2(), Q3(), Q4(), Q5(), .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All, .. DiskWorkloads.All];
+    [
+        X1(), Q1(), Q2(), Q3(), Q4(), Q5(), .. FreshWorkloads.All, .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
+        .. DiskWorkloads.All,
+    ];
 
     /// <summary>What <c>micro</c> runs, by the names it takes.</summary>
     public static IReadOnlyDictionary<string, Workload> Micro { get; } =
@@ -70,8 +74,9 @@ internal static class Catalog
             static () => new TwoNodeSide(
                 "sslstream", "ssl-sink", "ssl-source", measureAtServer: true, "MB/s", MegaByte, Start(concurrency: 1), GibiByte,
             CreateRole),
+            static () => new QuinnSide((int)(GibiByte >> 20)),
         ],
-        Targets = static (_, peer) => string.Equals(peer, Encrypted, StringComparison.Ordinal) ? new Target(0.40, 0.70) : null,
+        Targets = static (_, peer) => peer switch { Encrypted => new Target(0.40, 0.70), "quinn" => new Target(1.3, 1.5), _ => null },
         Floor = Encrypted,
     };
 
@@ -146,8 +151,9 @@ internal static class Catalog
         "quic-sources" => new QuicSources(),
         "ssl-sinks" => new SslSinks(),
         "ssl-sources" => new SslSources(),
-        _ => StreamWorkloads.CreateRole(name) ?? GroupWorkloads.CreateRole(name) ?? CollectionWorkloads.CreateRole(name) ?? PeerList.CreateRole(name)
-            ?? DiskWorkloads.CreateRole(name) ?? throw new ArgumentOutOfRangeException(nameof(name), name, "unknown role"),
+        _ => FreshWorkloads.CreateRole(name) ?? StreamWorkloads.CreateRole(name) ?? GroupWorkloads.CreateRole(name)
+            ?? CollectionWorkloads.CreateRole(name) ?? PeerList.CreateRole(name) ?? DiskWorkloads.CreateRole(name)
+            ?? throw new ArgumentOutOfRangeException(nameof(name), name, "unknown role"),
     };
 
     private static TwoNodeSide Requests(string name, string serverRole, string clientRole, string variant) => new(

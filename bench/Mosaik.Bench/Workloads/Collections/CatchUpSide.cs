@@ -19,11 +19,16 @@ internal sealed class CatchUpSide(string name, int entries, int sources, bool ha
 
     public bool IsEncrypted => true;
 
+    /// <summary>Whether the late node has fetched the map twice before, and has compiled what that takes.</summary>
+    public bool IsWarm { get; init; }
+
     public async ValueTask StartAsync(RunPlan plan) => _nodes = await CollectionNodes.StartAsync(sources, entries, hasLate: true);
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
         var (leader, late) = (_nodes!.Leader, _nodes.Last); // they were started
+        for (var i = 0; IsWarm && i < 2; i++)
+            await late.MeasureAsync(CollectionMember.Extend(1));
         var before = hasWrites ? await leader.MeasureAsync(CollectionMember.Write(2, WritesPerSecond)) : NodeMeasured.Nothing;
         var catchUp = late.MeasureAsync(CollectionMember.Extend(1));
         var meanwhile = new List<NodeMeasured>();

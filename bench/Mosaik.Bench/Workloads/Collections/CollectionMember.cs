@@ -55,6 +55,15 @@ internal sealed class CollectionMember(bool isLate) : INodeRole
 
     public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
     {
+        if (isLate && _map is not null)
+        {
+            // It comes late once more.
+            await _map.DisposeAsync();
+            _map = null;
+            await CompilerRest.WaitAsync(TimeSpan.FromSeconds(1));
+            GC.Collect();
+        }
+
         var meter = new ResourceMeter();
         var start = Stopwatch.GetTimestamp();
         if (isLate)

@@ -57,7 +57,7 @@ internal static class CollectionWorkloads
         "C3", "a node more gets a map of 100-byte values from those that have it", "rate",
         [
             "writes,sources=3,entries=1000000", "idle,sources=1,entries=1000000", "idle,sources=2,entries=1000000",
-            "idle,sources=1,entries=100000", "idle,sources=1,entries=10000",
+            "warm,sources=1,entries=1000000", "idle,sources=1,entries=100000", "idle,sources=1,entries=10000",
         ], 2, [Placement.Free])
     {
         QuickVariants = ["writes,sources=3,entries=1000000"],
@@ -94,6 +94,9 @@ internal static class CollectionWorkloads
     {
         var parts = variant.Split(',', '=');
         return new CatchUpSide(
-            name, Split(variant).Number, int.Parse(parts[2], CultureInfo.InvariantCulture), hasWrites: parts[0] == "writes");
+            name, Split(variant).Number, int.Parse(parts[2], CultureInfo.InvariantCulture), hasWrites: parts[0] == "writes")
+        {
+            IsWarm = parts[0] == "warm",
+        };
     }
 }

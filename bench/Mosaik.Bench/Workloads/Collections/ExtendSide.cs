@@ -18,6 +18,9 @@ internal sealed class ExtendSide(int members) : IWorkloadSide
     {
         var leader = _nodes!.Leader; // they were started
         await leader.MeasureAsync(CollectionMember.Extend(plan.WarmUp.TotalSeconds));
+
+        // The runtime puts optimizing off while all cores are busy with writes.
+        await leader.MeasureAsync(new NodeMeasure(1, 0, 0));
         var measured = await leader.MeasureAsync(CollectionMember.Extend(plan.Window.TotalSeconds));
         return new Sample(Nanoseconds * measured.Seconds / measured.Operations, "ns/op", false, measured.Operations, measured.Seconds)
         {

@@ -1,0 +1,67 @@
+using System.Diagnostics;
+using System.Net;
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Contracts.Consensus;
+using Mosaik.Collections;
+using Mosaik.Groups;
+using Mosaik.Primitives;
+
+namespace Mosaik.Bench.Workloads.Fresh;
+
+/// <summary>A node with default settings, which is told of all others. It is ready when its first use is over, and does nothing then.</summary>
+internal sealed class FreshNode : INodeRole
+{
+    private Network? _network;
+
+    /// <summary>Starts processes at once, and waits until all are ready.</summary>
+    /// <param name="nodes">The processes.</param>
+    /// <param name="use">"datum", "write" or "majority".</param>
+    /// <param name="maps">To how many maps each writes.</param>
+    public static Task StartAllAsync(IReadOnlyList<NodeProcess> nodes, string use, int maps)
+    {
+        var addresses = ClusterSide.FreeAddresses(nodes.Count);
+        return Task.WhenAll(nodes.Select((node, i) => node.StartAsync(new(addresses[i], string.Join(' ', addresses), maps, 0) { Variant = use })));
+    }
+
+    public async Task<NodeReady> StartAsync(NodeStart start)
+    {
+        var all = start.Key.Split(' ');
+
+        // Alone it is a program as it is first written: without a key and a port of its own.
+        _network = await Network.StartAsync("bench", all.Length == 1 ? new() { BindAddresses = [new(IPAddress.Loopback, 0)] } : new NetworkOptions
+        {
+            SecretKey = KeyOf(start.Address),
+            BindAddresses = [IPEndPoint.Parse(start.Address)],
+            Peers = [.. all.Select(static address => $"{KeyOf(address).PeerId}@{address}")],
+        });
+        if (start.Variant != "datum")
+        {
+            var options = new CollectionOptions { Safety = start.Variant == "majority" ? Safety.Majority(all.Length) : Safety.Available };
+            await Task.WhenAll(Enumerable.Range(0, start.Concurrency).Select(
+                i => _network.Collections.Map<string, int>($"map {i}", options).SetAsync(start.Address, i).AsTask()));
+        }
+        else if (start.Address == all[0])
+        {
+            var producer = _network.Streams.Produce<string>("words");
+            await producer.When.Subscribed();
+            await producer.WriteAsync("hello");
+        }
+        else
+        {
+            await _network.Streams.Consume<string>("words").ReadAsync();
+        }
+
+        return new NodeReady(start.Address, "");
+    }
+
+    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    {
+        var (meter, start) = (new ResourceMeter(), Stopwatch.GetTimestamp());
+        await Task.Delay(TimeSpan.FromSeconds(measure.WindowSeconds));
+        return new NodeMeasured(1, Stopwatch.GetElapsedTime(start).TotalSeconds, meter.Stop(), null);
+    }
+
+    public ValueTask DisposeAsync() => _network?.DisposeAsync() ?? ValueTask.CompletedTask;
+
+    private static SecretKey KeyOf(string address) => SecretKey.FromText($"bench {address}");
+}

@@ -1,0 +1,63 @@
+using System.Diagnostics;
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Workloads.Transport;
+using Mosaik.Quic;
+
+namespace Mosaik.Bench.Workloads.Fresh;
+
+/// <summary>Our side of Q6: the source of Q1, without a warm-up.</summary>
+internal sealed class FreshTransferSide : IWorkloadSide
+{
+    private readonly List<NodeProcess> _nodes = [];
+
+    public string Name => "mosaik";
+
+    public bool IsEncrypted => true;
+
+    public async ValueTask StartAsync(RunPlan plan)
+    {
+        var start = new NodeStart("", "", 1, 64 * 1024);
+        _nodes.Add(NodeProcess.Launch("quic-fresh-sink", core: null));
+        var ready = await _nodes[0].StartAsync(start);
+        _nodes.Add(NodeProcess.Launch("quic-source", core: null));
+        await _nodes[1].StartAsync(start with { Address = ready.Address, Key = ready.Key });
+    }
+
+    public async ValueTask<Sample> RunAsync(RunPlan plan)
+    {
+        var measured = await _nodes[0].MeasureAsync(new NodeMeasure(0, plan.Window.TotalSeconds, 0));
+        return new Sample(measured.Operations / measured.Seconds / 1e6, "MB/s", IsHigherBetter: true, measured.Operations, measured.Seconds);
+    }
+
+    public async ValueTask StopAsync()
+    {
+        await Task.WhenAll(_nodes.Select(static n => n.DisposeAsync().AsTask()));
+        _nodes.Clear();
+    }
+}
+
+/// <summary>Receives the first bytes of one stream, and tells how long they took from its beginning.</summary>
+internal sealed class FreshSink : QuicRole
+{
+    public const int Mebibytes = 300;
+
+    private Task<NodeMeasured> _read = Task.FromResult(NodeMeasured.Nothing);
+
+    protected override Task BeginAsync(NodeStart start)
+    {
+        Loops.Add(_read = ReadAsync());
+        return Task.CompletedTask;
+    }
+
+    protected override Task<NodeMeasured> MeasureWindowAsync(NodeMeasure measure) => _read;
+
+    private async Task<NodeMeasured> ReadAsync()
+    {
+        var connection = await Endpoint!.AcceptAsync(Stopping); // bound before it begins
+        var stream = await connection.AcceptStreamAsync(QuicStreamDirection.Unidirectional, Stopping);
+        var (buffer, bytes, start) = (new byte[256 * 1024], 0L, Stopwatch.GetTimestamp());
+        while (bytes < (long)Mebibytes << 20 && await stream.ReadAsync(buffer, Stopping) is > 0 and var read)
+            bytes += read;
+        return new NodeMeasured(bytes, Stopwatch.GetElapsedTime(start).TotalSeconds, new Resources(), null);
+    }
+}
