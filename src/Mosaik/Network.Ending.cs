@@ -46,6 +46,7 @@ public sealed partial class Network
         Local.Router.StopAccepting();
         if (isGraceful)
         {
+            Local.SaysGoodbye = true;
             Local.BeginLeaving();
             using var leaving = Until(FarewellShare, _abort.Token);
 

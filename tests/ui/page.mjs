@@ -8,7 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
 
 const [net, tool, executablePath, pageFile, feedFile, shots] = process.argv.slice(2);
-const Limit = 5, Patience = 90_000, Well = 'All is well.', Markup = '<img src=x onerror=alert(1)>';
+const Limit = 5, Patience = 60_000, Well = 'All is well.', Markup = '<img src=x onerror=alert(1)>';
 const hosts = { ops: '10.71.0.1', ams: '10.71.0.2', fra: '10.71.0.3' }, running = new Map(), ports = new Map();
 let passed = 0, failed = 0, first;
 
@@ -33,12 +33,13 @@ async function startVoter(name, host) {
 }
 const kill = (...names) => Promise.all(names.map(name => { const child = running.get(name); running.delete(name); child.kill('SIGKILL'); return once(child, 'exit'); }));
 const split = state => ['ams', 'fra'].forEach(host => execFileSync('ip', ['-n', `${net}-lan`, 'link', 'set', `to-${host}`, 'type', 'bridge_slave', 'isolated', state]));
-const run = (...words) => new Promise(done => execFile('dotnet', [tool, ...words, '-n', 'shop', '-p', first], (error, output) => done([error?.code ?? 0, output])));
+const run = (...words) => new Promise(done => execFile('dotnet', [tool, ...words, '-n', 'shop', '-p', first, '--wait', '60s'], (error, output) => done([error?.code ?? 0, output])));
 
 async function says(page, sentence, what, limit = Limit, began = Date.now()) {
   const came = await page.waitForFunction(text => document.getElementById('say').textContent === text, sentence, { timeout: Patience, polling: 100 }).then(() => true, () => false);
   const seconds = (Date.now() - began) / 1000;
   check(came && seconds <= limit, `${what}: "${await page.textContent('#say')}" after ${seconds.toFixed(1)} s`);
+  if (!came) throw new Error(`the page does not say "${sentence}"`);
 }
 
 // The cure is the right one, the terminal says the same, and nothing is wider than the window.

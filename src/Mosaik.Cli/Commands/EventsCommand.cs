@@ -37,7 +37,7 @@ internal static class EventsCommand
         var (wait, follows) = (node.Parsed.GetValue(Wait) ?? DefaultWait, node.Parsed.GetValue(Follow));
         var picture = follows ? await watcher.SettleAsync(wait, cancellation) : await WatchOptions.SettleAsync(node, watcher, wait, cancellation);
         var printed = LastOf(picture);
-        await PrintAsync(node, picture, 0, printed);
+        await PrintAsync(node, picture with { Visits = [] }, 0, printed);
         var learnt = new Queue<long>();
         while (follows)
         {
@@ -53,11 +53,11 @@ internal static class EventsCommand
         return ExitCode.Success;
     }
 
-    private static long LastOf(Picture picture) => picture.Events.Select(static item => item.Number).DefaultIfEmpty().Max();
+    private static long LastOf(Picture picture) => picture.Events.Concat(picture.Visits).Select(static item => item.Number).DefaultIfEmpty().Max();
 
     private static async Task PrintAsync(Node node, Picture picture, long after, long upTo)
     {
-        foreach (var item in picture.Events.Where(item => item.Number > after && item.Number <= upTo).Reverse())
+        foreach (var item in picture.Events.Concat(picture.Visits).Where(item => item.Number > after && item.Number <= upTo).OrderBy(static item => (item.At, item.Number)))
             await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(node.Json ? JsonOf(item) : VerdictText.Of(item, picture.At));
     }
 

@@ -7,6 +7,8 @@ internal sealed class Chronicle
     /// <summary>So many are kept.</summary>
     public const int Capacity = 200;
 
+    private const int MaxVisits = 32;
+
     /// <summary>A node that leaves within this time was a visitor, such as a command.</summary>
     private static readonly TimeSpan Visit = TimeSpan.FromSeconds(15);
 
@@ -20,6 +22,9 @@ internal sealed class Chronicle
     /// <summary>Whether an event is one of those that give way first.</summary>
     public static bool IsRoutine(Happening item) => item.Kind is HappeningKind.Joined or HappeningKind.Left or HappeningKind.NewLeader;
 
+    /// <summary>Whether an event says that a visitor has left.</summary>
+    public static bool IsEndOfVisit(Happening item) => item is { Kind: HappeningKind.Left, Number: 1 };
+
     /// <summary>Notes an event that has its time.</summary>
     public void Add(Happening item)
     {
@@ -27,8 +32,11 @@ internal sealed class Chronicle
         {
             if (item.Kind == HappeningKind.Left && LastOf(item, IsPresence) is { Kind: HappeningKind.Joined } joined && item.At - joined.At < Visit)
             {
+                // That it has gone stays for a while: a watcher that has missed its goodbye would take it for dead.
                 _kept.Remove(joined);
-                return;
+                if (_kept.Count(IsEndOfVisit) >= MaxVisits)
+                    _kept.RemoveAt(_kept.FindIndex(IsEndOfVisit));
+                item = item with { Number = 1 };
             }
 
             if (!IsNews(item))
@@ -52,6 +60,7 @@ internal sealed class Chronicle
 
     private bool IsNews(Happening item) => item.Kind switch
     {
+        HappeningKind.Left or HappeningKind.Forgotten => LastOf(item, IsPresence)?.Kind != HappeningKind.Left,
         HappeningKind.Silent => LastOf(item, IsPresence)?.Kind is null or HappeningKind.Joined or HappeningKind.Back,
         HappeningKind.Back => LastOf(item, IsPresence)?.Kind is HappeningKind.Silent or HappeningKind.Forgotten,
         HappeningKind.Relayed => LastOf(item, IsPath)?.Kind != HappeningKind.Relayed,

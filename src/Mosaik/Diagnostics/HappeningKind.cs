@@ -6,7 +6,7 @@ internal enum HappeningKind : byte
     /// <summary>The peer has started and was found.</summary>
     Joined = 1,
 
-    /// <summary>The peer said goodbye.</summary>
+    /// <summary>The peer said goodbye; the number is 1 if it had only just joined.</summary>
     Left = 2,
 
     /// <summary>The peer was not heard of for so long that it is no longer listed.</summary>

@@ -189,7 +189,7 @@ public sealed class NetworkGroups
         List<string> names = machineType == typeof(NoOp) ? [] : ["the machine"];
         if (first.Consensus != second.Consensus)
             names.Add(nameof(GroupOptions.Consensus));
-        if (first with { Consensus = second.Consensus, Tickets = second.Tickets } != second)
+        if (first with { Consensus = second.Consensus, Tickets = second.Tickets, Name = second.Name } != second)
             names.Add("other options");
         return names;
     }
@@ -298,6 +298,8 @@ public sealed class NetworkGroups
                 TailBytes = snapshots.RetainedBytes,
             }
             : (sync as ISyncSchemeSource)?.CreateScheme();
+        if ((options.Label is not null ? options.Collection?.Name : options.Name ?? machine.GetType().Name.Split('`')[0]) is { } name)
+            RecentNames.Note(id, name);
         var context = new GroupContext(Context, key, id, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
         {
             RequiresExtendedPeers = machine.RequiresExtendedPeers,

@@ -17,6 +17,9 @@ public sealed partial class LocalNode
     /// <summary>Called when a connection was opened for gossip, a stream or a group. On any thread. Quick, must not throw.</summary>
     internal Action<PeerId>? PartnerMet { get; set; }
 
+    /// <summary>Whether this node ends in good order. Set before <see cref="Termination"/> is cancelled.</summary>
+    internal bool SaysGoodbye { get; set; }
+
     /// <summary>Something has happened now.</summary>
     internal void Note(Happening item) => Chronicle.Add(item with { At = Now });
 

@@ -111,12 +111,39 @@ public sealed class DetailsTests
         chronicle.Add(new Happening(HappeningKind.Joined, Other));
         chronicle.Add(new Happening(HappeningKind.Left, Other) { At = Second }); // a visitor
         HappeningKind[] news = [HappeningKind.Silent, HappeningKind.Back, HappeningKind.Relayed, HappeningKind.Direct];
-        Assert.Equal(news, chronicle.After(0).Select(static item => item.Kind));
-        Assert.Equal([4UL], chronicle.After(3).Select(static item => item.Serial));
+        Assert.Equal([.. news, HappeningKind.Left], chronicle.After(0).Select(static item => item.Kind));
+        Assert.True(Chronicle.IsEndOfVisit(Assert.Single(chronicle.After(4))));
         for (var i = 0; i < 1000; i++)
             chronicle.Add(new Happening(HappeningKind.NewLeader, Peer));
         Assert.Equal(200, chronicle.After(0).Count);
         Assert.Equal(news, chronicle.After(0).Take(4).Select(static item => item.Kind));
+    }
+
+    [Fact]
+    public void Logs_and_exceptions_have_names_and_a_collection_with_a_secret_keeps_its_own_to_itself()
+    {
+        using var shop = new WatchedShop(2);
+        shop.World.Run(async () =>
+        {
+            using var log = new ListLogger();
+            var (one, two) = (await shop.StartAsync("north", configure: o => o with { LoggerFactory = log }), await shop.StartAsync("south"));
+            var key = GroupKey.FromSecret("ledger");
+            var ledger = one.Groups.Join(key, new GroupOptions { Name = "ledger" });
+            var early = await Assert.ThrowsAnyAsync<GroupOfflineException>(async () => await ledger.ExecuteAsync(default(Unit)));
+            Assert.Contains($"ledger ({ledger.Id:S})", early.Message, StringComparison.Ordinal);
+            two.Groups.Join(key, new GroupOptions { Name = "ledger" });
+            var salaries = one.Collections.Map<string, int>("salaries", new CollectionOptions { Secret = UniqueId.From("hush") });
+            await salaries.When.Online();
+            await ledger.When.Online();
+            var picture = await shop.WatchAsync();
+
+            Assert.Contains(log.Lines, line => line.Text.StartsWith($"Group ledger ({ledger.Id:S}): {picture.NameOf(ledger.Leader.GetValueOrDefault())} (", StringComparison.Ordinal));
+            Assert.Contains(log.Lines, line => line.Text.StartsWith($"Opened map salaries ({salaries.StoreId:S})", StringComparison.Ordinal));
+            Assert.Equal(["Map", "ledger"], picture.Groups.Select(static group => group.Name).Order(StringComparer.Ordinal));
+            Assert.Contains(picture.Events, static item => item.Text == "north leads Map");
+            Assert.DoesNotContain("salaries", new PageFeed([]).Next(picture) + string.Concat(picture.Events.Select(static item => item.What)), StringComparison.Ordinal);
+            Assert.Equal("south", (await one.Monitor.AskAsync(two.Local.Id)).Name);
+        });
     }
 
     [Theory]

@@ -142,6 +142,23 @@ public sealed class MonitorTests : IDisposable
         Assert.Equal(CloseCode.DifferentNetwork, ended.RemoteCode);
     });
 
+    [Theory]
+    [InlineData(true, 204), InlineData(false, 102)]
+    public void A_watcher_hears_whether_a_node_ends_in_good_order(bool isGraceful, ulong code) => _world.Run(async () =>
+    {
+        var nodes = await _world.StartAsync(2);
+        var ended = await Assert.ThrowsAsync<LinkException>(async () =>
+        {
+            await foreach (var _ in nodes[1].Monitor.WatchAsync(nodes[0].Local.Id, TimeSpan.FromSeconds(1)))
+            {
+                if (!isGraceful)
+                    nodes[0].Abort();
+                await nodes[0].DisposeAsync();
+            }
+        });
+        Assert.Equal(code, ended.RemoteCode?.Value);
+    });
+
     [Fact]
     public void Nobody_is_answered_more_than_ten_times_a_second() => _world.Run(async () =>
     {

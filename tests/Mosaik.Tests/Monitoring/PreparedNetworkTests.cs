@@ -86,6 +86,25 @@ public sealed class PreparedNetworkTests
     });
 
     [Fact]
+    public void A_node_whose_goodbye_discovery_has_missed_is_not_taken_for_dead() => Run(async shop =>
+    {
+        await shop.StartAsync("web-1");
+        await shop.WatchAsync();
+        var visitor = await shop.StartAsync("visitor");
+        await shop.DelayAsync(2);
+        var entry = visitor.Discovery.Me.Entry;
+        await visitor.DisposeAsync();
+        await shop.DelayAsync(1);
+        Assert.True(await shop["laptop"].Discovery.InsertAsync(entry));
+        for (var i = 0; i < 20; i++)
+            Assert.Equal(Well, (await shop.Watcher.NextAsync(default)).Verdict.Sentence);
+        Assert.NotNull(shop["laptop"].Discovery.Catalog.Get(entry.Id));
+        Assert.Equal(["web-1"], shop.Picture.Nodes.Select(static node => node.Name));
+        Assert.Empty(shop.Picture.Events);
+        Assert.Contains(shop.Picture.Visits, static item => item.Text == "visitor left");
+    });
+
+    [Fact]
     public void The_network_is_split() => Run(async shop =>
     {
         await shop.StartOrdersAsync();

@@ -28,6 +28,9 @@ internal sealed class FiguresHandler(NetworkId network, FiguresSource source, Li
         using var first = inbound.StartDeadline(termination);
         var link = await inbound.AcceptLinkAsync(first, termination).ConfigureAwait(false);
         await using var closing = link.ConfigureAwait(false);
+
+        // The goodbye of discovery may be missed, and the node would count as dead. Registered later, this runs before the link's own end.
+        await using var goodbye = termination.UnsafeRegister(_ => SayGoodbye(link), null).ConfigureAwait(false);
         link.Receiver.MaxPayload = 2 * UniqueId.Length; // one id, and a few bytes
         var question = await link.ReceiveAsync(first).ConfigureAwait(false);
         var pause = new Signal(context.Scheduler, context.TimeProvider);
@@ -44,6 +47,12 @@ internal sealed class FiguresHandler(NetworkId network, FiguresSource source, Li
             await pause.WaitAsync(Pace, termination).ConfigureAwait(false);
             question = await link.ReceiveAsync(deadline).ConfigureAwait(false);
         }
+    }
+
+    private void SayGoodbye(Link link)
+    {
+        if (source.SaysGoodbye)
+            link.Connection.Abort(CloseCode.GracefulShutdown, "");
     }
 
     private byte[] AnswerTo(Question question) => question.Depth switch

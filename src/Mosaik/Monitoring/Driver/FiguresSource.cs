@@ -22,6 +22,9 @@ internal sealed class FiguresSource(
     private readonly LocalNode _node = discovery.Driver.Node;
     private readonly Prober _prober = new(discovery, streams, acquaintances);
 
+    /// <inheritdoc cref="LocalNode.SaysGoodbye"/>
+    public bool SaysGoodbye => _node.SaysGoodbye;
+
     /// <summary>That the node is there, and what it is called.</summary>
     public NodeFigures ReadName() => new() { Peer = _node.Id, Name = _node.Name, Uptime = _node.Now, Version = Version };
 

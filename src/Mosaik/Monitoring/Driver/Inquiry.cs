@@ -136,6 +136,8 @@ internal sealed class Inquiry(LocalNode node, PeerId peer, InquiryPace pace, Fun
         }
         catch (MosaikException error) when (error is not NetworkClosedException)
         {
+            if ((error as LinkException)?.RemoteCode == CloseCode.GracefulShutdown)
+                node.Note(new Happening(HappeningKind.Left, peer));
             Explain(SilenceOf(error));
             return node.Now - Look().AskedAt > Hope ? LongPause : ShortPause;
         }

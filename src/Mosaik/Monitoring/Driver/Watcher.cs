@@ -19,7 +19,7 @@ internal sealed class Watcher : IAsyncDisposable
     private readonly LocalNode _node;
     private readonly FiguresSource _source;
     private readonly WatchSettings _settings;
-    private readonly Func<IPEndPoint, CancellationToken, Task<bool>>? _isClosed;
+    private readonly Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? _isClosed;
     private readonly WatchCore _core;
     private readonly Dictionary<PeerId, Asked> _asked = [];
     private readonly CancellationTokenSource _stop;
@@ -33,7 +33,8 @@ internal sealed class Watcher : IAsyncDisposable
     /// <param name="source">Its own figures.</param>
     /// <param name="settings">How.</param>
     /// <param name="isClosed">Says whether nobody has a port; null = that cannot be found out.</param>
-    public Watcher(NetworkDiscovery discovery, FiguresSource source, WatchSettings settings, Func<IPEndPoint, CancellationToken, Task<bool>>? isClosed)
+    public Watcher(
+        NetworkDiscovery discovery, FiguresSource source, WatchSettings settings, Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? isClosed)
     {
         (_discovery, _node, _source, _settings, _isClosed) = (discovery, discovery.Driver.Node, source, settings, isClosed);
         _core = new WatchCore(_node.NetworkId, _node.Id, _node.Name, settings.Names);
@@ -171,10 +172,12 @@ internal sealed class Watcher : IAsyncDisposable
         IPEndPoint[] ports = path is TransportAddress.Ip direct ? [direct.ToEndPoint()] : path is null ? [.. asked.Entry.Address.EndPoints] : [];
         _node.Own(async () =>
         {
-            var areClosed = await Task.WhenAll(ports.Select(port => _isClosed(port, _node.Termination))).ConfigureAwait(false);
-            if (areClosed.Length > 0 && !areClosed.Contains(false))
+            var areClosed = await Task.WhenAll(ports.Select(port => _isClosed(port, GoesOn, _node.Termination))).ConfigureAwait(false);
+            if (areClosed.Length > 0 && !areClosed.Contains(false) && GoesOn())
                 asked.Inquiry.Explain(Silence.PortClosed);
         });
+
+        bool GoesOn() => asked.Inquiry.Look().AskedAt == since && !_stop.IsCancellationRequested;
     }
 
     private Question QuestionTo(PeerId peer)

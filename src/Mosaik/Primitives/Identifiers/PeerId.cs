@@ -111,14 +111,14 @@ public readonly record struct PeerId : IComparable<PeerId>, ISpanFormattable, IU
     public bool TryFormat(
         Span<char> destination, out int charsWritten, ReadOnlySpan<char> format, IFormatProvider? provider) =>
         format is RecentNames.Format
-            ? destination.TryWrite(provider, $"{ToString(RecentNames.Format)}", out charsWritten)
+            ? destination.TryWrite(provider, $"{ToString(RecentNames.Format, provider)}", out charsWritten)
             : IdText.TryFormat(_bytes.AsSpan(), destination, out charsWritten, format);
 
     /// <inheritdoc/>
     public bool TryFormat(
         Span<byte> utf8Destination, out int bytesWritten, ReadOnlySpan<char> format, IFormatProvider? provider) =>
         format is RecentNames.Format
-            ? Encoding.UTF8.TryGetBytes(ToString(RecentNames.Format), utf8Destination, out bytesWritten)
+            ? Encoding.UTF8.TryGetBytes(ToString(RecentNames.Format, provider), utf8Destination, out bytesWritten)
             : IdText.TryFormat(_bytes.AsSpan(), utf8Destination, out bytesWritten, format);
 
     /// <inheritdoc cref="Parse(string, IFormatProvider)"/>

@@ -75,7 +75,7 @@ internal sealed partial class Judge
     private bool IsUp(PeerId node) => _nodes.GetValueOrDefault(node)?.State == NodeState.Up;
 
     /// <summary>A tag that all of these nodes have and none of those; null = there is none.</summary>
-    private string? TagOf(IReadOnlyList<PeerId> these, IEnumerable<PeerId> those) => _nodes[these[0]].Tags
+    private string? TagOf(List<PeerId> these, IEnumerable<PeerId> those) => _nodes[these[0]].Tags
         .Where(tag => these.All(node => _nodes[node].Tags.Contains(tag)) && !those.Any(node => _nodes[node].Tags.Contains(tag)))
         .Select(static tag => tag.Name).FirstOrDefault();
 }

@@ -65,7 +65,7 @@ internal sealed class PageFeed(IReadOnlyList<(string Key, double?[] Values)> his
         .Add("at", item.At).Add("level", Unless0((int)item.Level)).Add("text", item.Text).Add("why", item.Why);
 
     private static JsonTree TreeOf(NodeView node, Verdict verdict) => new JsonTree()
-        .Add("id", node.Id.ToString()).Add("name", node.Name).Add("trouble", Unless0((int)verdict.LevelOf(node.Id)))
+        .Add("id", node.Id.ToString(null, null)).Add("name", node.Name).Add("trouble", Unless0((int)verdict.LevelOf(node.Id)))
         .AddJson("tags", JsonTree.List(node.Tags.Select(static tag => JsonTree.Text(tag.Name))))
         .Add("state", PictureJson.NameOf(node.State)).Add("since", node.Silence?.Since).Add("why", node.Silence is { } silence ? Words.Reason(silence.Why) : null)
         .Add("address", node.Address).Add("path", PictureJson.NameOf(node.Path)).Add("via", node.Path?.ToString())
@@ -112,13 +112,13 @@ internal sealed class PageFeed(IReadOnlyList<(string Key, double?[] Values)> his
     {
         var (verdict, keys) = (picture.Verdict, picture.Nodes.ToDictionary(static node => node.Id, static node => Key(node.Number)));
         return new JsonTree()
-            .Add("at", picture.At).Add("network", picture.Network.Name ?? picture.Network.ToString("S")).Add("seenFrom", picture.SeenFrom).Add("here", here)
+            .Add("at", picture.At).Add("network", picture.Network.Name ?? picture.Network.ToString("S", null)).Add("seenFrom", picture.SeenFrom).Add("here", here)
             .Add("settled", picture.IsSettled ? 1 : 0).Add("sentence", verdict.Sentence).Add("quietSince", verdict.Level == Level.Well ? picture.QuietSince : null)
             .Add("problems", JsonTree.Of(verdict.Problems.Index(), static problem => Key(problem.Index), static problem => TreeOf(problem.Item)))
             .Add("nodes", JsonTree.Of(picture.Nodes, node => keys[node.Id], node => TreeOf(node, verdict)))
             .Add("paths", JsonTree.Of(picture.Paths.GroupBy(static path => path.From), from => keys[from.Key], from => TreeOf(from, keys)))
-            .Add("groups", JsonTree.Of(picture.Groups, static group => group.Id.ToString("S"), group => TreeOf(group, verdict, keys)))
-            .Add("streams", JsonTree.Of(picture.Streams, static stream => stream.Id.ToString("S"), stream => TreeOf(stream, verdict, keys)))
+            .Add("groups", JsonTree.Of(picture.Groups, static group => group.Id.ToString("S", null), group => TreeOf(group, verdict, keys)))
+            .Add("streams", JsonTree.Of(picture.Streams, static stream => stream.Id.ToString("S", null), stream => TreeOf(stream, verdict, keys)))
             .Add("events", JsonTree.Of(picture.Events, static item => Key(item.Number), TreeOf));
     }
 }

@@ -16,7 +16,7 @@ internal static class PictureJson
         using (var writer = new Utf8JsonWriter(buffer))
         {
             writer.WriteStartObject();
-            writer.WriteString("network", picture.Network.ToString());
+            writer.WriteString("network", picture.Network.ToString(null, null));
             writer.WriteString("level", NameOf(picture.Verdict.Level));
             writer.WriteString("sentence", picture.Verdict.Sentence);
             WriteAll(writer, "problems", picture.Verdict.Problems, Write);
@@ -84,7 +84,7 @@ internal static class PictureJson
 
     private static void Write(Utf8JsonWriter writer, NodeView node, Picture picture)
     {
-        writer.WriteString("id", node.Id.ToString());
+        writer.WriteString("id", node.Id.ToString(null, null));
         writer.WriteString("label", node.Name);
         writer.WriteString("state", NameOf(node.State));
         Write(writer, "silentSince", TextOf(node.Silence?.Since));
@@ -97,13 +97,13 @@ internal static class PictureJson
         Write(writer, "version", node.Version);
         Write(writer, "processorPercent", node.Processor);
         Write(writer, "memoryBytes", node.Memory);
-        Write(writer, "tags", node.Tags.OrderBy(static tag => tag.Id).Select(tag => picture.GivenNames.GetValueOrDefault(tag.Id) ?? tag.Id.ToString("S")));
+        Write(writer, "tags", node.Tags.OrderBy(static tag => tag.Id).Select(tag => picture.GivenNames.GetValueOrDefault(tag.Id) ?? tag.Id.ToString("S", null)));
         Write(writer, "tagLabels", node.Tags.OrderBy(static tag => tag.Id).Select(static tag => tag.Name));
     }
 
     private static void Write(Utf8JsonWriter writer, StreamView stream, Picture picture)
     {
-        writer.WriteString("id", stream.Id.ToString());
+        writer.WriteString("id", stream.Id.ToString(null, null));
         writer.WriteString("label", stream.Name);
         writer.WriteString("name", picture.GivenNames.GetValueOrDefault(stream.Id) ?? stream.Type);
         writer.WriteNumber("producers", stream.Producers.Count);
@@ -114,7 +114,7 @@ internal static class PictureJson
         writer.WriteNumber("missed", stream.Missed);
         WriteAll(writer, "readers", stream.Consumers, static (writer, consumer) =>
         {
-            writer.WriteString("node", consumer.Node.ToString());
+            writer.WriteString("node", consumer.Node.ToString(null, null));
             Write(writer, "takenPerSecond", consumer.Taken);
             writer.WriteNumber("behind", consumer.Behind);
             writer.WriteNumber("missed", consumer.Missed);
@@ -123,12 +123,12 @@ internal static class PictureJson
 
     private static void Write(Utf8JsonWriter writer, GroupView group, Picture picture)
     {
-        writer.WriteString("id", group.Id.ToString());
+        writer.WriteString("id", group.Id.ToString(null, null));
         writer.WriteString("label", group.Name);
         writer.WriteString("name", NameOf(group, picture));
         if (group.Items is { } items)
             writer.WriteNumber("items", items);
-        Write(writer, "leader", group.Leader?.ToString());
+        Write(writer, "leader", group.Leader?.ToString(null, null));
         if (group.Committed is { } committed)
             writer.WriteNumber("committed", committed);
         Write(writer, "cannotWrite", group.MissingVoters);
@@ -146,7 +146,7 @@ internal static class PictureJson
 
     private static void Write(Utf8JsonWriter writer, MemberView member)
     {
-        writer.WriteString("node", member.Node.ToString());
+        writer.WriteString("node", member.Node.ToString(null, null));
         writer.WriteString("role", member.Role);
         if (member.Figures is { } figures)
             writer.WriteNumber("committed", figures.Committed.Value);

@@ -39,7 +39,8 @@ internal sealed class EventBook(PeerId self)
 
     public bool Mentions(PeerId peer) => _entries.Exists(entry => entry.What.Peer == peer || entry.What.Other == peer || entry.Witnesses.Contains(peer));
 
-    public TimeSpan? LastSilenceOf(PeerId peer) => _entries.FindLast(entry => entry.What.Kind == HappeningKind.Silent && entry.What.Peer == peer)?.At;
+    /// <summary>When somebody has last told something of a node.</summary>
+    public TimeSpan? LastOf(HappeningKind kind, PeerId peer) => _entries.FindLast(entry => entry.What.Kind == kind && entry.What.Peer == peer)?.At;
 
     /// <summary>In words, with the names of a picture; the newest first. A watcher that is no part of it is not spoken of.</summary>
     public List<EventView> Read(Picture picture, DateTimeOffset epoch)
@@ -47,7 +48,11 @@ internal sealed class EventBook(PeerId self)
         var isShown = picture.Nodes.Any(node => node.Id == self);
         var all = _entries.Where(entry => isShown || entry.What.Peer != self).Reverse()
             .Select(entry => new EventView(entry.Number, epoch + entry.At, entry.What, [.. entry.Witnesses])).ToList();
-        return all.ConvertAll(new EventWords(picture, all, self).Tell);
+        var (words, ends) = (new EventWords(picture, all, self), all.Where(static item => Chronicle.IsEndOfVisit(item.What)).ToLookup(static item => item.What.Peer));
+        return all.ConvertAll(item => words.Tell(item) with
+        {
+            IsOfVisit = item.What.Kind <= HappeningKind.Back && ends[item.What.Peer].Any(end => (end.At - item.At).Duration() < SilentTogether),
+        });
     }
 
     private static bool IsRoutine(Entry entry) => Chronicle.IsRoutine(entry.What);

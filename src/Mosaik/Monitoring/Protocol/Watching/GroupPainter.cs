@@ -32,7 +32,7 @@ internal sealed class GroupPainter
             .GroupBy(static part => part.id, static part => part.node).OrderBy(static group => group.Key)
             .Select(group => ViewOf(group.Key, [.. group], scene)).ToList();
         var distinct = Painter.Distinct(views.Select(static view => view.Name));
-        return views.ConvertAll(view => view with { Name = distinct(view.Name, view.Id.ToString("S")) });
+        return views.ConvertAll(view => view with { Name = distinct(view.Name, view.Id.ToString("S", null)) });
     }
 
     /// <summary>Over the last seconds; where nothing was written in them, over all time.</summary>

@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Primitives;
 
@@ -41,17 +42,22 @@ internal sealed class Painter(DateTimeOffset epoch, TimeSpan now, IReadOnlyDicti
         _ => NodeState.Unknown,
     };
 
-    /// <summary>The nodes with all that is said of them, without dead ones whose place another process has taken.</summary>
+    /// <summary>Whether somebody has heard the goodbye of a node, and the watcher nothing of it since.</summary>
+    public bool HasLeft(Seen node, EventBook events) => events.LastOf(HappeningKind.Left, node.Id) + Margin is { } at
+        && (node.Sighting.Reach?.HeardAt is { } heardAt ? at > heardAt : ClockAt(at) > node.Entry.UpdatedAt);
+
+    /// <summary>The nodes with all that is said of them, without those that have left, and dead ones whose place another process has taken.</summary>
     /// <param name="listed">With their number, and the state of <see cref="StateOf"/>.</param>
     /// <param name="names">What nodes are called.</param>
-    /// <param name="lastSilenceOf">When somebody has noticed last that a node fell silent.</param>
-    public List<Seen> Nodes(List<Seen> listed, IReadOnlyDictionary<PeerId, string> names, Func<PeerId, TimeSpan?> lastSilenceOf)
+    /// <param name="events">What others have noticed.</param>
+    public List<Seen> Nodes(List<Seen> listed, IReadOnlyDictionary<PeerId, string> names, EventBook events)
     {
         var heardByOthers = Told(listed).Where(static told => told.Contact.State is ContactState.Direct or ContactState.Relayed)
             .ToLookup(static told => told.Contact.Peer, static told => told.At);
         var nodes = listed.ConvertAll(node => node.View.State == NodeState.Silent && heardByOthers[node.Id].Any(at => at > node.Sighting.Reach?.AskedAt + Margin)
             ? node with { View = node.View with { State = NodeState.Unseen } }
             : node);
+        nodes.RemoveAll(node => node.View.State == NodeState.Silent && HasLeft(node, events));
         var successors = nodes.FindAll(static node => node.View.State is NodeState.Up or NodeState.Mute);
         foreach (var dead in nodes.FindAll(static node => node.View.State == NodeState.Silent))
         {
@@ -65,12 +71,12 @@ internal sealed class Painter(DateTimeOffset epoch, TimeSpan now, IReadOnlyDicti
         var distinct = Distinct(nodes.Select(node => names.GetValueOrDefault(node.Id, "")));
         return nodes.ConvertAll(node => node with
         {
-            View = Complete(node, lastSilenceOf) with
+            View = Complete(node, events) with
             {
-                Name = distinct(names.GetValueOrDefault(node.Id, ""), node.Id.ToString("S")),
+                Name = distinct(names.GetValueOrDefault(node.Id, ""), node.Id.ToString("S", null)),
                 Tags =
                 [
-                    .. node.Entry.Tags.Select(tag => (Id: tag, Name: NameOf(tag, tags[tag]) is { Length: > 0 } name ? name : tag.ToString("S")))
+                    .. node.Entry.Tags.Select(tag => (Id: tag, Name: NameOf(tag, tags[tag]) is { Length: > 0 } name ? name : tag.ToString("S", null)))
                         .OrderBy(static tag => tag.Name, StringComparer.Ordinal),
                 ],
             },
@@ -122,7 +128,7 @@ internal sealed class Painter(DateTimeOffset epoch, TimeSpan now, IReadOnlyDicti
             : old.Tags.Count + old.Groups.Count + old.Streams.Count > 0 || entry.Address.EndPoints.Intersect(old.Address.EndPoints).Any();
     }
 
-    private NodeView Complete(Seen node, Func<PeerId, TimeSpan?> lastSilenceOf)
+    private NodeView Complete(Seen node, EventBook events)
     {
         var ((entry, reach, path, rtt), current) = (node.Sighting, node.Current?.Figures);
         var view = node.View with
@@ -146,7 +152,7 @@ internal sealed class Painter(DateTimeOffset epoch, TimeSpan now, IReadOnlyDicti
         // Of one that was silent before the watcher came others may know since when. If not, its entry is its last sign of life.
         var since = ClockAt(reach.AskedAt ?? now);
         if (reach.HeardAt is null && entry.UpdatedAt < since)
-            since = lastSilenceOf(node.Id) is { } noticed && ClockAt(noticed) is var at && at > entry.UpdatedAt && at < since ? at : entry.UpdatedAt;
+            since = events.LastOf(HappeningKind.Silent, node.Id) is { } noticed && ClockAt(noticed) is var at && at > entry.UpdatedAt && at < since ? at : entry.UpdatedAt;
         return view with { Silence = (since, why) };
     }
 }

@@ -23,8 +23,11 @@ internal sealed record Picture(NetworkId Network, DateTimeOffset At)
     /// <summary>The newest first.</summary>
     public IReadOnlyList<EventView> Events { get; init; } = [];
 
+    /// <summary>Those of visitors, which are worth a word only while they happen.</summary>
+    public IReadOnlyList<EventView> Visits { get; init; } = [];
+
     /// <summary>What a node is called, also one that has gone; the beginning of its id where nobody knows.</summary>
-    public Func<PeerId, string> NameOf { get; init; } = static id => id.ToString("S");
+    public Func<PeerId, string> NameOf { get; init; } = static id => id.ToString("S", null);
 
     /// <summary>The texts that the watcher was given, by the ids that they make.</summary>
     public IReadOnlyDictionary<UniqueId, string> GivenNames { get; init; } = new Dictionary<UniqueId, string>();
@@ -224,6 +227,9 @@ internal sealed record MemberView(PeerId Node, string Role)
 internal sealed record EventView(long Number, DateTimeOffset At, Happening What, IReadOnlyList<PeerId> Witnesses)
 {
     public Level Level { get; init; }
+
+    /// <summary>Whether it is the coming or going of a node that stayed for seconds, such as a command.</summary>
+    public bool IsOfVisit { get; init; }
 
     /// <summary>What has happened, without a full stop.</summary>
     public string Text { get; init; } = "";

@@ -13,7 +13,7 @@ internal static class StreamPainter
             .GroupBy(static part => part.id, static part => part.node).OrderBy(static stream => stream.Key)
             .Select(stream => ViewOf(stream.Key, [.. stream], painter)).ToList();
         var distinct = Painter.Distinct(views.Select(static view => view.Name));
-        return views.ConvertAll(view => view with { Name = distinct(view.Name, view.Id.ToString("S")) });
+        return views.ConvertAll(view => view with { Name = distinct(view.Name, view.Id.ToString("S", null)) });
     }
 
     private static StreamView ViewOf(StreamId id, List<Seen> nodes, Painter painter)

@@ -65,7 +65,7 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
             _epoch = clock - now;
         var painter = new Painter(_epoch, now, _given);
         List(sightings, painter, now);
-        var nodes = painter.Nodes([.. _listed.Values.OrderBy(static node => node.Id)], _names, _events.LastSilenceOf);
+        var nodes = painter.Nodes([.. _listed.Values.OrderBy(static node => node.Id)], _names, _events);
         var names = new Dictionary<PeerId, string>(_names);
         foreach (var node in nodes)
             names[node.Id] = node.View.Name;
@@ -77,11 +77,12 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
             Paths = paths,
             Streams = StreamPainter.Paint(nodes, painter),
             Groups = _groups.Paint(nodes, paths, painter),
-            NameOf = id => names.GetValueOrDefault(id) ?? id.ToString("S"),
+            NameOf = id => names.GetValueOrDefault(id) ?? id.ToString("S", null),
             GivenNames = _given,
             IsSettled = nodes.Count > 0 && now - _lastAdded >= Quiet && nodes.TrueForAll(IsSettled),
         };
-        picture = picture with { Events = _events.Read(picture, _epoch) };
+        var events = _events.Read(picture, _epoch);
+        picture = picture with { Events = events.FindAll(static item => !item.IsOfVisit), Visits = events.FindAll(static item => item.IsOfVisit) };
         picture = picture with { Verdict = Judge.Of(picture).After(_last?.Verdict) };
         var lastTrouble = picture.Events.FirstOrDefault(static item => item.Level > Level.Well)?.At;
         var quietSince = picture.Verdict.Level > Level.Well ? picture.At : _last?.QuietSince;
@@ -118,7 +119,8 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
         foreach (var gone in _listed.Values.Where(node => !isCutOff && !present.Contains(node.Id)).OrderBy(static node => node.Id).ToList())
         {
             _listed.Remove(gone.Id);
-            _events.Add(self, new Happening(gone.View.State == NodeState.Silent ? HappeningKind.Forgotten : HappeningKind.Left, gone.Id), now);
+            if (!painter.HasLeft(gone, _events))
+                _events.Add(self, new Happening(gone.View.State == NodeState.Silent ? HappeningKind.Forgotten : HappeningKind.Left, gone.Id), now);
         }
 
         foreach (var id in _samples.Keys.Where(id => id != self && !_listed.ContainsKey(id)).ToList())
