@@ -40,6 +40,9 @@ internal sealed class PathSet(
     /// <summary>Whether a client looks for its server at an address of its choice.</summary>
     public bool IsMoving => _trial is { IsChosen: true };
 
+    /// <summary>That address; null if it does not.</summary>
+    public PathAddress? MoveTo => _trial is { IsChosen: true } trial ? trial.Address : null;
+
     /// <summary>Whether PATH_CHALLENGE or PATH_RESPONSE waits to be written for the path in use.</summary>
     public bool HasPendingFrames => Current.HasChallenge || _responsePending is not null;
 

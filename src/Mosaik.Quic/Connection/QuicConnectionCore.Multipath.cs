@@ -46,6 +46,10 @@ internal sealed partial class QuicConnectionCore
         _multipath.SetOwnAddresses(now, _owner.OwnAddresses);
         _levels.HasSeveralPaths = true;
         _carrier.QuietSince = now;
+        // A move that was asked for during the handshake opens a path like any other, and leaves the first one at the relay.
+        if (_paths.MoveTo is { } to)
+            _multipath.BeginMove(now, to);
+        _paths.GiveUpMove();
     }
 
     private NumberedPath NewPath(PathSlot slot, PathAddress address)
