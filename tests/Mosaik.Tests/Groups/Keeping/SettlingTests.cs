@@ -34,6 +34,28 @@ public sealed class SettlingTests : IDisposable
         await _world.HasAsync(["kept"], groups);
     });
 
+    [Theory, InlineData(3), InlineData(5)]
+    public void After_a_power_cut_of_all_the_next_commit_takes_one_election(int voters) => _world.Run(async () =>
+    {
+        var options = new GroupOptions { Safety = Safety.Majority(voters) };
+        var election = options.Consensus.ElectionTimeout + options.Consensus.ElectionTimeoutJitter;
+        var hosts = await _world.StartAsync(voters);
+        var groups = await _world.JoinAsync(hosts, options);
+        await _world.CompleteAsync(groups);
+        for (var round = 0; round < 5; round++)
+        {
+            await groups[0].ExecuteAsync("before");
+            await _world.CutAsync(hosts);
+            foreach (var host in hosts)
+                await _world.StartAsync(host);
+            var started = _world.World.Time.GetTimestamp();
+            groups = await _world.JoinAsync(hosts, options);
+            await groups[0].When.Online();
+            await groups[0].ExecuteAsync("after");
+            Assert.InRange(_world.World.Time.GetElapsedTime(started), TimeSpan.Zero, election + TimeSpan.FromSeconds(0.2)); // and some flushes
+        }
+    });
+
     [Fact]
     public void A_new_group_whose_members_are_online_survives_its_leader() => _world.Run(async () =>
     {
