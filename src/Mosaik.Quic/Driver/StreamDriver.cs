@@ -48,7 +48,7 @@ internal sealed class StreamDriver
 
     public QuicStream Stream { get; }
 
-    /// <summary>See <see cref="QuicStream.AcknowledgedBytes"/>.</summary>
+    /// <summary>See <see cref="QuicStream.AcknowledgedBytes"/>. Read outside the turn: a number that only grows may be a moment old.</summary>
     public long AcknowledgedBytes => (long)(_sendingHalf?.AcknowledgedEnd ?? 0);
 
     /// <summary>Its place among the streams of the connection, oldest first.</summary>

@@ -23,10 +23,9 @@ internal sealed class SendBuffer(BlockPool pool)
     private readonly ByteQueue _bytes = new(pool);
     private readonly RangeSet _acknowledged = new();
     private readonly RangeSet _lost = new();
-    private ulong _acknowledgedEnd;
 
-    /// <summary>The offset before which all bytes are acknowledged. Any thread may ask.</summary>
-    public ulong AcknowledgedEnd => Volatile.Read(ref _acknowledgedEnd);
+    /// <summary>The offset before which all bytes are acknowledged.</summary>
+    public ulong AcknowledgedEnd { get; private set; }
 
     /// <summary>The offset behind the last byte written.</summary>
     public ulong WrittenEnd => _bytes.End;
@@ -104,7 +103,7 @@ internal sealed class SendBuffer(BlockPool pool)
         }
         var released = (int)(end - _bytes.Start);
         _bytes.DropTo(end);
-        Volatile.Write(ref _acknowledgedEnd, end);
+        AcknowledgedEnd = end;
         return released;
     }
 

@@ -82,14 +82,14 @@ internal sealed class TurnPolicy
     /// <param name="hasWork">Whether there is anything to send.</param>
     public Departure AfterWrite(TimeSpan now, int length, int expected, bool hasWork)
     {
-        _inARow = now.Ticks > Volatile.Read(ref _lastLeft) + Lull.Ticks ? 0 : Math.Min(_inARow + 1, MostInARow);
+        _inARow = now.Ticks > _lastLeft + Lull.Ticks ? 0 : Math.Min(_inARow + 1, MostInARow);
         var isPrompt = length <= PromptBytes && now > _lastWrite + Lull && _inARow < MostInARow && !IsGathering(now, expected);
         _lastWrite = now;
         return !hasWork ? Departure.Leave : isPrompt ? Departure.Send : Departure.AskForTurn;
     }
 
-    /// <summary>A writer has done what <see cref="AfterWrite"/> said. He is outside by then: for any thread.</summary>
-    public void OnWriterLeft(TimeSpan now) => Volatile.Write(ref _lastLeft, now.Ticks);
+    /// <summary>A writer has done what <see cref="AfterWrite"/> said. It is outside the turn by then: an old value costs one early packet.</summary>
+    public void OnWriterLeft(TimeSpan now) => _lastLeft = now.Ticks;
 
     /// <summary>
     /// After a read, which may have made credit for the peer: that can wait for a turn which was coming before.

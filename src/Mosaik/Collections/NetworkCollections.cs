@@ -84,6 +84,7 @@ public sealed partial class NetworkCollections
             MayFound = options.MayFound,
             ReunionTimeout = options.ReunionTimeout,
             Label = $"{kind.Name} {store} of {string.Join(", ", names)}",
+            Collection = (store.Name, IsTold: options.Secret is null),
         };
         group.Validate();
         var id = GroupIdentity.IdOf(key, group.Consensus, signature, sync, group.Tickets, group.Safety);
@@ -93,7 +94,7 @@ public sealed partial class NetworkCollections
             {
                 instance = new CollectionInstance(store, options, types)
                 {
-                    Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name),
+                    Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
                 };
                 instance.Merger = new Merger(instance, _context, _logger);
                 instance.Count(wish, 1);

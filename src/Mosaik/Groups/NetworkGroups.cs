@@ -298,7 +298,7 @@ public sealed class NetworkGroups
                 TailBytes = snapshots.RetainedBytes,
             }
             : (sync as ISyncSchemeSource)?.CreateScheme();
-        if ((options.Label is not null ? options.Collection?.Name : options.Name ?? machine.GetType().Name.Split('`')[0]) is { } name)
+        if ((options.Collection is { } collection ? collection.Name : options.Name ?? machine.GetType().Name.Split('`')[0]) is { } name)
             RecentNames.Note(id, name);
         var context = new GroupContext(Context, key, id, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
         {

@@ -22,7 +22,7 @@ internal sealed partial class DisksWorld
 
     public void Run()
     {
-        Tick([]);
+        Tick();
         Found();
         for (var i = 0; i < Plan.Faults; i++)
         {

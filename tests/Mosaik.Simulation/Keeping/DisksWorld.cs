@@ -14,6 +14,7 @@ internal sealed partial class DisksWorld
     private static readonly GroupFile About = new("disks", "any", "none");
 
     private readonly RandomSource _script;
+    private readonly HashSet<(Process, Process)> _bonded = [];
     private readonly RandomSource _times;
     private readonly Place[] _places;
     private readonly DisksOracle _oracle = new();
@@ -155,22 +156,22 @@ internal sealed partial class DisksWorld
     }
 
     /// <summary>Bonds come and go with the sides, and clients call: again and again.</summary>
-    private void Tick(HashSet<(Process, Process)> bonded)
+    private void Tick()
     {
         foreach (var one in Running.ToArray())
         {
             foreach (var other in Running.Where(o => o.Place.Index > one.Place.Index).ToArray())
             {
-                if (one.Place.Side != other.Place.Side && bonded.Remove((one, other)))
+                if (one.Place.Side != other.Place.Side && _bonded.Contains((one, other)))
                     Unbond(one, other);
-                else if (one.Place.Side == other.Place.Side && _script.NextBelow(2) == 0 && bonded.Add((one, other)))
+                else if (one.Place.Side == other.Place.Side && _script.NextBelow(2) == 0 && _bonded.Add((one, other)))
                     Bond(one, other);
             }
         }
 
         for (var calls = _hasClients ? _script.NextBelow(3) : 0; calls > 0; calls--)
             Call();
-        Later(250, () => Tick(bonded));
+        Later(250, Tick);
     }
 
     private void Bond(Process one, Process other)
@@ -191,6 +192,7 @@ internal sealed partial class DisksWorld
 
     private void Unbond(Process one, Process other)
     {
+        _bonded.Remove(one.Place.Index < other.Place.Index ? (one, other) : (other, one));
         foreach (var (near, far) in new[] { (one, other), (other, one) })
         {
             var newest = _bonds;

@@ -1,4 +1,3 @@
-using Mosaik.Collections;
 using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Monitoring;
@@ -8,7 +7,6 @@ using Mosaik.Monitoring.Protocol.Showing;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Networking;
 using Mosaik.Primitives;
-using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Monitoring;
 

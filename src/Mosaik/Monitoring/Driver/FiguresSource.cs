@@ -90,7 +90,7 @@ internal sealed class FiguresSource(
         var (attendance, account) = (group.Status.Current.Core.Attendance, group.Account);
         var (writes, time) = account.Writes;
         return new GroupDetails(
-            account.Name ?? collections.ToldNameOf(figures.Id) ?? "", attendance.Needed, attendance.Present, attendance.Forgetful, account.LeaderAge, writes, time, group.LogBytes);
+            account.Name ?? "", attendance.Needed, attendance.Present, attendance.Forgetful, account.LeaderAge, writes, time, group.LogBytes);
     }
 
     private GroupFigures? Describe(GroupId id)
