@@ -1,3 +1,4 @@
+using Mosaik.Collections;
 using Mosaik.Diagnostics;
 using Mosaik.Groups;
 using Mosaik.Monitoring;
@@ -7,6 +8,7 @@ using Mosaik.Monitoring.Protocol.Showing;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Monitoring;
 

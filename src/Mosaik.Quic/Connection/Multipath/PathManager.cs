@@ -295,8 +295,9 @@ internal sealed class PathManager(
         {
             if (slot.Path is not { CanSend: true } path)
                 continue;
+            var preference = (slot.IsBackupOfPeer ? 0 : 4) + (IsRelayed(path) ? 0 : 2);
             var rank = (slot.IsAbandonedByPeer ? 0 : 32) + (path.IsHealthy ? 16 : 0) + (path.IsProved ? 8 : 0)
-                + (slot.IsBackupOfPeer ? 0 : 4) + (IsRelayed(path) ? 0 : 2) + (path == carrier ? 1 : 0);
+                + preference + (path == carrier ? 1 : 0);
             if (rank > bestRank)
                 (best, bestRank) = (slot, rank);
         }
