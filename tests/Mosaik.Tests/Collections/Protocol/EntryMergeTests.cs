@@ -45,6 +45,26 @@ public sealed class EntryMergeTests
         Assert.Equal(isAddedAgain ? 1 : 0, _state.FreezeItems().Count);
     }
 
+    [Fact]
+    public void A_removal_that_another_member_merges_stays_though_this_one_took_the_key_for_contested()
+    {
+        // Its base is too late: it has the first write of its part, and the others still have the value of before.
+        const string Type = "Cell<string>";
+        var clear = RegisterCommands<string>.Empty(default);
+        byte[][] commands = [RegisterCommands<string>.Put("base"), clear, RegisterCommands<string>.Put("later"), clear];
+        _state = CollectionVectors.CoreOf(Type);
+        _state.Apply(RegisterCommands<string>.Put("before"));
+        _merge = new EntryMerge(CollectionVectors.CoreOf(Type), Member, new MergeScope(new(), new(), IsClaimed: false, IsCrossed: false));
+        var replay = new Replay(CollectionVectors.CoreOf(Type), 1, 1, _state.FreezeItems(), new KeyVersions(new()));
+        _ = replay.Run([new Stretch(CollectionState.Empty, [.. commands.Select(static c => new LogEntry(new Term(7), c))])], null)
+            .Concat(_merge.Compare(replay, CollectionState.Empty, _state.FreezeItems(), null)).Sum();
+        Assert.Single(_merge.Report.Contested);
+
+        Commit([MergeMarker.Sign(clear)]);
+        Finish();
+        Assert.Equal(0, _state.FreezeItems().Count);
+    }
+
     /// <summary>The history that ends has one command; the other one nothing.</summary>
     private void Begin(string type, byte[] command)
     {

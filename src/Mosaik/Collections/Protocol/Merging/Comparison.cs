@@ -108,6 +108,8 @@ internal sealed class Comparison(CollectionCore rules, Replay replay, MergeScope
             return;
         }
 
+        // A member that knows an earlier base may write the own value after all. That is no outdated one, even if the key has had it before.
+        replay.Superseded.Remove(Replay.HashOf(rules, key, own));
         _decided.Add(name);
         report.Contested.Add(new TreeChange<StoredItem>(own, now));
     }

@@ -16,6 +16,7 @@ internal sealed class ElementMerge(CollectionCore rules, PeerId self, MergeScope
     private readonly Dictionary<UInt128, int> _arrived = [];
     private int _first;
     private int _length;
+    private bool _isTakenOver;
 
     /// <inheritdoc/>
     public override bool HasWork => _missing.Count > 0;
@@ -65,8 +66,18 @@ internal sealed class ElementMerge(CollectionCore rules, PeerId self, MergeScope
     }
 
     /// <inheritdoc/>
+    protected override void OnTakeover() => _isTakenOver = true;
+
+    /// <inheritdoc/>
     protected override List<byte[]> NextPortion()
     {
+        // One round through the log first: it brings what the last writer has sent, or a takeover that was made at the same time.
+        if (_isTakenOver)
+        {
+            _isTakenOver = false;
+            return [Announce([])];
+        }
+
         while (_first < _elements.Count && TryTake(_arrived, _elements[_first]))
             _first++;
         var (portion, bytes) = (new List<StoredItem>(), 0L);

@@ -106,7 +106,33 @@ internal abstract class Merge(CollectionCore rules, PeerId self, MergeScope scop
         {
             (_isTaken, _writer, _hasProgress) = (true, marker.Member, true);
             IsShared = !IsOwnTurn && (scope.Lost.IsEmpty || marker.Entries.IsEmpty || marker.Entries.Overlaps(scope.Lost));
+            if (marker.Kind == MergeMarkerKind.Takeover)
+                OnTakeover();
         }
+    }
+
+    /// <summary>Learns whose turn it is. Else it would write after a claim that the others pass over, and so would one of them.</summary>
+    /// <param name="past">The last entries of the history that goes on.</param>
+    /// <param name="core">A core to read them with.</param>
+    public IEnumerable<int> FindWriter(Past past, CollectionCore core)
+    {
+        MergeMarker? turn = null;
+        foreach (var entry in past.Entries)
+        {
+            var command = entry.Bytes.ToArray();
+            var marker = core.Apply(command) is { } request ? MergeMarker.Of(request, command) : null;
+            turn = marker?.Kind switch
+            {
+                MergeMarkerKind.Claim => turn ?? marker,
+                MergeMarkerKind.Takeover => marker,
+                MergeMarkerKind.Done when marker.Member == turn?.Member => null,
+                _ => turn,
+            };
+            yield return 1 + (command.Length / Replay.BytesPerStep);
+        }
+
+        if (turn is not null && turn.Member != self)
+            OnMarker(turn with { Kind = MergeMarkerKind.Claim }, new());
     }
 
     /// <summary>What to execute next, as one call; nothing = ask again in a while.</summary>
@@ -147,6 +173,12 @@ internal abstract class Merge(CollectionCore rules, PeerId self, MergeScope scop
 
     /// <summary>The next commands; none when all is written.</summary>
     protected abstract List<byte[]> NextPortion();
+
+    /// <summary>A member has taken the turn from another one, whose commands may still be on their way.</summary>
+    protected virtual void OnTakeover()
+    {
+        // Commands that compare do no harm when they come twice.
+    }
 
     /// <summary>A marker has announced versions.</summary>
     protected virtual void OnVersions(IReadOnlyList<KeyVersion> versions)

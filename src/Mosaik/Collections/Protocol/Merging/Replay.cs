@@ -13,7 +13,8 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <param name="own">Takes the versions of the keys that the history which ends has changed.</param>
 internal sealed class Replay(CollectionCore rules, ulong shared, ulong merged, Tree<StoredItem> theirs, KeyVersions own)
 {
-    private const int BytesPerStep = 64;
+    /// <summary>How much of a command counts as one step of work.</summary>
+    public const int BytesPerStep = 64;
 
     private CollectionState? _atParting = shared == 0 ? CollectionState.Empty : null;
     private CollectionState? _base = merged == 0 ? CollectionState.Empty : null;
