@@ -39,6 +39,19 @@ internal sealed class SplitsLedger(NodeWorld world)
             world.Fail("own-writes", $"the only writer of {key} reads {Text(value)}; it was told that it has {Text(account.Last)}");
     }
 
+    /// <summary>A key that was removed in the end may have again what it was given between two times.</summary>
+    public void MayComeBack(TimeSpan from, TimeSpan to)
+    {
+        foreach (var account in _accounts.Values.Where(static a => a.Last is null))
+        {
+            foreach (var (before, given) in account.Earlier.Zip(account.Earlier.Skip(1)))
+            {
+                if (before.Until > from && before.Until < to)
+                    account.Elsewhere.Add(given.Value);
+            }
+        }
+    }
+
     /// <summary>Whether the last state is what was written.</summary>
     /// <param name="items">The state.</param>
     /// <param name="safeUntil">For a writer, the time after which its writes may be lost.</param>

@@ -39,6 +39,9 @@ internal sealed class SplitsWorld : NodeWorld
     private readonly SortedSet<int> _losers = [];
     private readonly SortedSet<int> _noticed = [];
     private bool _hasFetchedFromPlain;
+    private bool _hasPlainFetched;
+    private bool _hasLedPlainInVain;
+    private bool _wasLedByPlain;
     private bool _isOver;
     private int _held = -1;
     private int _writing;
@@ -65,8 +68,12 @@ internal sealed class SplitsWorld : NodeWorld
         if (id != Fetched)
             return;
         _fetched[index].Set();
-        if (Now > FirstSplit && !_plan.Plain.Contains(index))
-            _hasFetchedFromPlain |= _plan.Plain.Any(i => _nodes[i] is { } plain && plain.Local.Id == StatusOf(index).Leader);
+        if (Now <= FirstSplit || _plan.Plain.Count == 0)
+            return;
+        if (_plan.Plain.Contains(index))
+            _hasPlainFetched |= !IsLedByPlain(index);
+        else if (IsLedByPlain(index))
+            (_hasFetchedFromPlain, _hasLedPlainInVain) = (true, _hasLedPlainInVain || (_hasPlainFetched && !_hasFetchedFromPlain));
     }
 
     protected override string Describe() => string.Join("; ", Running.Select(i =>
@@ -87,11 +94,19 @@ internal sealed class SplitsWorld : NodeWorld
         var owner = _plan.Newcomer >= 0 ? _plan.Newcomer : 0;
         Task[] writers = [.. Running.Where(i => HasOneValue ? i == owner : i != _plan.Reader).Select(i => Spawn($"n{i} writes", () => WriteAsync(i)))];
         await PassAsync(FirstSplit);
+        _wasLedByPlain = IsLedByPlain(0);
         ulong? survivor = null;
         foreach (var split in _plan.Splits)
             survivor = await SplitAsync(split);
         _isOver = true;
         await Task.WhenAll(writers);
+
+        // A sync shares the dial of an earlier one, and fails with it though the network is whole by then. A program would try again.
+        if (_plan.Newcomer >= 0 && _nodes[_plan.Newcomer]!.Discovery.Catalog.Get(_nodes[0]!.Local.Id) is null) // none dies beside a newcomer
+        {
+            await ExpectAsync(Task.WhenAll(_meetings), 20, "RE-4", "the last sync has ended");
+            Meet();
+        }
 
         var since = TimeSpan.MaxValue;
         await UntilAsync(
@@ -285,6 +300,8 @@ internal sealed class SplitsWorld : NodeWorld
 
     private GroupStatus StatusOf(int node) => _nodes[node]!.Collections.StatusOf(_handles[node].GroupId); // none stops while it writes
 
+    private bool IsLedByPlain(int node) => _plan.Plain.Any(i => _nodes[i] is { } plain && plain.Local.Id == StatusOf(node).Leader);
+
     private bool IsMerging(int node) => _nodes[node]?.Collections.IsMerging(_handles[node].GroupId) == true;
 
     private IEnumerable<Item> ItemsOf(CollectionReader handle) =>
@@ -309,9 +326,14 @@ internal sealed class SplitsWorld : NodeWorld
             Fail("told", $"n{_losers.Except(_noticed).First()} has not logged that entries were taken back");
         Record(0, "acknowledged", _ledger.Acknowledged);
 
-        // Rust members do not merge. As leaders they do not say where the histories part, which others know only if they have been among themselves.
+        // The term of a Rust leader names no entries, so a member that comes late compares values: it may bring one that was removed since.
+        if (_wasLedByPlain && _plan.Splits is [{ Late: >= 0 } split])
+            _ledger.MayComeBack(FirstSplit, FirstSplit + split.Duration + BusyTime);
+
+        // Rust members do not merge. As leaders they do not say where the histories part, which others know only if they have been among
+        // themselves, and have given their state to no Rust member.
         _ledger.Judge(ItemsOf(_handles[Running[0]]), writer =>
-            !_plan.Plain.Contains(writer) && (_plan.HasPlainPart || !_hasFetchedFromPlain) ? Now
+            !_plan.Plain.Contains(writer) && ((_plan.HasPlainPart && !_hasLedPlainInVain) || !_hasFetchedFromPlain) ? Now
             : writer == _plan.Newcomer ? TimeSpan.Zero
             : FirstSplit - TimeSpan.FromSeconds(1));
     }
