@@ -159,6 +159,9 @@ internal sealed partial class JournalFiles : IDisposable
         StateWriter state, LogCursor cursor, LogIndex rosterIndex, JournalBatch rest, Term term, GroupMember? vote, LogIndex committed,
         bool isEntries = false)
     {
+        // A state without any segment is damage: who is killed behind the renaming must not leave one.
+        if (_file is null)
+            BeginSegment(0);
         state.WriteHeader(new StateHeader(_group, cursor, _nextBatch, rosterIndex, isEntries));
         state.Dispose();
         _disk.Rename(StateWriter.Name, NameOf(_nextBatch, StateEnding));
