@@ -1,6 +1,7 @@
 using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Streams.Driver;
 using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams;
@@ -47,6 +48,11 @@ public sealed record ConsumerOptions<T>
     public Action<DatumLoss>? OnLoss { get; init; }
 
     /// <summary>
+    /// Whether <see cref="OnLoss"/> also hears of lost connections, as <see cref="DatumLossCause.Disconnected"/>; default no.
+    /// </summary>
+    public bool ReportDisconnects { get; init; }
+
+    /// <summary>
     /// Largest encoded datum in bytes; by default <see cref="StreamsOptions.MaxDatumBytes"/>. A larger one is left out.
     /// </summary>
     public int? MaxDatumBytes { get; init; }
@@ -75,6 +81,9 @@ public sealed record ConsumerOptions<T>
 
     /// <summary>Makes the backoff of one subscription; by default <see cref="StreamsOptions.Backoff"/>.</summary>
     public Func<IBackoff>? Backoff { get; init; }
+
+    /// <summary>Set by a broadcast.</summary>
+    internal IConnectionReading<T>? Reading { get; init; }
 
     /// <summary>The same settings with one more condition on producers, besides those there are.</summary>
     /// <param name="predicate">As <see cref="SubscribeIf"/>.</param>

@@ -14,4 +14,10 @@ public enum DatumLossCause
     /// moment later, is lost.
     /// </summary>
     TooSlow = 2,
+
+    /// <summary>
+    /// The connection has ended otherwise than by the producer's farewell: what it sends until the next one is lost. Told only with
+    /// <see cref="ConsumerOptions{T}.ReportDisconnects"/>.
+    /// </summary>
+    Disconnected = 3,
 }

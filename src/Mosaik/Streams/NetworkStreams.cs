@@ -15,7 +15,7 @@ namespace Mosaik.Streams;
 /// <para>What the node's entry lists follows the table of producers: both change under one lock, so that a stream that is
 /// closed and made again at the same moment stays listed. Lock order: this lock, then a producer's.</para>
 /// </remarks>
-public sealed class NetworkStreams
+public sealed partial class NetworkStreams
 {
     private static readonly StreamId Unnamed = "";
 

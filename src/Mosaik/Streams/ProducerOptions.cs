@@ -2,6 +2,7 @@ using System.Threading.Channels;
 using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Streams.Driver;
 using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams;
@@ -82,6 +83,9 @@ public sealed record ProducerOptions<T>
 
     /// <summary>How datums are encoded; by default postcard through the shape of <typeparamref name="T"/>.</summary>
     public IDatumCodec<T>? Codec { get; init; }
+
+    /// <summary>Set by a broadcast.</summary>
+    internal IConnectionFraming? Framing { get; init; }
 
     /// <summary>The same settings with one more condition on consumers, besides those there are.</summary>
     /// <param name="predicate">As <see cref="AcceptIf"/>.</param>

@@ -26,6 +26,9 @@ internal sealed partial class ConsumerDriver<T>
     private volatile bool _wasTaken;
     private bool _hasToldOfOwnNode;
 
+    /// <summary>Whether the application or the network has asked it to stop.</summary>
+    public bool IsStopping => _stop.IsCancellationRequested;
+
     /// <summary>Judges all candidates again.</summary>
     public void Reevaluate()
     {
@@ -159,7 +162,7 @@ internal sealed partial class ConsumerDriver<T>
     /// <summary>The catalog has the others only: this node is a candidate while it lists the stream, if that is wanted.</summary>
     private void LookAtOwnNode(PeerFollower rtts)
     {
-        if (_hasToldOfOwnNode)
+        if (_hasToldOfOwnNode || Options.Reading is not null)
             return;
         var own = Context.Discovery.Driver.Local.Entry;
         var isProduced = own.Lists(StreamId) || (_alias is { } alias && own.Lists(alias));

@@ -149,7 +149,7 @@ internal sealed partial class IncomingSubscription<T>
         Exception? failure = null;
         try
         {
-            if (_consumer.Codec.TryDecode(payload, out datum))
+            if (_codec.TryDecode(payload, out datum))
                 return true;
         }
         catch (Exception error) when (error is not OutOfMemoryException)
@@ -198,6 +198,8 @@ internal sealed partial class IncomingSubscription<T>
         if (_undecodableLog.TryPass(nameof(OnTooLarge), out var suppressed))
             StreamsLog.TooLargeSkipped(_context.Logger, _consumer.Name, ProducerId, problem, suppressed);
         _consumer.TellLoss(ProducerId, DatumLossCause.TooLarge, problem);
+        if (_consumer.Options.Reading is { } reading)
+            Mark(reading.LossOf(ProducerId));
     }
 
     private void TellTooSlow()

@@ -22,6 +22,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
     private readonly ConsumerDriver<T> _consumer;
     private readonly StreamContext _context;
+    private readonly IDatumCodec<T> _codec;
     private readonly ReconnectCore _schedule;
     private readonly Signal _trigger;
     private readonly CancellationTokenSource _stop = new();
@@ -57,6 +58,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _consumer = consumer;
         _context = consumer.Context;
         _entry = entry;
+        _codec = consumer.Options.Reading?.CodecOf(entry.Id) ?? consumer.Codec;
         _schedule = new ReconnectCore(consumer.NewBackoff(), _context.Random);
         _trigger = new Signal(_context.Scheduler, _context.TimeProvider);
         _word = new Signal(_context.Scheduler, _context.TimeProvider);
@@ -124,6 +126,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             var connected = _connected;
             _connected = null;
             connected?.Set();
+            if (connected is not null)
+                OnDisconnected(code);
             if (_isLeaving)
             {
                 HideChannel(code ?? CloseCode.Cancelled);

@@ -176,6 +176,9 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             await WriteAsync().ConfigureAwait(false);
             if (!IsEnding)
             {
+                if (_producer.Options.Framing is { } framing)
+                    await _link.SendRawAsync(framing.Close(), CancellationToken.None).ConfigureAwait(false);
+
                 // Everything is written: wait until the consumer has acknowledged it. The end of the drain time ends that too.
                 await _link.WaitAllAcknowledgedAsync().ConfigureAwait(false);
                 _isDrained = true;
@@ -206,6 +209,12 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
                     .. StreamHandshake.HearsMark]);
         _startBytes = SharedFrame.HeaderLength + start.Length;
         await _link.SendRawAsync(start, CancellationToken.None).ConfigureAwait(false);
+        foreach (var message in _producer.Options.Framing?.Open() ?? [])
+        {
+            _startBytes += SharedFrame.HeaderLength + message.Length;
+            await _link.SendRawAsync(message, CancellationToken.None).ConfigureAwait(false);
+        }
+
         _producer.Connected(_channel);
         StreamsLog.ConsumerConnected(context.Logger, _producer.Name, _link.RemoteId);
         while (true)

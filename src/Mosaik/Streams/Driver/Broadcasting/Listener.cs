@@ -1,0 +1,140 @@
+using System.Buffers;
+using Microsoft.Extensions.Logging;
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+using Mosaik.Streams.Protocol.Broadcasting;
+
+namespace Mosaik.Streams.Driver.Broadcasting;
+
+/// <summary>The half of a broadcast that hears: a consumer whose queue has the ends of connections in their places among the datums.</summary>
+/// <remarks>The core belongs to the one reader.</remarks>
+internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposable
+{
+    private readonly StreamContext _context;
+    private readonly IDatumCodec<T> _codec;
+    private readonly string _name;
+    private readonly TimeSpan _openedAt;
+    private readonly LogLimiter _undecodableLog;
+    private readonly ListenerCore _core = new();
+    private readonly Consumer<Speech<T>> _consumer;
+    private Speech<T>? _behindGap;
+    private volatile bool _isDisposed;
+
+    public Listener(NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options)
+    {
+        (_context, _codec, _name, _openedAt) = (context, codec, stream.Describe(), context.Now);
+        _undecodableLog = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
+        _consumer = streams.Consume(new ConsumerOptions<Speech<T>>
+        {
+            StreamId = stream,
+            SubscribeIf = options.AcceptIf,
+            Tickets = options.Tickets,
+            Codec = CodecOf(context.LocalId),
+            Reading = this,
+
+            // Whoever is out of reach may say something that this node needs, for as long as it is in the catalog.
+            Backoff = static () => new ExponentialBackoff { Cap = TimeSpan.FromSeconds(1.5), MaxElapsed = Timeout.InfiniteTimeSpan },
+        });
+    }
+
+    /// <summary>Takes the next message, if one waits.</summary>
+    public bool TryRead(out BroadcastMessage<T> message)
+    {
+        while (TryTake(out var speech))
+        {
+            var hearing = speech.Header is { } header ? _core.OnMessage(speech.From, header, speech.IsOld)
+                : !speech.IsEnd ? Hearing.Gap
+                : _isDisposed || _context.IsStopping ? Hearing.Nothing // it is this node that hangs up
+                : _core.OnEnded(speech.From);
+            if (hearing == Hearing.Nothing)
+                continue;
+            if (hearing == Hearing.GapFirst)
+                _behindGap = speech;
+            var isGap = hearing != Hearing.Datum || !speech.HasDatum;
+            message = new(speech.From, (isGap ? default : speech.Datum)!, isGap); // who has no gap has a datum
+            return true;
+        }
+
+        message = default;
+        return false;
+    }
+
+    /// <summary>After <see cref="TryRead"/> has failed: false at the end.</summary>
+    public ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken) => _consumer.WaitToReadAsync(cancellationToken);
+
+    /// <inheritdoc/>
+    public IDatumCodec<Speech<T>> CodecOf(PeerId producer) => new Decoder(this, producer);
+
+    /// <inheritdoc/>
+    public Speech<T> EndOf(PeerId producer) => new(producer, null) { IsEnd = true };
+
+    /// <inheritdoc/>
+    public Speech<T> LossOf(PeerId producer) => new(producer, null);
+
+    /// <inheritdoc/>
+    public ValueTask DisposeAsync()
+    {
+        _isDisposed = true;
+        return _consumer.DisposeAsync();
+    }
+
+    private bool TryTake(out Speech<T> speech)
+    {
+        if (_behindGap is not { } waiting)
+            return _consumer.TryRead(out speech);
+        (speech, _behindGap) = (waiting, null);
+        return true;
+    }
+
+    /// <summary>Never refuses: what cannot be read keeps its place in the queue, as a gap.</summary>
+    private Speech<T> Decode(PeerId from, ReadOnlySpan<byte> message)
+    {
+        if (!SpeechHeader.TryRead(ref message, out var header))
+        {
+            TellUndecodable(from, "it is no message of a broadcast. Does that node produce a stream of this name?");
+            return LossOf(from);
+        }
+
+        var isOld = header.Kind != SpeechKind.Datum && header.Age > _context.Now - _openedAt;
+        var speech = new Speech<T>(from, header) { IsOld = isOld };
+        if (isOld || header.Kind is SpeechKind.Opening or SpeechKind.Farewell)
+            return speech;
+        try
+        {
+            if (_codec.TryDecode(message, out var datum))
+                return speech with { HasDatum = true, Datum = datum };
+            TellUndecodable(from, $"it is no {typeof(T).Name}. Give all nodes the same type, or the new type a new name of the broadcast.");
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            TellUndecodable(from, $"the codec failed with {error.GetType().Name}: {error.Message}"); // user code that should have said no
+        }
+
+        return speech;
+    }
+
+    private void TellUndecodable(PeerId from, string problem)
+    {
+        if (_undecodableLog.TryPass(nameof(TellUndecodable), out var suppressed))
+            BroadcastLog.Undecodable(_context.Logger, _name, from, problem, suppressed);
+    }
+
+    private sealed class Decoder(Listener<T> listener, PeerId from) : IDatumCodec<Speech<T>>
+    {
+        public void Encode(Speech<T> datum, IBufferWriter<byte> writer) => throw new NotSupportedException("A listener sends nothing.");
+
+        public bool TryDecode(ReadOnlySpan<byte> payload, out Speech<T> datum)
+        {
+            datum = listener.Decode(from, payload);
+            return true;
+        }
+    }
+}
+
+/// <summary>What is logged about broadcasts.</summary>
+internal static partial class BroadcastLog
+{
+    [LoggerMessage(3040, LogLevel.Warning,
+        "Stream {Stream}: a datum of {Peer:N} is told as a gap, because {Problem} ({Suppressed} others since the last message.)")]
+    public static partial void Undecodable(ILogger logger, string stream, PeerId peer, string problem, int suppressed);
+}

@@ -1,0 +1,70 @@
+using Mosaik.Primitives;
+using Mosaik.Streams.Protocol.Broadcasting;
+
+namespace Mosaik.Tests.Streams;
+
+/// <summary>The bytes of a broadcast, and the bounds of what its two halves remember.</summary>
+public sealed class BroadcastCoreTests
+{
+    private static readonly PeerId Speaker = SecretKey.FromText("speaker").PeerId;
+
+    [Fact]
+    public void Messages_are_written_as_the_protocol_page_says()
+    {
+        var speaker = new SpeakerCore(session: 0x1122334455667788);
+        byte[] first = [.. new byte[SpeechHeader.DatumLength], 0xAA], second = [.. new byte[SpeechHeader.DatumLength], 0xBB];
+        speaker.Say(first, TimeSpan.Zero);
+        speaker.Say(second, TimeSpan.FromSeconds(40));
+        Assert.Equal("000200000000000000BB", Convert.ToHexString(second));
+        Assert.Equal(
+            ["010100000000000000" + "28A00000" + "8877665544332211", "020200000000000000" + "E8030000" + "BB"],
+            speaker.Open(TimeSpan.FromSeconds(41)).Select(Convert.ToHexString));
+        Assert.Equal("030200000000000000", Convert.ToHexString(speaker.Close()));
+    }
+
+    [Fact]
+    public void Any_bytes_are_read_or_refused_and_any_header_is_judged()
+    {
+        var (random, listener, read) = (new Random(1), new ListenerCore(), 0);
+        for (var i = 0; i < 100_000; i++)
+        {
+            var bytes = new byte[random.Next(24)];
+            for (var at = 0; at < bytes.Length; at++)
+                bytes[at] = (byte)random.Next(-2, 5);
+            ReadOnlySpan<byte> rest = bytes;
+            if (!SpeechHeader.TryRead(ref rest, out var header))
+                continue;
+            read++;
+            Assert.Equal(bytes, header.Encode(rest));
+            if (listener.OnMessage(Speaker, header, isOld: false) == Hearing.GapFirst)
+                Assert.Equal(Hearing.Datum, listener.OnMessage(Speaker, header, isOld: false));
+        }
+
+        Assert.InRange(read, 10_000, 90_000);
+    }
+
+    [Fact]
+    public void A_speaker_repeats_no_more_than_a_mebibyte()
+    {
+        var speaker = new SpeakerCore(1);
+        for (var i = 0; i < 10; i++)
+            speaker.Say(new byte[300_000], TimeSpan.Zero);
+        Assert.Equal(1 + 3, speaker.Open(TimeSpan.Zero).Count);
+        speaker.Say(new byte[2_000_000], TimeSpan.Zero);
+        Assert.Single(speaker.Open(TimeSpan.Zero));
+    }
+
+    [Theory]
+    [InlineData(ListenerCore.MaxAbsent - 1, false), InlineData(ListenerCore.MaxAbsent, true)]
+    public void Of_speakers_that_were_lost_the_earliest_is_forgotten_which_errs_towards_a_gap(int others, bool isGap)
+    {
+        var (listener, opening) = (new ListenerCore(), new SpeechHeader(SpeechKind.Opening, 5));
+        foreach (var peer in Enumerable.Range(0, others).Select(static i => SecretKey.FromText($"{i}").PeerId).Prepend(Speaker))
+        {
+            listener.OnMessage(peer, opening, isOld: true);
+            Assert.Equal(Hearing.Gap, listener.OnEnded(peer));
+        }
+
+        Assert.Equal(isGap ? Hearing.Gap : Hearing.Nothing, listener.OnMessage(Speaker, opening, isOld: false));
+    }
+}
