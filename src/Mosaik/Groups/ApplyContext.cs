@@ -1,4 +1,6 @@
+using System.Globalization;
 using System.Runtime.InteropServices;
+using System.Text;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
@@ -16,7 +18,32 @@ namespace Mosaik.Groups;
 public readonly record struct ApplyContext(
     GroupId GroupId, NetworkId NetworkId, LogCursor Committed, Term Term, LogCursor LogPosition)
 {
+    private readonly DateTimeOffset? _time;
+
+    /// <summary>
+    /// What the leader's clock said when it took the command, in whole milliseconds: the same on all members, and never less than for the
+    /// command before. The commands of a batch have one time.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">The group was joined without <see cref="GroupOptions.AgreesOnTime"/>.</exception>
+    public DateTimeOffset Time
+    {
+        get => _time ?? throw new InvalidOperationException(
+            $"A machine is told the time only in a group that all members join with {nameof(GroupOptions)}.{nameof(GroupOptions.AgreesOnTime)}.");
+        init => _time = value;
+    }
+
     /// <summary>The context of a later command of the same batch.</summary>
     internal ApplyContext After(int commands) =>
         commands == 0 ? this : this with { Committed = new LogCursor(Term, new LogIndex(Committed.Index.Value + (ulong)commands)) };
+
+    /// <summary>The one that the compiler writes would ask for a time where there is none.</summary>
+    private bool PrintMembers(StringBuilder text)
+    {
+        text.Append(
+            CultureInfo.InvariantCulture,
+            $"GroupId = {GroupId}, NetworkId = {NetworkId}, Committed = {Committed}, Term = {Term}, LogPosition = {LogPosition}");
+        if (_time is { } time)
+            text.Append(CultureInfo.InvariantCulture, $", Time = {time:O}");
+        return true;
+    }
 }

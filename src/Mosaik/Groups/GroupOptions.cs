@@ -8,8 +8,8 @@ namespace Mosaik.Groups;
 /// Settings of one group on one node. Immutable; <c>with</c> makes a changed copy.
 /// </summary>
 /// <remarks>
-/// <see cref="Consensus"/> (three of its values), <see cref="Safety"/>, <see cref="RepeatableCalls"/> and <see cref="Tickets"/> are
-/// part of the group's id, together with key and machine: members must agree on them. Everything else may differ per node.
+/// <see cref="Consensus"/> (three of its values), <see cref="Safety"/>, <see cref="RepeatableCalls"/>, <see cref="AgreesOnTime"/> and
+/// <see cref="Tickets"/> are part of the group's id, together with key and machine: members must agree on them. Everything else may differ per node.
 /// </remarks>
 public sealed record GroupOptions
 {
@@ -99,6 +99,13 @@ public sealed record GroupOptions
     /// </summary>
     [AffectsGroupId]
     public bool RepeatableCalls { get; init; }
+
+    /// <summary>
+    /// Whether the machine is told a time with each command that is the same on all members (<see cref="ApplyContext.Time"/>); default
+    /// false. All members must agree, and Rust nodes cannot take part.
+    /// </summary>
+    [AffectsGroupId]
+    public bool AgreesOnTime { get; init; }
 
     /// <summary>
     /// <see cref="Safety.Available"/>: whether this node executes again the commands that a partition has taken back, behind those of the

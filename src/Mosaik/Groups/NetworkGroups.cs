@@ -221,6 +221,8 @@ public sealed class NetworkGroups
                 $"is {sync?.GetType().Name ?? "null"}; groups catch up by {nameof(LogReplaySync)} or {nameof(SnapshotSync)}");
         _names.Resolve(machine.GetType());
         var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
+        if (options.AgreesOnTime)
+            signature = signature.Derive(AgreedClock.Signature);
         var id = GroupIdentity.IdOf(key, options.Consensus, signature, TransferStore.SignatureOf(machine, sync), options.Tickets, options.Safety);
         lock (_lock)
         {
@@ -308,6 +310,7 @@ public sealed class NetworkGroups
         };
         adapter.Enter(context);
         adapter.Once = options.RepeatableCalls ? new OnceCalls(options.RememberedCalls, context.Loop) : null;
+        adapter.Time = options.AgreesOnTime ? new GroupTime(Context) : null;
         adapter.Watch = context.ApplyWatch;
         var log = options.LogStore ?? new InMemoryLogStore();
         var data = options.IsStored == false ? null : Context.Data;

@@ -75,6 +75,9 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>Where calls can be repeated; as above.</summary>
     public OnceCalls? Once { get; set; }
 
+    /// <summary>Where members agree on the time; as above.</summary>
+    public GroupTime? Time { get; set; }
+
     /// <inheritdoc/>
     public LeadershipPreference Preference => Machine.Preference;
 
@@ -92,10 +95,17 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         () =>
         {
             _use.HasState = true;
-            return Once is null ? (ISnapshotable)Machine : Once.With((ISnapshotable)Machine);
+            return WithOwnState((ISnapshotable)Machine);
         },
         logger,
         GroupId);
+
+    /// <summary>Puts what the group itself saves in front of a machine's pieces.</summary>
+    public ISnapshotable WithOwnState(ISnapshotable machine)
+    {
+        machine = Once?.With(machine) ?? machine;
+        return Time?.With(machine) ?? machine;
+    }
 
     /// <summary>The type of the user's machine.</summary>
     public Type MachineType => Machine.GetType();
@@ -146,6 +156,14 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         {
             if (!TryDecode(commands[i].Span, out var id, out _batch[i]!)) // false leaves it unused
                 throw new MosaikDecodeException($"The committed command {next + (ulong)i} is no {typeof(TCommand).Name}", 0);
+            if (Time is { } time && time.IsLater(commands[i].Span, out var stamp))
+            {
+                // What the machine gets together has one time.
+                ApplyRun(first, i, context);
+                first = i;
+                time.Advance(stamp);
+            }
+
             if (id is not { } call)
                 continue;
             if (Once!.TryAdd(call)) // without it no command has an id
@@ -176,10 +194,12 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>Reads an entry of the log: a command, and the id of its call if it has one.</summary>
     public bool TryDecode(ReadOnlySpan<byte> entry, out UniqueId? id, [MaybeNullWhen(false)] out TCommand command)
     {
-        id = null;
         command = default;
-        return (Once is null || CallEnvelope.TryRead(ref entry, out id)) && Commands.TryDecode(entry, out command);
+        return TryUnwrap(ref entry, out id) && Commands.TryDecode(entry, out command);
     }
+
+    /// <inheritdoc/>
+    public ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => Time is null ? commands : Time.Stamp(commands);
 
     /// <inheritdoc/>
     public virtual void Answer(object call, LogRange assigned)
@@ -193,6 +213,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     {
         Invariant.Holds(Loop is { IsCurrent: true });
         Once?.Reset();
+        Time?.Reset();
         if (_factory is not null)
         {
             var fresh = _factory();
@@ -242,8 +263,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         try
         {
             // Decoded here too: an entry nobody can decode would end the group on every member.
-            return (Once is null || CallEnvelope.TryRead(ref command, out _))
-                && Machine.IsWellFormed(command) && Commands.TryDecode(command, out _);
+            return TryUnwrap(ref command, out _) && Machine.IsWellFormed(command) && Commands.TryDecode(command, out _);
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
@@ -266,6 +286,13 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 
     private static MosaikConfigurationException Unusable(string why) => new("machine", why);
 
+    /// <summary>Takes off what the group has put before a command.</summary>
+    private bool TryUnwrap(ref ReadOnlySpan<byte> entry, out UniqueId? id)
+    {
+        id = null;
+        return (Time is null || AgreedClock.TryRead(ref entry, out _)) && (Once is null || CallEnvelope.TryRead(ref entry, out id));
+    }
+
     private void Renew()
     {
         ((IResettable)Machine).Reset(); // checked by whoever calls this
@@ -278,6 +305,8 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
             return;
         Watch?.Begin(_batch[first]?.GetType() ?? typeof(TCommand), end - first);
         var start = new ApplyContext(GroupId, NetworkId, context.Committed, context.Term, context.LogPosition);
+        if (Time is not null)
+            start = start with { Time = Time.Current };
         Apply(_batch.AsSpan(first, end - first), first, start.After(first));
         Watch?.End();
     }

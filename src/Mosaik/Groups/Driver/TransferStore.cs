@@ -9,13 +9,13 @@ namespace Mosaik.Groups.Driver;
 
 /// <summary>Gives other members the offer of a user's machine in place of its pieces, and has the machine fetch theirs.</summary>
 /// <param name="machine">It stays the same one: only groups that keep their history rebuild theirs.</param>
-/// <param name="withCalls">Puts what the group itself saves in front of a machine's pieces.</param>
+/// <param name="withOwnState">Puts what the group itself saves in front of a machine's pieces.</param>
 /// <param name="whole">Saves and loads the state itself.</param>
 /// <param name="node">Clock, scheduler, and the end of all fetches.</param>
 /// <param name="logger">Hears of what fails.</param>
 /// <param name="group">For the log.</param>
 internal sealed partial class TransferStore(
-    IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withCalls, IStateStore whole, LinkContext node, ILogger logger, GroupId group)
+    IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withOwnState, IStateStore whole, LinkContext node, ILogger logger, GroupId group)
     : IFetchingStore
 {
     /// <summary>A catch-up ends without a word, when its leader changes or its group is left: then nobody looks any more.</summary>
@@ -29,7 +29,7 @@ internal sealed partial class TransferStore(
         var whole = adapter.CreateStore(context.Logger);
         return machine is not IStateTransfer fetcher ? whole : new TransferStore(
             fetcher,
-            pieces => adapter.Once?.With(pieces) ?? pieces,
+            adapter.WithOwnState,
             whole,
             context.Discovery.Driver.Node.Links,
             context.Logger,
@@ -48,7 +48,7 @@ internal sealed partial class TransferStore(
     public ISavedState Save() => whole.Save();
 
     /// <inheritdoc/>
-    public ISavedState Offer() => new MachineStore(() => withCalls(new Offered(machine)), logger, group).Save();
+    public ISavedState Offer() => new MachineStore(() => withOwnState(new Offered(machine)), logger, group).Save();
 
     /// <inheritdoc/>
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => whole.Load(pieces);

@@ -36,12 +36,16 @@ internal sealed class StoredWorld : IDisposable
 
     public FakeDisk NewDisk() => new(_random);
 
-    public async Task<Host[]> StartAsync(int count)
+    public async Task<Host[]> StartAsync(int count, bool withClocks = false)
     {
         Host[] hosts = [.. Enumerable.Range(0, count).Select(_ => new Host { Disk = NewDisk() })];
         _hosts.AddRange(hosts);
         foreach (var host in hosts)
+        {
+            host.Clock = withClocks ? World.Discovery.Scheduler.CreateClock() : null;
             await StartAsync(host);
+        }
+
         return hosts;
     }
 
@@ -49,7 +53,8 @@ internal sealed class StoredWorld : IDisposable
     public async Task StartAsync(Host host)
     {
         var disk = new DiskSetup { Disk = host.Disk?.Root, Limits = Small, Latency = () => World.DelayAsync(Latency) };
-        host.Running = await World.Discovery.StartAsync(configure: o => o with { SecretKey = host.Key, Disk = disk, LoggerFactory = host.Log });
+        host.Running = await World.Discovery.StartAsync(
+            clock: host.Clock, configure: o => o with { SecretKey = host.Key, Disk = disk, LoggerFactory = host.Log });
         await MeetAsync();
     }
 
@@ -136,6 +141,9 @@ internal sealed class StoredWorld : IDisposable
 
         /// <summary>Null = that of the disk.</summary>
         public SecretKey? Key { get; set; }
+
+        /// <summary>Null = that of the world.</summary>
+        public SimulationClock? Clock { get; set; }
 
         public ListLogger Log { get; } = new();
 

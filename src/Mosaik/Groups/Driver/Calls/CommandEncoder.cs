@@ -16,6 +16,9 @@ internal static class CommandEncoder
     [ThreadStatic]
     private static ArrayBufferWriter<byte>? Scratch;
 
+    /// <summary>The place for the leader's time.</summary>
+    private static ReadOnlySpan<byte> NoTime => [0, 0, 0, 0, 0, 0, 0, 0];
+
     /// <param name="codec">Of the commands.</param>
     /// <param name="commands">One at least.</param>
     /// <param name="options">Of the group.</param>
@@ -31,6 +34,8 @@ internal static class CommandEncoder
         for (var i = 0; i < commands.Length; i++)
         {
             var start = writer.WrittenCount;
+            if (options.AgreesOnTime)
+                writer.Write(NoTime);
             if (options.RepeatableCalls)
                 CallEnvelope.Write(id, writer);
             var command = writer.WrittenCount;

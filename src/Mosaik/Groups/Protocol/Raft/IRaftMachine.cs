@@ -29,6 +29,9 @@ internal interface IRaftMachine
         // Most machines reply nothing.
     }
 
+    /// <summary>On the leader: what enters the log for the commands of a call, each as long as it was.</summary>
+    ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => commands;
+
     /// <summary>Goes back to the initial state; false when the machine cannot.</summary>
     bool TryReset();
 

@@ -26,6 +26,9 @@ internal sealed partial class RaftLog
     /// <summary>Whether a command of another member may enter the log.</summary>
     public bool IsCommand(ReadOnlySpan<byte> command) => _machine.IsWellFormed(command);
 
+    /// <inheritdoc cref="IRaftMachine.Stamp"/>
+    public ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => _machine.Stamp(commands);
+
     /// <summary>Answers a query of this node.</summary>
     public void Answer(object token, ReadOnlyMemory<byte> query)
     {

@@ -79,7 +79,7 @@ internal sealed class Leadership
     /// <summary>Takes a call; it is appended at the end of the turn.</summary>
     public void Take(
         object? token, BondView? from, ulong? requestId, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode) =>
-        _calls.Add(token, from, requestId, commands, mode);
+        _calls.Add(token, from, requestId, _log.Stamp(commands), mode);
 
     /// <summary>Answers a strong query, at once or when a quorum has confirmed that this node leads still.</summary>
     public void Take(Read read)

@@ -1,0 +1,43 @@
+using Mosaik.Groups.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver;
+
+/// <summary>The agreed time of a group, with the clocks of this node. Belongs to the group's loop.</summary>
+internal sealed class GroupTime(GroupsContext node)
+{
+    private readonly AgreedClock _clock = new();
+
+    /// <summary>That of the last command that was applied.</summary>
+    public DateTimeOffset Current => DateTimeOffset.FromUnixTimeMilliseconds(_clock.Time);
+
+    /// <inheritdoc cref="AgreedClock.Stamp"/>
+    public ReadOnlyMemory<byte>[] Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) =>
+        _clock.Stamp(commands, node.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), node.Now);
+
+    /// <summary>Whether an entry has a later time than those before.</summary>
+    public bool IsLater(ReadOnlySpan<byte> entry, out long stamp) => AgreedClock.TryRead(ref entry, out stamp) && stamp > _clock.Time;
+
+    /// <inheritdoc cref="AgreedClock.Advance"/>
+    public void Advance(long stamp) => _clock.Advance(stamp, node.Now);
+
+    /// <inheritdoc cref="AgreedClock.Reset"/>
+    public void Reset() => _clock.Reset();
+
+    /// <summary>A machine that is saved and loaded together with the time.</summary>
+    public ISnapshotable With(ISnapshotable machine) => new Store(_clock, node, machine);
+
+    private sealed class Store(AgreedClock clock, GroupsContext node, ISnapshotable machine) : ISnapshotable
+    {
+        // The time is the first piece.
+        public IEnumerable<ReadOnlyMemory<byte>> Save() => machine.Save().Prepend(clock.Save());
+
+        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+        {
+            if (pieces.Count == 0)
+                throw new MosaikDecodeException("a saved state without its time", 0);
+            clock.Load(pieces[0].Span, node.Now);
+            machine.Load([.. pieces.Skip(1)]);
+        }
+    }
+}

@@ -1,0 +1,171 @@
+using System.Runtime.InteropServices;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol;
+using Mosaik.Primitives;
+using TimesGroup = Mosaik.Groups.Group<int, Mosaik.Groups.Unit, long[], long>;
+
+namespace Mosaik.Tests.Groups.Keeping;
+
+/// <summary>The time that machines are told: the leader's, the same for all, and never less than before.</summary>
+public sealed class AgreedTimeTests : IDisposable
+{
+    private const long Hour = 3_600_000;
+
+    private static readonly GroupOptions Three = GroupOptions.Replicas(3) with { AgreesOnTime = true };
+
+    private readonly StoredWorld _stored = new();
+
+    private GroupWorld World => _stored.World;
+
+    private long Now => World.Time.GetUtcNow().ToUnixTimeMilliseconds();
+
+    public void Dispose() => _stored.Dispose();
+
+    [Theory]
+    [InlineData(false, false), InlineData(true, true)]
+    public void It_is_the_leaders_and_goes_on_slowly_under_one_whose_clock_is_behind(bool isMajority, bool isRepeatable) => _stored.Run(async () =>
+    {
+        var options = (isMajority ? Three : new GroupOptions()) with { AgreesOnTime = true, RepeatableCalls = isRepeatable };
+        var (hosts, groups) = await StartAsync(options, saves: false);
+        var leader = Array.FindIndex(groups, static group => group.IsLeader);
+        var follower = groups[(leader + 1) % 3];
+        hosts[leader].Clock!.WallOffset = TimeSpan.FromSeconds(20);
+        long first = await (isRepeatable ? follower.ExecuteOnceAsync(1) : follower.ExecuteAsync(1));
+        Assert.InRange(first - Now, 19_900, 20_000);
+
+        Assert.True(await groups[leader].StepDownAsync());
+        await World.DelayAsync(10);
+        var calls = Enumerable.Range(0, 100).Select(async i =>
+        {
+            await World.DelayAsync(i * 0.0007);
+            return (await groups[i % 3].ExecuteAsync(i)).Reply;
+        });
+        Assert.All(await Task.WhenAll([.. calls]), time => Assert.InRange(time - first, 8_900, 9_500));
+        await World.DelayAsync(200);
+        Assert.InRange(await follower.ExecuteAsync(2) - Now, -100, 0);
+        await AssertSameAsync(groups, 102);
+    });
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void It_does_not_go_back_after_a_power_cut_of_all_nor_for_a_member_that_comes_late(bool saves) => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await StartAsync(Three with { RepeatableCalls = true }, saves);
+        var clock = hosts[Array.FindIndex(groups, static group => group.IsLeader)].Clock!;
+        clock.WallOffset = TimeSpan.FromMilliseconds(Hour);
+        long first = await groups[0].ExecuteAsync(0);
+        clock.WallOffset = TimeSpan.Zero;
+        for (var i = 0; i < 70; i++)
+            await groups[0].ExecuteAsync(i);
+        await _stored.CutAsync(hosts);
+        foreach (var host in hosts)
+            await _stored.StartAsync(host);
+        groups = await JoinAsync(hosts, Three with { RepeatableCalls = true }, saves);
+        Assert.InRange(await groups[1].ExecuteAsync(1) - first, 0, 60_000);
+
+        var late = await JoinAsync(await _stored.StartAsync(1), Three with { RepeatableCalls = true, Role = GroupRole.Learner }, saves);
+        Assert.InRange(await late[0].ExecuteAsync(1) - first, 0, 60_000);
+        await AssertSameAsync([.. groups, .. late], 73);
+    });
+
+    [Fact]
+    public void The_time_of_a_history_that_is_taken_back_goes_with_it() => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await StartAsync(new GroupOptions { AgreesOnTime = true }, saves: false);
+        await groups[0].ExecuteAsync(0);
+        World.Cut([hosts[2].Node], [hosts[0].Node, hosts[1].Node]);
+        await World.DelayAsync(15);
+        hosts[2].Clock!.WallOffset = TimeSpan.FromMilliseconds(Hour);
+        await groups[2].ExecuteAsync(1);
+        hosts[2].Clock!.WallOffset = TimeSpan.Zero;
+        await groups[0].ExecuteAsync(2);
+        World.Transports.Links.Heal();
+        await World.DelayAsync(40);
+        Assert.InRange(await groups[2].ExecuteAsync(3) - Now, -100, 0);
+        await AssertSameAsync(groups, 3);
+    });
+
+    [Fact]
+    public void Without_the_option_it_is_another_group_and_asking_for_the_time_says_what_to_set() => _stored.Run(async () =>
+    {
+        var node = await World.StartAsync();
+        var with = node.Groups.Join(StoredWorld.Key, new Times(saves: false), new GroupOptions { AgreesOnTime = true });
+        var without = node.Groups.Join(StoredWorld.Key, new Times(saves: false));
+        Assert.NotEqual(with.Id, without.Id);
+        await without.When.Online();
+        var ended = await Assert.ThrowsAsync<GroupTerminatedException>(async () => await without.ExecuteAsync(1));
+        Assert.Contains("AgreesOnTime", ended.ToString());
+        Assert.DoesNotContain("Time", default(ApplyContext).ToString());
+    });
+
+    [Fact]
+    public void A_saved_time_holds_against_earlier_stamps_and_what_is_no_time_is_refused()
+    {
+        var (clock, loaded) = (new AgreedClock(), new AgreedClock());
+        clock.Advance(0x0102, TimeSpan.Zero);
+        Assert.Equal("0201000000000000", Convert.ToHexString(clock.Save().Span));
+        loaded.Load(clock.Save().Span, TimeSpan.Zero);
+        loaded.Advance(7, TimeSpan.Zero);
+        Assert.Equal(0x0102, loaded.Time);
+        byte[][] wrong = [[], new byte[7], new byte[9], BitConverter.GetBytes(-1L), BitConverter.GetBytes(AgreedClock.Latest + 1)];
+        Assert.All(wrong, bytes => Assert.Throws<MosaikDecodeException>(() => loaded.Load(bytes, TimeSpan.Zero)));
+    }
+
+    private static async Task AssertSameAsync(TimesGroup[] groups, int count)
+    {
+        var last = groups.Max(static group => group.Committed);
+        var all = new List<long[]>();
+        foreach (var group in groups)
+        {
+            await group.When.Committed().Reaches(last);
+            all.Add((await group.QueryAsync(default)).Result);
+        }
+
+        Assert.Equal(count, all[0].Length);
+        Assert.All(all, times => Assert.Equal(all[0].Order(), times));
+    }
+
+    private async Task<(StoredWorld.Host[] Hosts, TimesGroup[] Groups)> StartAsync(GroupOptions options, bool saves)
+    {
+        var hosts = await _stored.StartAsync(3, withClocks: true);
+        return (hosts, await JoinAsync(hosts, options, saves));
+    }
+
+    private async Task<TimesGroup[]> JoinAsync(StoredWorld.Host[] hosts, GroupOptions options, bool saves)
+    {
+        TimesGroup[] groups = [.. hosts.Select(host => host.Node.Groups.Join(StoredWorld.Key, new Times(saves), options))];
+        await _stored.MeetAsync();
+        await World.UntilAsync(() => groups.All(static group => group.IsOnline), 60, "all are online");
+        await World.DelayAsync(3);
+        return groups;
+    }
+
+    /// <summary>Keeps the time of each command.</summary>
+    [WireName("times")]
+    private sealed class Times(bool saves) : IStateMachine<int, Unit, long[], long>, ISnapshotable, IResettable
+    {
+        private readonly List<long> _all = [];
+
+        public UniqueId Signature { get; } = UniqueId.From("times v1");
+
+        public IStateSync StateSync { get; } = saves ? new SnapshotSync(typeof(Times)) { RetainedCommands = 5 } : new LogReplaySync(typeof(Times));
+
+        public long Apply(int command, in ApplyContext context)
+        {
+            _all.Add(context.Time.ToUnixTimeMilliseconds());
+            return _all[^1];
+        }
+
+        public long[] Query(Unit query) => [.. _all];
+
+        public IEnumerable<ReadOnlyMemory<byte>> Save() => [MemoryMarshal.AsBytes(CollectionsMarshal.AsSpan(_all)).ToArray()];
+
+        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+        {
+            _all.Clear();
+            _all.AddRange(MemoryMarshal.Cast<byte, long>(Assert.Single(pieces).Span));
+        }
+
+        public void Reset() => _all.Clear();
+    }
+}
