@@ -26,7 +26,7 @@ static int Usage()
         """
         mosaik-bench list
         mosaik-bench floors [--quick] [--out file]
-        mosaik-bench run <ID…|all> [--quick|--full] [--rounds n] [--placement free|pinned|both] [--processes 1|2] [--variant v]… [--peer p]… [--out file]
+        mosaik-bench run <ID…|all> [--quick|--full] [--rounds n] [--placement free|pinned|both] [--processes 1|2] [--variant v]… [--peer p]… [--no-floors] [--out file]
         mosaik-bench micro [catalog|codec]… [--quick|--full] [--rounds n] [--out file]
         unshare --net mosaik-bench lines [--megabits n] [--seconds n] [--round-trip ms] [--seed n]
         mosaik-bench compare --baseline file new1 [new2] [--require must]
@@ -69,7 +69,8 @@ static async Task<int> RunAsync(string[] ids, string[] arguments)
     var summary = new Summary(Console.Error);
     var runner = new Runner(new ResultWriter(options.Output), summary, options);
     runner.Begin();
-    await runner.MeasureFloorsAsync();
+    if (options.HasFloors)
+        await runner.MeasureFloorsAsync();
     foreach (var workload in workloads)
         await runner.RunAsync(workload);
     return summary.End();
@@ -100,6 +101,10 @@ static RunOptions? Parse(string[] arguments)
                 break;
             case ["--full", ..]:
                 options = options with { IsQuick = false };
+                rest = rest[1..];
+                break;
+            case ["--no-floors", ..]:
+                options = options with { HasFloors = false };
                 rest = rest[1..];
                 break;
             case ["--rounds", var n, ..]:

@@ -21,6 +21,9 @@ internal sealed record RunOptions(bool IsQuick, int Rounds, IReadOnlyList<Placem
     /// <summary>Variants to run; when empty all, or those of a quick run.</summary>
     public IReadOnlyList<string> Variants { get; init; } = [];
 
+    /// <summary>Whether the floors of the machine are measured first, which takes most of a minute.</summary>
+    public bool HasFloors { get; init; } = true;
+
     public TimeSpan WarmUp => IsQuick ? QuickWarmUp : FullWarmUp;
 
     /// <summary>Latencies of a schedule take longer than rates: the tail has to be seen (B6).</summary>
