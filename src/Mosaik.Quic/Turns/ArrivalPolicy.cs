@@ -4,20 +4,12 @@ namespace Mosaik.Quic.Turns;
 /// What a thread that receives does beside receiving: how much it takes before it has an answer sent, and when it runs the
 /// reader itself for whom the bytes have come.
 /// </summary>
+/// <remarks>
+/// Waking another thread takes longer than most readers run, those of a bulk transfer too: so a reader stays unless readers have been slow.
+/// How much has come does not count. One who has real work with it is slow, and gets a thread of its own.
+/// </remarks>
 internal static class ArrivalPolicy
 {
-    /// <summary>
-    /// What the thread that receives may also digest: 4 KiB, which a peer sends at once, and the headers of their packets. More
-    /// is worth a thread of its own.
-    /// </summary>
-    private const int FewBytes = (4 * 1024) + 256;
-
-    /// <summary>
-    /// The same when more may be waiting in the socket: a single packet, which every way carries. Who sends as fast as he can fills
-    /// his packets; small ones are datums of their own, however many have piled up.
-    /// </summary>
-    private const int SmallBytes = 1200;
-
     /// <summary>A drain ends after so many datagrams.</summary>
     private const int DrainDatagrams = 160;
 
@@ -48,11 +40,6 @@ internal static class ArrivalPolicy
     /// <param name="datagrams">How many were taken since the last answer.</param>
     /// <param name="elapsed">The time since the first of them.</param>
     public static bool DrainsOn(int datagrams, TimeSpan elapsed) => datagrams < DrainDatagrams && elapsed < DrainTime;
-
-    /// <summary>Whether the reader may continue on the thread that receives: waking another one takes longer than most run.</summary>
-    /// <param name="bytes">What has come.</param>
-    /// <param name="mayBeMore">Whether the socket may hold more.</param>
-    public static bool ReaderMayStay(int bytes, bool mayBeMore) => bytes <= (mayBeMore ? SmallBytes : FewBytes);
 
     /// <summary>Whether the rest that is owed for slow readers allows another one.</summary>
     /// <param name="owed">How long it lasts from now on.</param>

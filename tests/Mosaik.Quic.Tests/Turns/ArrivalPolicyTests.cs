@@ -14,17 +14,6 @@ public sealed class ArrivalPolicyTests
         Assert.Equal(goesOn, ArrivalPolicy.DrainsOn(datagrams, TimeSpan.FromMicroseconds(elapsed)));
 
     [Theory]
-    // Nothing more is in the socket: what a peer sends at once, with its headers.
-    [InlineData(64, false, true)]
-    [InlineData(4352, false, true)]
-    [InlineData(4353, false, false)]
-    // There may be more: a datum of its own, or the first packet of a large transfer.
-    [InlineData(1200, true, true)]
-    [InlineData(1201, true, false)]
-    public void A_reader_of_little_continues_on_the_thread_that_receives(int bytes, bool mayBeMore, bool expected) =>
-        Assert.Equal(expected, ArrivalPolicy.ReaderMayStay(bytes, mayBeMore));
-
-    [Theory]
     // A quick one costs nothing, and nothing is forgiven.
     [InlineData(0, 100, 0)]
     [InlineData(500, 100, 500)]

@@ -119,10 +119,10 @@ internal sealed class ReceiveLoop : IDisposable
         }
 
         isFull = received == _rented;
-        var (count, bytes) = Sort(received, ref datagrams);
+        var count = Sort(received, ref datagrams);
         if (count == 0)
             return datagrams == 0 || !_isClosing; // an empty one may be the end
-        if (ArrivalPolicy.ReaderMayStay(bytes, isFull) && _role.MayRun)
+        if (_role.MayRun)
             PoolTurn.BeginCollecting();
         _receiver.OnReceivedTogether(_batch.AsSpan(0, count));
         return true;
@@ -144,9 +144,9 @@ internal sealed class ReceiveLoop : IDisposable
     }
 
     /// <summary>Puts what is worth delivering into the batch, and keeps the other buffers.</summary>
-    private (int Count, int Bytes) Sort(int received, ref int datagrams)
+    private int Sort(int received, ref int datagrams)
     {
-        var (count, bytes, kept) = (0, 0, 0);
+        var (count, kept) = (0, 0);
         for (var i = 0; i < _rented; i++)
         {
             var buffer = _buffers[i];
@@ -158,11 +158,10 @@ internal sealed class ReceiveLoop : IDisposable
             }
 
             datagrams += (buffer.Length + buffer.SegmentSize - 1) / buffer.SegmentSize;
-            bytes += buffer.Length;
             _batch[count++] = buffer;
         }
 
         _rented = kept;
-        return (count, bytes);
+        return count;
     }
 }

@@ -22,8 +22,8 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// </remarks>
 internal sealed class ReceiveRole : IDisposable
 {
-    /// <summary>After so many visits without anything to see the watch goes to sleep.</summary>
-    private const int IdleVisits = 20;
+    /// <summary>After so many visits without anything to see the watch goes to sleep. Each is a wake-up, for every datagram of an idle node.</summary>
+    private const int IdleVisits = 1;
 
     private readonly object _lock = new();
     private readonly Func<long, Thread> _startThread;
