@@ -59,6 +59,8 @@ internal sealed class Node
                 Name = settings.Name,
                 DefaultName = $"{FirstWordOf(parsed.CommandResult.Command)}@{Environment.MachineName}",
                 SecretKey = settings.Secret is { } secret ? SecretKey.FromText(secret) : null,
+                Key = settings.Key,
+                PreviousKey = settings.PreviousKey,
                 DataDirectory = settings.DataDirectory,
                 BindAddresses = settings.Listen,
                 Peers = settings.BootstrapPeers,

@@ -20,6 +20,12 @@ internal sealed record NodeSettings
     /// <summary>The identity as text; null = a new key.</summary>
     public string? Secret { get; init; }
 
+    /// <summary>The key of the network; null = it has none.</summary>
+    public string? Key { get; init; }
+
+    /// <summary>The one before, while it is being changed.</summary>
+    public string? PreviousKey { get; init; }
+
     /// <summary>Where it keeps its identity and its collections; null = nowhere.</summary>
     public string? DataDirectory { get; init; }
 
@@ -71,6 +77,7 @@ internal sealed record NodeSettings
         Network = NetworkId.From(parsed.GetRequiredValue(NodeOptions.Network)),
         Name = parsed.GetValue(NodeOptions.Name),
         Secret = NodeOptions.Secret.ValueOf(parsed),
+        Key = NodeOptions.Key.ValueOf(parsed),
         DataDirectory = parsed.GetValue(NodeOptions.Data),
         Listen = parsed.GetValue(NodeOptions.Listen) ?? [],
         BootstrapPeers = parsed.GetValue(NodeOptions.Peers) ?? [],

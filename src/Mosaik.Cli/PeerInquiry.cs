@@ -1,3 +1,7 @@
+using System.Net;
+using System.Net.Sockets;
+using Mosaik.Cli.Commands;
+using Mosaik.Discovery.Driver;
 using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -14,11 +18,32 @@ internal static class PeerInquiry
     public static async Task<ToolException> NobodyFoundAsync(Node node, TimeSpan wait, CancellationToken cancellation)
     {
         var settings = node.Settings;
-        var reasons = await Task.WhenAll(settings.BootstrapPeers.Select(peer => AskAsync(node.Network, peer, cancellation)));
+        var reasons = await Task.WhenAll(settings.BootstrapPeers.Select(peer => PeerSetting.HostOf(peer) is { } host
+            ? AskAnybodyAsync(node.Network, peer, host, cancellation)
+            : AskAsync(node.Network, peer, cancellation)));
         var more = reasons.Length > 0 ? $": {string.Join("; ", reasons)}"
             : settings.Mdns || settings.DhtNodes.Count > 0 ? "; look for longer with --wait, or name a member with --peer"
             : "; name a member with --peer, or look on the local network with --mdns";
         return new ToolException($"no peer was found within {DurationText.Of(wait)}{more}");
+    }
+
+    private static async Task<string> AskAnybodyAsync(Network network, string peer, DnsEndPoint host, CancellationToken cancellation)
+    {
+        try
+        {
+            var addresses = await Dns.GetHostAddressesAsync(host.Host, cancellation).WaitAsync(Patience, cancellation);
+            var reasons = await Task.WhenAll(addresses.Take(SharedNameSearch.MaxAsked).Select(async address =>
+            {
+                var at = new IPEndPoint(address, host.Port);
+                var (id, problem) = await SharedNameSearch.IdentifyAsync(network.Local, at, Patience, cancellation);
+                return id is null ? problem : await AskAsync(network, $"{id}@{at}", cancellation);
+            }));
+            return $"{peer}: {string.Join(", ", reasons)}";
+        }
+        catch (Exception error) when (error is SocketException or TimeoutException)
+        {
+            return $"{peer}: its host is not found";
+        }
     }
 
     private static async Task<string> AskAsync(Network network, string peer, CancellationToken cancellation)
@@ -42,6 +67,10 @@ internal static class PeerInquiry
             return address is null
                 ? $"{name}: its host has not been looked up yet"
                 : $"{name} does not answer: does a node listen there, and does UDP get through?";
+        }
+        catch (LinkException error) when (error.RemoteCode == CloseCode.WrongKey)
+        {
+            return $"{name} refuses this node: give the key of its network in {NodeOptions.Key.Variable}, or with {NodeOptions.Key.File.Name}";
         }
         catch (MosaikException error)
         {

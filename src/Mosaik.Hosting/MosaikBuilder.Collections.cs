@@ -82,7 +82,7 @@ public sealed partial class MosaikBuilder
         options = options with
         {
             Secret = section.Value("Secret", static text => (UniqueId?)UniqueId.From(SettingText.Read(text)), null),
-            Safety = section.Value("Safety", SafetyText.Parse, options.Safety),
+            Safety = section.Value("Safety", SafetyText.Parse, starter.DefaultSafety),
             IsStored = IsStored(starter, section),
             MayFound = section.Value("MayFound", SwitchText.Parse, options.MayFound),
         };

@@ -13,10 +13,10 @@ public sealed partial class MosaikBuilder
     /// the settings <c>Mosaik:Groups:NAME:Key</c> and <c>Safety</c> (<c>Available</c>, <c>Majority:3</c>); with <c>Mosaik:DataDirectory</c> it is
     /// kept on disk.
     /// </summary>
-    /// <param name="name">Names the group in this program, its settings and <c>mosaik top</c>; it is no part of the group's id.</param>
+    /// <param name="name">Names the group in this program, its settings and <c>mosaik top</c>. It is part of the group's id only where it stands for a key.</param>
     /// <param name="machine">Makes the machine in its initial state; called again when the state is rebuilt.</param>
     /// <param name="configure">Changes the options that the settings gave; null = nothing.</param>
-    /// <param name="key">The group's key where the settings have none.</param>
+    /// <param name="key">The group's key where the settings have none. With <c>Mosaik:Key</c> none is needed: the name stands for it.</param>
     /// <typeparam name="TCommand">What changes the state.</typeparam>
     /// <typeparam name="TQuery">A question.</typeparam>
     /// <typeparam name="TResult">The answer.</typeparam>
@@ -52,7 +52,7 @@ public sealed partial class MosaikBuilder
     /// <summary>Adds a group without state, whose members elect a leader and nothing else: for <see cref="AddLeaderOnly{TService}"/>.</summary>
     /// <param name="name">Names the group in this program and its settings.</param>
     /// <param name="configure">Changes the options that the settings gave; null = nothing.</param>
-    /// <param name="key">The group's key where the settings have none.</param>
+    /// <param name="key">The group's key where the settings have none. With <c>Mosaik:Key</c> none is needed: the name stands for it.</param>
     /// <returns>This builder.</returns>
     public MosaikBuilder AddGroup(string name, Func<GroupOptions, GroupOptions>? configure = null, GroupKey? key = null) =>
         Add("group", name, starter => starter.Network.Groups.Join(KeyOf(starter, name, key), OptionsOf(starter, name, configure)), Describe);
@@ -71,10 +71,12 @@ public sealed partial class MosaikBuilder
             Lead = provider => new GroupLead(find(provider).When, find(provider).StepDownAsync),
         };
 
+    /// <summary>Where the network has a key, the name of a group is enough: strangers do not get so far. Its data outlives a change of that key.</summary>
     private static GroupKey KeyOf(NodeStarter starter, string name, GroupKey? key) =>
         SectionOf(starter, name).Value("Key", GroupKey.FromSecret, null) ?? key
+        ?? (starter.Options?.Key is null ? null : GroupKey.FromSecret(UniqueId.Hash("mosaik.net/hosting/group/1"u8).Derive(name)))
         ?? throw SectionOf(starter, name).Wrong(
-            "Key", "is missing: all members need the same; GroupKey.Generate().ToSecretText() makes one");
+            "Key", $"is missing: all members need the same; GroupKey.Generate().ToSecretText() makes one. Or set {RootSection}:Key, for the whole network");
 
     private static GroupOptions OptionsOf(NodeStarter starter, string name, Func<GroupOptions, GroupOptions>? configure)
     {
@@ -82,7 +84,7 @@ public sealed partial class MosaikBuilder
         options = options with
         {
             Name = RecentNames.IsName(name) ? name : null,
-            Safety = section.Value("Safety", SafetyText.Parse, options.Safety),
+            Safety = section.Value("Safety", SafetyText.Parse, starter.DefaultSafety),
             IsStored = IsStored(starter, section),
             MayFound = section.Value("MayFound", SwitchText.Parse, options.MayFound),
         };

@@ -1,6 +1,7 @@
 using System.Net;
 using Mosaik.Quic.Crypto;
 using Mosaik.Quic.Driver;
+using Mosaik.Quic.Tls;
 using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic;
@@ -63,6 +64,25 @@ public sealed class QuicEndpoint : IAsyncDisposable
         QuicOptions.ValidateAlpn(alpn, nameof(alpn));
         // Copies: the caller keeps its memory and its list.
         return _driver.ConnectAsync(remote, peerKey.ToArray(), ServerNames.Of(peerKey.Span), [.. alpn], cancellationToken);
+    }
+
+    /// <summary>
+    /// Finds out who listens at an address: completes a handshake in which the peer may prove any key, and closes. Nothing says that it is
+    /// the peer that was meant.
+    /// </summary>
+    /// <param name="remote">Where somebody may listen.</param>
+    /// <param name="alpn">A protocol that it accepts.</param>
+    /// <param name="cancellationToken">Abandons the attempt.</param>
+    /// <returns>The 32-byte public key that the peer has proved.</returns>
+    /// <exception cref="QuicException">The attempt failed, or the endpoint is closed.</exception>
+    /// <exception cref="ArgumentException">The ALPN name is invalid.</exception>
+    public async ValueTask<ReadOnlyMemory<byte>> IdentifyAsync(IPEndPoint remote, string alpn, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(remote);
+        QuicOptions.ValidateAlpn([alpn], nameof(alpn));
+        var connection = await _driver.ConnectAsync(remote, TlsClientSettings.AnyKey, null, [alpn], cancellationToken).ConfigureAwait(false);
+        connection.Abort(0, "");
+        return connection.PeerKey;
     }
 
     /// <summary>Asks a server of address discovery where it sees this endpoint. Whether to believe it is for the caller to judge.</summary>

@@ -64,11 +64,22 @@ internal sealed class InMemoryTransport : ITransport
         string alpn,
         CancellationToken cancellationToken = default) => ConnectAnyAsync(peer, addresses, [alpn], cancellationToken);
 
-    public async ValueTask<ITransportConnection> ConnectAnyAsync(
+    public ValueTask<ITransportConnection> ConnectAnyAsync(
         PeerId peer,
         IReadOnlyList<TransportAddress> addresses,
         IReadOnlyList<string> protocols,
-        CancellationToken cancellationToken = default)
+        CancellationToken cancellationToken = default) => DialAsync(peer, addresses, protocols, cancellationToken);
+
+    public async ValueTask<PeerId> IdentifyAsync(IPEndPoint at, string alpn, CancellationToken cancellationToken = default)
+    {
+        var connection = await DialAsync(null, [new TransportAddress.Ip(at)], [alpn], cancellationToken).ConfigureAwait(false);
+        connection.Abort(CloseCode.None, "");
+        return connection.RemoteId;
+    }
+
+    /// <summary>Without a peer anybody will do.</summary>
+    private async ValueTask<ITransportConnection> DialAsync(
+        PeerId? peer, IReadOnlyList<TransportAddress> addresses, IReadOnlyList<string> protocols, CancellationToken cancellationToken)
     {
         var targets = addresses.OfType<TransportAddress.Ip>().Select(static a => a.ToEndPoint()).Distinct().ToArray();
         if (targets.Length == 0)
@@ -144,7 +155,7 @@ internal sealed class InMemoryTransport : ITransport
             }
 
             var alpn = Array.Find(remote._alpn, name => dial.Protocols.Contains(name, StringComparer.Ordinal));
-            var refusal = remote.LocalId != dial.Peer ? Refusal(BadCertificate, "the peer proved another key")
+            var refusal = dial.Peer is { } meant && remote.LocalId != meant ? Refusal(BadCertificate, "the peer proved another key")
                 : alpn is null ? Refusal(NoApplicationProtocol, "no common protocol")
                 : remote._accepted.Count >= InMemoryTransportNetwork.AcceptQueue ? Refusal(ConnectionRefused, "accept queue full")
                 : null;
@@ -214,12 +225,12 @@ internal sealed class InMemoryTransport : ITransport
         new(TransportCloseKind.Protocol, true, new CloseCode(code), reason);
 
     /// <summary>One call to connect, with all its attempts.</summary>
-    private sealed class Dial(PeerId peer, IReadOnlyList<string> protocols, int attempts, TaskScheduler scheduler)
+    private sealed class Dial(PeerId? peer, IReadOnlyList<string> protocols, int attempts, TaskScheduler scheduler)
     {
         private readonly HashSet<IPEndPoint> _reached = [];
         private int _left = attempts;
 
-        public PeerId Peer { get; } = peer;
+        public PeerId? Peer { get; } = peer;
 
         public IReadOnlyList<string> Protocols { get; } = protocols;
 

@@ -8,6 +8,7 @@ using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
 using Mosaik.Discovery.Gossip;
 using Mosaik.Discovery.Gossip.Driver;
+using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Mainline;
 using Mosaik.Mdns.Driver;
@@ -28,7 +29,9 @@ namespace Mosaik;
 public sealed partial class Network
 {
     private IEnumerable<(EndpointAddress Known, IReadOnlyList<DnsEndPoint> Hosts)> NamedPeers =>
-        _options.Peers.Select(EndpointAddress.Split).Where(p => p.Known.Id != Local.Id);
+        _options.Peers.Where(static p => !PeerSetting.HasPrefix(p)).Select(EndpointAddress.Split).Where(p => p.Known.Id != Local.Id);
+
+    private IEnumerable<DnsEndPoint> SharedNames => _options.Peers.Select(PeerSetting.HostOf).OfType<DnsEndPoint>().Distinct();
 
     private static ITransport Bind(NetworkOptions options, SecretKey secretKey, ILoggerFactory? loggers)
     {
@@ -105,7 +108,7 @@ public sealed partial class Network
         var keepsName = _options.SecretKey is not null || _data is not null;
         var keepsPlace = _options.BindAddresses.Any(static at => at.Port != 0) || _options.Relay.Urls.Count > 0
             || _options.TransportFactory is not null;
-        if (keepsName && keepsPlace)
+        if ((keepsName && keepsPlace) || SharedNames.Any())
             contacts.ExpectCallers();
     }
 
@@ -115,6 +118,8 @@ public sealed partial class Network
         (PeerId, DnsEndPoint)[] hosts = [.. NamedPeers.SelectMany(static p => p.Hosts.Select(host => (p.Known.Id, host))).Distinct()];
         if (hosts.Length > 0)
             yield return new HostNameSearch(Local, Discovery, hosts, _options.HostLookup, LoggerOf("Discovery"));
+        if (SharedNames.Any())
+            yield return new SharedNameSearch(Discovery.Driver, [.. SharedNames], _options.HostLookup);
 
         var interfaces = _options.MdnsInterfaces.Count == 0 ? null : _options.MdnsInterfaces;
         if (_options.Mdns)
@@ -175,6 +180,7 @@ public sealed partial class Network
         {
             Options = _options.Groups,
             Data = _data,
+            DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : Safety.Available,
             Meter = MosaikDiagnostics.MeterOf(_options.MeterFactory),
         };
         var subsystem = new GroupsSubsystem(Local, context);

@@ -66,7 +66,8 @@ public sealed partial class Network : IAsyncDisposable
             _transport = Bind(options, secretKey, _loggers);
         _boundAt = options.TimeProvider.GetTimestamp();
         var links = new LinkContext(options.TimeProvider, options.Scheduler, metrics, _logger, _termination.Token);
-        Local = new LocalNode(networkId, secretKey, _transport, links, _termination, Fail)
+        var key = options.Key is null ? null : new NetworkKey(options.Key, options.PreviousKey);
+        Local = new LocalNode(networkId, secretKey, _transport, links, _termination, Fail, key)
         {
             Name = options.Name ?? options.DefaultName ?? Environment.MachineName,
         };

@@ -7,6 +7,7 @@ using Mosaik.Groups;
 using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Mainline;
 using Mosaik.Networking;
+using Mosaik.Networking.Protocol;
 using Mosaik.Networking.Transport;
 using Mosaik.Networking.Transport.Relay;
 using Mosaik.Primitives;
@@ -28,6 +29,21 @@ public sealed record NetworkOptions
 
     /// <summary>The node's identity; null = that in <see cref="DataDirectory"/>, or a fresh one. Long-lived nodes keep theirs.</summary>
     public SecretKey? SecretKey { get; init; }
+
+    /// <summary>
+    /// The password of the network, the same on all its nodes: at least 16 characters that nobody can guess. Both ends of every connection
+    /// prove it before anything else is said. Null (the default): whoever knows the name and an address is let in, as Rust nodes need it.
+    /// </summary>
+    public string? Key { get; init; }
+
+    /// <summary>While <see cref="Key"/> is being changed node by node: the one before, which counts as well.</summary>
+    public string? PreviousKey { get; init; }
+
+    /// <summary>
+    /// How many replicas vote: groups and collections whose options name no <see cref="Safety"/> have <see cref="Safety.Majority(int)"/> of so
+    /// many. The same on all nodes, for it is part of their ids. Null (the default): they have <see cref="Safety.Available"/>.
+    /// </summary>
+    public int? Replicas { get; init; }
 
     /// <summary>
     /// Where the node keeps its identity, its groups and its collections; null (the default) = in memory. A directory on a local file
@@ -56,7 +72,8 @@ public sealed record NetworkOptions
     /// <summary>
     /// Members for the first contact as settings name them, <c>ID@HOST:PORT</c> each; they count as <see cref="DiscoveryOptions.BootstrapPeers"/>.
     /// The start never waits for the name of a host, and a name is looked up again as long as the node runs: its host may come
-    /// later, or move. The node itself may be among them, so that all replicas can have the same list.
+    /// later, or move. The node itself may be among them, so that all replicas can have the same list. <c>dns:HOST:PORT</c> names whoever
+    /// listens at the addresses of a host, whatever their ids: without a <see cref="Key"/>, who controls the name decides whom the node meets.
     /// </summary>
     public IReadOnlyList<string> Peers { get; init; } = [];
 
@@ -214,9 +231,18 @@ public sealed record NetworkOptions
         foreach (var peer in Peers)
         {
             NotNull(peer, nameof(Peers));
-            if (!EndpointAddress.IsResolvable(peer, out var problem))
-                throw Invalid(nameof(Peers), $"takes ID@HOST:PORT: {problem}");
+            if (PeerSetting.ProblemOf(peer) is { } problem)
+                throw Invalid(nameof(Peers), $"takes ID@HOST:PORT or dns:HOST:PORT: {problem}");
+            if (RelayOnly && PeerSetting.HostOf(peer) is not null)
+                throw Invalid(nameof(RelayOnly), $"is set, but {nameof(Peers)} has one without an id, which no relay can find");
         }
+
+        CheckKey(Key, nameof(Key));
+        CheckKey(PreviousKey, nameof(PreviousKey));
+        if (PreviousKey is not null && Key is null)
+            throw Invalid(nameof(PreviousKey), $"is set, but {nameof(Key)} is not");
+        if (Replicas < 1)
+            throw Invalid(nameof(Replicas), "must be at least 1");
 
         NotNull(MdnsInterfaces, nameof(MdnsInterfaces));
         foreach (var name in MdnsInterfaces)
@@ -290,6 +316,19 @@ public sealed record NetworkOptions
 
     private static MosaikConfigurationException Invalid(string property, string problem) =>
         new($"{nameof(NetworkOptions)}.{property}", problem);
+
+    private static void CheckKey(string? key, string property)
+    {
+        try
+        {
+            if (key is not null)
+                NetworkKey.Read(key);
+        }
+        catch (FormatException e)
+        {
+            throw Invalid(property, $"cannot be used: {e.Message.TrimEnd('.')}");
+        }
+    }
 
     private static void NotNull(object? value, string property)
     {

@@ -39,6 +39,18 @@ public sealed class SecretTests : IDisposable
     }
 
     [Theory]
+    [InlineData(Secret, true), InlineData("", false)]
+    public async Task A_network_with_a_key_is_looked_into_with_it_alone(string key, bool isRight)
+    {
+        var name = NetworkId.Random();
+        await using var member = await Network.StartAsync(name, new() { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)], Key = Secret });
+        string[] command = ["peers", "-n", $"{name}", "-l", "127.0.0.1:0", "-p", $"dns:{member.Local.Address.EndPoints.Single()}", "--json"];
+        await using var tool = ToolProcess.Mosaik(new Dictionary<string, string> { ["MOSAIK_KEY"] = key }, [.. command, "--wait", isRight ? "60s" : "1s"]);
+        Assert.Equal((isRight ? 0 : 1, isRight), (await tool.ExitAsync(), tool.Output.Contains($"{member.Local.Id}", StringComparison.Ordinal)));
+        Assert.DoesNotContain("ouvre", tool.Output + tool.Errors, StringComparison.Ordinal);
+    }
+
+    [Theory]
     [InlineData("MOSAIK_SECRET", "sub -n n -S s")]
     [InlineData("MOSAIK_SECRET", "map watch map -n map")]
     [InlineData("MOSAIK_SECRET", "bootstrap -n n")]

@@ -14,6 +14,9 @@ public sealed class SettingsTests
     [InlineData("Listen:1=7001", "Mosaik:Listen:1 cannot be read: \"7001\" is a port without an address; write 0.0.0.0:7001")]
     [InlineData("Listen:1=here", "Mosaik:Listen:1 cannot be read: \"here\" is no IP address with a port")]
     [InlineData("Peers:0=10.0.0.1:7001", "Mosaik:Peers:0 cannot be read")]
+    [InlineData("Peers=dns:shop-nodes", "Mosaik:Peers cannot be read: 'dns:shop-nodes' is not dns:HOST:PORT")]
+    [InlineData("Key=sesame", "Mosaik:Key cannot be read: A key has at least 16 characters")]
+    [InlineData("Replicas=0", "Mosaik:Replicas cannot be read: write how many replicas vote")]
     [InlineData("Mdns=perhaps", "Mosaik:Mdns cannot be read: \"perhaps\" is neither true nor false")]
     [InlineData("Network=\"shop\"", "Mosaik:Network cannot be read: The text is enclosed in quotation marks")]
     [InlineData("RelayToken='abc'", "Mosaik:RelayToken cannot be read: The text is enclosed in quotation marks")]
@@ -75,7 +78,7 @@ public sealed class SettingsTests
             "Tags=a, b,",
             "Tags:0=c,d\n",
             "Tags:1=",
-            $"Peers={one}@a:1,b:2, {two}@c:3\r",
+            $"Peers={one}@a:1,b:2,dns:d:4,dns:e:5, {two}@c:3\r",
             "Mdns=Yes",
             "CongestionControl=bbr",
             "RelayToken=abc\n",
@@ -87,7 +90,7 @@ public sealed class SettingsTests
         Assert.Equal((TimeSpan.FromSeconds(2.5), true, "abc"), (options.ShutdownTimeout, options.Mdns, options.RelayToken));
         Assert.Equal(Quic.CongestionControl.Bbr, options.CongestionControl);
         Assert.Equal<Tag>(["a", "b", "c,d"], options.Discovery.Tags);
-        Assert.Equal([$"{one}@a:1,b:2", $"{two}@c:3"], options.Peers);
+        Assert.Equal([$"{one}@a:1,b:2", "dns:d:4", "dns:e:5", $"{two}@c:3"], options.Peers);
         Assert.Equal(UniqueId.From("sesame"), collection?.Secret);
     }
 

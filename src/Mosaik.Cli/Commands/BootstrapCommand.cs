@@ -51,6 +51,7 @@ internal static class BootstrapCommand
             Network, Peers, Tags, NodeOptions.Listen, NodeOptions.Name, NodeOptions.Data, NoRelay,
         };
         NodeOptions.Secret.AddTo(command);
+        NodeOptions.PreviousKey.AddTo(command);
         Verbosity.AddTo(command);
         NodeOptions.AddDiscoveryTo(command);
         command.Validators.Add(static result =>
@@ -69,6 +70,8 @@ internal static class BootstrapCommand
             : (NetworkId)UniqueId.Random(RandomSource.Cryptographic),
         Name = parsed.GetValue(NodeOptions.Name),
         Secret = NodeOptions.Secret.ValueOf(parsed),
+        Key = NodeOptions.Key.ValueOf(parsed),
+        PreviousKey = NodeOptions.PreviousKey.ValueOf(parsed),
         DataDirectory = parsed.GetValue(NodeOptions.Data),
         Listen = parsed.GetValue(NodeOptions.Listen) ?? [],
         BootstrapPeers = parsed.GetValue(Peers) ?? [],

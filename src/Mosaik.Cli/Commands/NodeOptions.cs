@@ -4,6 +4,7 @@ using System.Net;
 using Mosaik.Discovery;
 using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
+using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Commands;
@@ -33,7 +34,8 @@ internal static class NodeOptions
     public static readonly Option<string[]> Peers = new("--peer", "-p")
     {
         HelpName = PeerForm,
-        Description = "A member to contact at start; a bare ID does if others know its address. Several times, or separated by commas.",
+        Description = "A member to contact at start; a bare ID does if others know its address, and dns:HOST:PORT names whoever listens there. "
+            + "Several times, or separated by commas.",
         CustomParser = ParsePeers,
         DefaultValueFactory = _ => [],
         AllowMultipleArgumentsPerToken = false,
@@ -55,6 +57,12 @@ internal static class NodeOptions
         SettingText.Read,
         "The node's identity: 64 hexadecimal digits are the key, any other text is hashed into one. Default: that of --data, or a new key.",
         "-s");
+
+    public static readonly SecretOption Key = new(
+        "--network-key", "MOSAIK_KEY", NetworkKey.Read, "The key of the network, if its nodes have one (Mosaik:Key).");
+
+    public static readonly SecretOption PreviousKey = new(
+        "--previous-network-key", "MOSAIK_PREVIOUS_KEY", NetworkKey.Read, "The key before, while that of the network is being changed.");
 
     public static readonly Option<string?> Data = new("--data")
     {
@@ -155,6 +163,7 @@ internal static class NodeOptions
     /// <summary>Adds the options of discovery to a command.</summary>
     public static void AddDiscoveryTo(Command command)
     {
+        Key.AddTo(command);
         command.Options.Add(Mdns);
         command.Options.Add(Dht);
         command.Options.Add(Scheme);
@@ -257,7 +266,7 @@ internal static class NodeOptions
         var peers = ItemsOf(result, ListText.SplitPeers);
         foreach (var peer in peers)
         {
-            if (!EndpointAddress.IsResolvable(peer, out var problem))
+            if (PeerSetting.ProblemOf(peer) is { } problem)
                 result.AddError($"{NameOf(result)} takes {PeerForm}: {problem}");
         }
 

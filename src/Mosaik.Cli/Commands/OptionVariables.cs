@@ -18,6 +18,8 @@ internal static partial class OptionVariables
     private static readonly Variable[] OfBootstrap =
     [
         .. OfSecret(Prefix + "SECRET", NodeOptions.Secret),
+        .. OfSecret(Prefix + "KEY", NodeOptions.Key),
+        .. OfSecret(Prefix + "PREVIOUS_KEY", NodeOptions.PreviousKey),
         OfValue("NETWORK_ID", BootstrapCommand.Network),
         OfValue("PEERS", BootstrapCommand.Peers),
         OfValue("TAGS", BootstrapCommand.Tags),
@@ -39,8 +41,9 @@ internal static partial class OptionVariables
 
     private static readonly Variable[] OfAll =
     [
-        .. ((SecretOption[])[NodeOptions.Secret, NodeOptions.RelayToken, RelayCommand.Token, CollectionCommands.Secret])
-            .SelectMany(static secret => OfSecret(secret.Variable, secret)),
+        .. ((SecretOption[])[
+            NodeOptions.Secret, NodeOptions.Key, NodeOptions.PreviousKey, NodeOptions.RelayToken, RelayCommand.Token, CollectionCommands.Secret,
+        ]).SelectMany(static secret => OfSecret(secret.Variable, secret)),
     ];
 
     /// <summary>The command line with what the environment adds.</summary>

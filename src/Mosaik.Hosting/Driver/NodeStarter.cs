@@ -3,6 +3,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Mosaik.Groups;
 using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -27,6 +28,9 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
 
     /// <summary>What the node was started with; null before.</summary>
     public NetworkOptions? Options { get; private set; }
+
+    /// <summary>The safety of what names none.</summary>
+    public Safety DefaultSafety => Network.Groups.Context.DefaultSafety;
 
     /// <summary>The running node.</summary>
     /// <remarks>
@@ -81,6 +85,9 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
         {
             Name = settings.Name ?? (RecentNames.IsName(Environment.MachineName) ? Environment.MachineName : null), // given, so that it learns those of others
             SecretKey = settings.Secret,
+            Key = settings.Key,
+            PreviousKey = settings.PreviousKey,
+            Replicas = settings.Replicas,
             DataDirectory = DataDirectoryOf(settings),
             BindAddresses = settings.Listen,
             Peers = settings.Peers,

@@ -14,7 +14,7 @@ internal static class ListText
         var peers = new List<string>();
         foreach (var part in Split(text))
         {
-            if (peers.Count > 0 && !part.Contains('@', StringComparison.Ordinal) && part.Contains(':', StringComparison.Ordinal))
+            if (IsFurtherAddress(part) && peers.Count > 0 && !PeerSetting.HasPrefix(peers[^1]))
                 peers[^1] += "," + part;
             else
                 peers.Add(part);
@@ -22,4 +22,7 @@ internal static class ListText
 
         return peers;
     }
+
+    private static bool IsFurtherAddress(string part) =>
+        !part.Contains('@', StringComparison.Ordinal) && part.Contains(':', StringComparison.Ordinal) && !PeerSetting.HasPrefix(part);
 }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using Mosaik.Networking;
+using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 
@@ -9,7 +10,7 @@ namespace Mosaik.Hosting.Settings;
 /// <summary>What the configuration says about a node.</summary>
 internal sealed record NodeSettings
 {
-    private const string Names = "Network, Secret, Listen, Peers, Mdns, DhtNodes, Relays, RelayToken, RelayOnly, Tags, ShutdownTimeout, MaxDatagramSize, CongestionControl, DataDirectory, Name, Groups, Collections, Networks";
+    private const string Names = "Network, Secret, Listen, Peers, Key, PreviousKey, Replicas, Mdns, DhtNodes, Relays, RelayToken, RelayOnly, Tags, ShutdownTimeout, MaxDatagramSize, CongestionControl, DataDirectory, Name, Groups, Collections, Networks";
 
     /// <summary>The network's name; null = not set.</summary>
     public string? Network { get; init; }
@@ -19,6 +20,15 @@ internal sealed record NodeSettings
 
     /// <summary>The identity; null = a new one.</summary>
     public SecretKey? Secret { get; init; }
+
+    /// <summary>What all nodes of the network have to know; null = nothing.</summary>
+    public string? Key { get; init; }
+
+    /// <summary>The key before, while it is being changed.</summary>
+    public string? PreviousKey { get; init; }
+
+    /// <summary>The voters of groups and collections that name no safety; null = they are available.</summary>
+    public int? Replicas { get; init; }
 
     /// <summary>Addresses to bind.</summary>
     public IReadOnlyList<IPEndPoint> Listen { get; init; } = [];
@@ -66,6 +76,9 @@ internal sealed record NodeSettings
             Network = section.Value<string?>(nameof(Network), SettingText.Read, null),
             Name = section.Value<string?>(nameof(Name), ReadName, null),
             Secret = section.Value(nameof(Secret), static text => SecretKey.FromText(text), null),
+            Key = section.Value<string?>(nameof(Key), NetworkKey.Read, null),
+            PreviousKey = section.Value<string?>(nameof(PreviousKey), NetworkKey.Read, null),
+            Replicas = section.Value(nameof(Replicas), ReadReplicas, null),
             Listen = section.List(nameof(Listen), NetworkOptions.ParseBindAddress),
             Peers = section.List(nameof(Peers), ReadPeer, ListText.SplitPeers),
             Mdns = section.Value(nameof(Mdns), SwitchText.Parse, false),
@@ -94,5 +107,9 @@ internal sealed record NodeSettings
         : throw new FormatException($"write up to {RecentNames.MaxLength} characters, and no invisible ones");
 
     private static string ReadPeer(string text) =>
-        EndpointAddress.IsResolvable(text, out var problem) ? text : throw new FormatException(problem);
+        PeerSetting.ProblemOf(text) is { } problem ? throw new FormatException(problem) : text;
+
+    private static int? ReadReplicas(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0
+        ? count
+        : throw new FormatException("write how many replicas vote, such as 3");
 }

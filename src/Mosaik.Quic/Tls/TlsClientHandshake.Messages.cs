@@ -237,7 +237,7 @@ internal sealed partial class TlsClientHandshake
         // RFC 8446 §4.4.2.4: a server without a certificate is a decoding error.
         if (!HandleCertificate(message, TlsAlert.DecodeError, out var key))
             return false;
-        if (!key.SequenceEqual(_settings.ExpectedPeerKey.Span))
+        if (!_settings.TakesAnyKey && !key.SequenceEqual(_settings.ExpectedPeerKey.Span))
         {
             UnexpectedPeerKey = key.ToArray();
             return Fail(

@@ -65,7 +65,7 @@ internal abstract record TlsSettings
             if (Encoding.UTF8.GetByteCount(name) is 0 or > byte.MaxValue)
                 throw new ArgumentException("An application protocol has 1 to 255 bytes.", nameof(settings));
         }
-        if (settings is TlsClientSettings { ExpectedPeerKey.Length: not Ed25519Strict.PublicKeyLength, IsAnonymous: false })
+        if (settings is TlsClientSettings { ExpectedPeerKey.Length: not Ed25519Strict.PublicKeyLength, IsAnonymous: false, TakesAnyKey: false })
             throw new ArgumentException("A peer key has 32 bytes.", nameof(settings));
     }
 }
@@ -73,8 +73,14 @@ internal abstract record TlsSettings
 /// <summary>What a client needs.</summary>
 internal sealed record TlsClientSettings : TlsSettings
 {
+    /// <summary>In place of <see cref="ExpectedPeerKey"/>: the server may prove any key. No key has its length, so none is taken for it.</summary>
+    internal static ReadOnlyMemory<byte> AnyKey { get; } = new byte[Ed25519Strict.PublicKeyLength + 1];
+
     /// <summary>The 32-byte public key that was dialled; the server must prove that it owns it.</summary>
     internal required ReadOnlyMemory<byte> ExpectedPeerKey { get; init; }
+
+    /// <summary>Whether <see cref="AnyKey"/> was dialled.</summary>
+    internal bool TakesAnyKey => ExpectedPeerKey.Equals(AnyKey);
 
     /// <summary>The name to send as SNI, or null for none.</summary>
     internal string? ServerName { get; init; }

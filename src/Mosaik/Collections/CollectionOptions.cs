@@ -26,9 +26,15 @@ public sealed record CollectionOptions
     [AffectsGroupId]
     public UniqueId? Secret { get; init; }
 
-    /// <summary>What is given up when members are unreachable; default <see cref="Safety.Available"/>.</summary>
+    /// <summary>
+    /// What is given up when members are unreachable. If it is not set: <see cref="Safety.Available"/>, or what
+    /// <see cref="NetworkOptions.Replicas"/> says.
+    /// </summary>
     [AffectsGroupId]
-    public Safety Safety { get; init; } = Safety.Available;
+    public Safety Safety { get; init => (field, NamesSafety) = (value, true); } = Safety.Available;
+
+    /// <summary>Whether <see cref="Safety"/> was set.</summary>
+    internal bool NamesSafety { get; private init; }
 
     /// <summary>
     /// How much this node wants to lead while it has a writer open; readers lead when no writer could. A program that only visits a

@@ -63,7 +63,8 @@ public sealed partial class NetworkCollections
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore> rules,
         Type[] types, ulong? capacity = null)
     {
-        options ??= new CollectionOptions();
+        if (options is not { NamesSafety: true })
+            options = (options ?? new CollectionOptions()) with { Safety = _context.DefaultSafety };
         options.Validate();
         var names = Array.ConvertAll(types, _names.Resolve);
         var signature = kind.SignatureOf(store, names, capacity);

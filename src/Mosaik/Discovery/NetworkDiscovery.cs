@@ -50,6 +50,17 @@ public sealed class NetworkDiscovery
         return Change((entry, now) => entry.RemoveTags(now, copy));
     }
 
+    /// <summary>Tells all nodes of the network a short text about this one, which they read with <see cref="PeerInfo.Description"/>.</summary>
+    /// <example><code>network.Discovery.Describe("http", "http://10.0.0.5:8080");</code></example>
+    /// <param name="name">What the text is about; it replaces an earlier one of that name.</param>
+    /// <param name="text">Up to 1,024 bytes in UTF-8; null takes it away.</param>
+    /// <returns>Whether anything changed.</returns>
+    /// <exception cref="ArgumentException">The name is empty, or the text too long.</exception>
+    /// <exception cref="TicketLimitException">Descriptions and tickets would be more than 16 together.</exception>
+    /// <exception cref="EntryLimitException">This node has as many tags, streams and groups as it can tell others of.</exception>
+    public bool Describe(string name, string? text) =>
+        text is null ? RemoveTicketsOf(Descriptions.ClassOf(name)) : ReplaceTicket(Descriptions.TicketOf(name, text));
+
     /// <summary>Adds a ticket to this node's entry; nothing happens if it has a ticket of that id.</summary>
     /// <param name="ticket">The ticket, which every node of the network can read.</param>
     /// <returns>Whether anything changed.</returns>

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Mosaik.Discovery.Protocol.Entries;
 using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
@@ -7,6 +8,11 @@ namespace Mosaik.Discovery;
 public sealed partial class PeerEntry
 {
     private const int MostExplained = 3;
+
+    /// <summary>What the node says of itself with <see cref="NetworkDiscovery.Describe"/>.</summary>
+    /// <param name="name">What the text is about.</param>
+    /// <returns>The text; null if there is none.</returns>
+    public string? Description(string name) => Descriptions.Find(this, name);
 
     /// <summary>The tickets of a class, ascending by id.</summary>
     /// <param name="ticketClass">The class.</param>

@@ -70,6 +70,9 @@ public sealed class PeerInfo
     /// <returns>True if unknown or strictly less.</returns>
     public bool RttBelow(TimeSpan limit) => Rtt is not { } rtt || rtt < limit;
 
+    /// <inheritdoc cref="PeerEntry.Description"/>
+    public string? Description(string name) => Entry.Description(name);
+
     /// <inheritdoc cref="PeerEntry.HasValidTicket"/>
     public bool HasValidTicket(TicketClass ticketClass, Func<ReadOnlyMemory<byte>, bool> predicate) =>
         Entry.HasValidTicket(ticketClass, predicate);

@@ -16,9 +16,15 @@ public sealed record GroupOptions
     /// <summary>Timing.</summary>
     public ConsensusOptions Consensus { get; init; } = new();
 
-    /// <summary>What is given up when members are unreachable; default <see cref="Safety.Available"/>.</summary>
+    /// <summary>
+    /// What is given up when members are unreachable. If it is not set: <see cref="Safety.Available"/>, or what
+    /// <see cref="NetworkOptions.Replicas"/> says.
+    /// </summary>
     [AffectsGroupId]
-    public Safety Safety { get; init; } = Safety.Available;
+    public Safety Safety { get; init => (field, NamesSafety) = (value, true); } = Safety.Available;
+
+    /// <summary>Whether <see cref="Safety"/> was set.</summary>
+    internal bool NamesSafety { get; private init; }
 
     /// <summary>
     /// <see cref="Safety.Majority(int)"/>: whether this process votes; null = <see cref="GroupRole.Voter"/>. With

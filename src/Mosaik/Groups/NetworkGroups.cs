@@ -202,7 +202,7 @@ public sealed class NetworkGroups
         GroupOptions? options)
     {
         ArgumentNullException.ThrowIfNull(key);
-        options ??= new GroupOptions();
+        options = WithSafety(options ?? new GroupOptions(), () => machine.Preference);
         options.Validate();
         options = ForThisNode(options);
         if (options.AnnouncedRole == GroupRole.Voter && machine.Preference.IsObserver)
@@ -238,6 +238,13 @@ public sealed class NetworkGroups
             return instance;
         }
     }
+
+    /// <summary>Options that name no safety get that of the node. A machine that only observes cannot vote.</summary>
+    private GroupOptions WithSafety(GroupOptions options, Func<LeadershipPreference> preference) => options.NamesSafety ? options : options with
+    {
+        Safety = Context.DefaultSafety,
+        Role = options.Role ?? (Context.DefaultSafety.RosterSize > 0 && preference().IsObserver ? GroupRole.Learner : null),
+    };
 
     /// <summary>The options, as far as they depend on who this node is and what it has.</summary>
     private GroupOptions ForThisNode(GroupOptions options)

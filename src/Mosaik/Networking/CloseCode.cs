@@ -30,6 +30,9 @@ public readonly record struct CloseCode(ulong Value)
     /// <summary>103: the peer ended its stream without closing.</summary>
     public static readonly CloseCode UnexpectedClose = new(103);
 
+    /// <summary>104: the network has a key, and the other end has proved none, or another one.</summary>
+    public static readonly CloseCode WrongKey = new(104);
+
     /// <summary>200: the exchange is complete.</summary>
     public static readonly CloseCode Success = new(200);
 
@@ -79,6 +82,7 @@ public readonly record struct CloseCode(ulong Value)
         101 => "DifferentNetwork",
         102 => "Cancelled",
         103 => "UnexpectedClose",
+        104 => "WrongKey",
         200 => "Success",
         204 => "GracefulShutdown",
         400 => "ProtocolViolation",

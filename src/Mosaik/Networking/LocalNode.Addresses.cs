@@ -43,7 +43,7 @@ public sealed partial class LocalNode
     /// <summary>Finds the address at which a router shows this node, and publishes it, until the node stops.</summary>
     internal void FindOutsideAddress()
     {
-        var finder = new AddressFinder(Endpoint, DirectPeers, AskRelaysAsync, _context.TimeProvider, _context.Scheduler);
+        var finder = new AddressFinder(Guarded, DirectPeers, AskRelaysAsync, _context.TimeProvider, _context.Scheduler);
         if (Endpoint is QuicTransport quic)
             quic.NetworkChanged = finder.OnMoved;
         _watches.Start(() => finder.RunAsync(

@@ -37,7 +37,8 @@ public sealed partial class LocalNode
         ITransport transport,
         LinkContext context,
         CancellationTokenSource termination,
-        Action<string, Exception> failed)
+        Action<string, Exception> failed,
+        NetworkKey? key)
     {
         NetworkId = network;
         SecretKey = secretKey;
@@ -50,13 +51,14 @@ public sealed partial class LocalNode
         _online = new ConditionSource(false, context.Scheduler);
         _epoch = context.TimeProvider.GetTimestamp();
         _loopbackOnly = transport.LocalEndPoints.All(static e => IPAddress.IsLoopback(e.Address));
+        Guarded = key is null ? transport : new KeyedTransport(transport, key, context, _watches);
         Router = new ProtocolRouter(
-            transport,
+            Guarded,
             context,
             (connection, at) => OnOpened(connection, at, isDialler: false),
             (connection, at) => OnClosed(connection, at, isDialler: false),
             e => Fail("accepting connections", e));
-        _callBack = new CallBack(transport, context.TimeProvider, context.Scheduler);
+        _callBack = new CallBack(Guarded, context.TimeProvider, context.Scheduler);
         if (transport is QuicTransport quic)
         {
             quic.KnownAddresses = ResolveKnown;
@@ -87,7 +89,7 @@ public sealed partial class LocalNode
         }
     }
 
-    /// <summary>The transport below, for advanced use.</summary>
+    /// <summary>The transport below, for advanced use. It knows nothing of the network's key.</summary>
     public ITransport Endpoint { get; }
 
     /// <summary>
@@ -97,6 +99,9 @@ public sealed partial class LocalNode
 
     /// <summary>Cancelled when the node stops.</summary>
     public CancellationToken Termination => _context.Termination;
+
+    /// <summary>Where all connections of the node come from: if the network has a key, both ends have proved it.</summary>
+    internal ITransport Guarded { get; }
 
     /// <summary>Accepts connections for the protocols of subsystems.</summary>
     internal ProtocolRouter Router { get; }
@@ -171,8 +176,8 @@ public sealed partial class LocalNode
             var connection = await DialAsync(
                 peer,
                 token => rather is null
-                    ? Endpoint.ConnectAsync(peer, KnownBeside(peer, found), protocol.Alpn, token)
-                    : Endpoint.ConnectAnyAsync(peer, KnownBeside(peer, found), [rather.Alpn, protocol.Alpn], token),
+                    ? Guarded.ConnectAsync(peer, KnownBeside(peer, found), protocol.Alpn, token)
+                    : Guarded.ConnectAnyAsync(peer, KnownBeside(peer, found), [rather.Alpn, protocol.Alpn], token),
                 deadline.Token).ConfigureAwait(false);
             NetworkLog.Connected(_context.Logger, peer, connection.RemoteAddress, connection.Alpn);
             _turns.OnSuccess(peer);
@@ -207,7 +212,7 @@ public sealed partial class LocalNode
     {
         try
         {
-            var connection = await Endpoint.ConnectAsync(Id, addresses, protocol.Alpn, cancellationToken).ConfigureAwait(false);
+            var connection = await Guarded.ConnectAsync(Id, addresses, protocol.Alpn, cancellationToken).ConfigureAwait(false);
             return await Link.OpenAsync(_context, protocol, connection, owner, cancellationToken).ConfigureAwait(false);
         }
         catch (TransportException e)

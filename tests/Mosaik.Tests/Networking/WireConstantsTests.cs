@@ -50,7 +50,7 @@ public sealed class WireConstantsTests
             Assert.Equal(vector.Expected, frame);
         }
 
-        Assert.Empty(named);
+        Assert.Equal([CloseCode.WrongKey], named.Values); // Rust does not have it
     }
 
     [Fact]

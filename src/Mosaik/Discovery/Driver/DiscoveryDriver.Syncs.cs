@@ -56,6 +56,9 @@ internal sealed partial class DiscoveryDriver
             cancellationToken).ConfigureAwait(false);
     }
 
+    /// <summary>Goes on trying a peer that was dialled, without telling of a failure again.</summary>
+    public ValueTask DialAgainAsync(PeerId peer) => TellAsync(now => _core.Dial([peer], now));
+
     /// <summary>
     /// A sync is about to send its snapshot: what is asked for from now on is not in it. False when it is to be left to
     /// others.

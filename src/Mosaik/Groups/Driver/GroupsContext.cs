@@ -22,6 +22,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>Where groups are kept; null = in memory.</summary>
     public DataFolder? Data { get; init; }
 
+    /// <summary>That of groups and collections whose options name none.</summary>
+    public Safety DefaultSafety { get; init; } = Safety.Available;
+
     /// <summary>Where bonds get their links. Set before a group can be joined.</summary>
     public SharedConnections Connections { get; set; } = null!; // see the summary
 

@@ -63,6 +63,15 @@ public interface ITransport : IAsyncDisposable
         return ConnectAsync(peer, addresses, protocols[^1], cancellationToken);
     }
 
+    /// <summary>Finds out who listens at an address, by a connection that is closed at once. A transport need not be able to.</summary>
+    /// <param name="at">Where somebody may listen.</param>
+    /// <param name="alpn">A protocol that it accepts.</param>
+    /// <param name="cancellationToken">Abandons the attempt.</param>
+    /// <returns>The id that the other end has proved.</returns>
+    /// <exception cref="TransportException">Nobody has answered.</exception>
+    ValueTask<PeerId> IdentifyAsync(IPEndPoint at, string alpn, CancellationToken cancellationToken = default) =>
+        ValueTask.FromException<PeerId>(new TransportException(TransportErrorKind.ConnectFailed, "This transport dials peers by their ids only."));
+
     /// <summary>The next incoming connection whose handshake is complete.</summary>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>The connection; the caller owns it.</returns>

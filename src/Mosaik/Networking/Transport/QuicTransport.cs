@@ -124,6 +124,23 @@ public sealed partial class QuicTransport : ITransport
     }
 
     /// <inheritdoc/>
+    public async ValueTask<PeerId> IdentifyAsync(IPEndPoint at, string alpn, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(at);
+        if (WaysTo(LocalId, [new TransportAddress.Ip(at)]).Direct is not [var remote])
+            throw new TransportException(TransportErrorKind.ConnectFailed, "No socket of this node can send there.");
+        try
+        {
+            var key = await _endpoint.IdentifyAsync(remote, alpn, cancellationToken).ConfigureAwait(false);
+            return PeerId.FromRawUnchecked(key.Span); // proven by the handshake
+        }
+        catch (QuicException e)
+        {
+            throw QuicErrors.Translate(e);
+        }
+    }
+
+    /// <inheritdoc/>
     public async ValueTask<ITransportConnection> AcceptAsync(CancellationToken cancellationToken = default)
     {
         try

@@ -88,7 +88,7 @@ public sealed partial class EndpointAddress
         return true;
     }
 
-    private static DnsEndPoint? TryParseHost(string text)
+    internal static DnsEndPoint? TryParseHost(string text)
     {
         var colon = text.LastIndexOf(':');
         return colon > 0

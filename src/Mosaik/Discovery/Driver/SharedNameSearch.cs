@@ -1,0 +1,157 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Networking.Transport;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Discovery.Driver;
+
+/// <summary>
+/// Meets whoever listens at the addresses of names that replicas share (docs/protocol/discovery.md#by-a-shared-name). It only learns ids:
+/// discovery dials them as it dials all others.
+/// </summary>
+internal sealed partial class SharedNameSearch(
+    DiscoveryDriver discovery, IReadOnlyList<DnsEndPoint> names, Func<string, CancellationToken, Task<IPAddress[]>> lookUp) : ISubsystem
+{
+    /// <summary>Addresses of one name that are asked at a time. One member is enough to meet all that it knows.</summary>
+    internal const int MaxAsked = 8;
+
+    private static readonly TimeSpan FirstPause = TimeSpan.FromSeconds(1), LongestPauseAlone = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+
+    /// <summary>Of replicas that start together one is the first: to find nobody is no news before.</summary>
+    private static readonly TimeSpan AloneTooLong = TimeSpan.FromSeconds(10);
+
+    private readonly LocalNode _node = discovery.Node;
+    private readonly TaskSet _tasks = new(discovery.Scheduler);
+
+    /// <inheritdoc/>
+    public string Name => "the lookup of shared names";
+
+    private bool IsAlone => discovery.Neighbors.Count == 0;
+
+    /// <inheritdoc/>
+    public ValueTask StartAsync(CancellationToken cancellationToken) => default;
+
+    /// <inheritdoc/>
+    public void OnOnline()
+    {
+        foreach (var name in names) // each by itself: a name that does not exist may take a long time to fail
+            _tasks.Start(() => FollowAsync(name, _node.Termination));
+    }
+
+    /// <inheritdoc/>
+    public ValueTask LeaveAsync(CancellationToken cancellationToken) => default;
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync() => await _tasks.WhenEmptyAsync().ConfigureAwait(false);
+
+    /// <summary>Who is at an address, or why that is not known.</summary>
+    /// <exception cref="OperationCanceledException">By the token.</exception>
+    public static async Task<(PeerId? Peer, string Problem)> IdentifyAsync(LocalNode node, IPEndPoint at, TimeSpan patience, CancellationToken end)
+    {
+        const string Silent = "does not answer";
+        using var deadline = new Deadline(node.Links.TimeProvider, patience, "Asking who is there", null, null, end);
+        try
+        {
+            return (await node.Endpoint.IdentifyAsync(at, WireProtocol.Ping.Alpn, deadline.Token).ConfigureAwait(false), "");
+        }
+        catch (OperationCanceledException) when (deadline.IsExpired)
+        {
+            return (null, $"{at} {Silent}");
+        }
+        catch (TransportException error)
+        {
+            return (null, error.CloseInfo?.Kind == TransportCloseKind.TimedOut ? $"{at} {Silent}" : $"{at}: {error.Message.TrimEnd('.')}");
+        }
+    }
+
+    private async Task FollowAsync(DnsEndPoint name, CancellationToken end)
+    {
+        var clock = new Signal(discovery.Scheduler, discovery.TimeProvider);
+        var (pause, inCompanyAt, isTold) = (FirstPause, _node.Now, false);
+        var dialled = new Dictionary<IPEndPoint, PeerId>();
+        try
+        {
+            while (true)
+            {
+                var problem = await MeetAsync(name, dialled, end).ConfigureAwait(false);
+                if (!IsAlone)
+                {
+                    (inCompanyAt, isTold) = (_node.Now, false);
+                }
+                else if (problem is not null && !isTold && _node.Now - inCompanyAt >= AloneTooLong)
+                {
+                    LogNobody(discovery.Logger, name.Host, name.Port, problem);
+                    isTold = true;
+                }
+
+                // It goes on in company, too: others may have begun apart, while the name did not have all addresses yet.
+                var due = _node.Now + pause;
+                do
+                    await clock.WaitAsync(pause < LongestPauseAlone ? pause : LongestPauseAlone, end).ConfigureAwait(false);
+                while (_node.Now < due && !IsAlone);
+                pause = 2 * pause < LongestPause ? 2 * pause : LongestPause;
+            }
+        }
+        catch (Exception error) when (error is OperationCanceledException or NetworkClosedException)
+        {
+            // The node stops.
+        }
+    }
+
+    /// <summary>Asks those addresses of a name at which no member is known.</summary>
+    /// <returns>Why nobody was found; null if somebody was, or nobody else is there.</returns>
+    private async Task<string?> MeetAsync(DnsEndPoint name, Dictionary<IPEndPoint, PeerId> dialled, CancellationToken end)
+    {
+        IPAddress[] found;
+        try
+        {
+            found = IPAddress.TryParse(name.Host, out var literal) ? [literal] : await lookUp(name.Host, end).OrLeaveAsync(end).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is SocketException or ArgumentException)
+        {
+            return error.Message.TrimEnd('.');
+        }
+
+        List<IPEndPoint> places = [.. found.Select(a => new IPEndPoint(a, name.Port)).Distinct()];
+        foreach (var gone in dialled.Keys.Except(places).ToList())
+            dialled.Remove(gone);
+        var known = IsAlone ? [] : discovery.Catalog.SignedPeers.SelectMany(static p => p.Entry.Address.EndPoints).ToHashSet();
+        places.RemoveAll(at => IsOwn(at) || known.Contains(at));
+        while (places.Count > MaxAsked)
+            places.RemoveAt(discovery.Random.NextBelow(places.Count));
+        var problems = await Task.WhenAll(places.Select(at => AskAsync(at, dialled, end))).ConfigureAwait(false);
+        return found.Length == 0 ? "it has no address" : problems.Length == 0 || problems.Contains(null) ? null : string.Join("; ", problems);
+    }
+
+    private async Task<string?> AskAsync(IPEndPoint at, Dictionary<IPEndPoint, PeerId> dialled, CancellationToken end)
+    {
+        var (found, problem) = await IdentifyAsync(_node, at, Patience, end).ConfigureAwait(false);
+        if (found is not { } peer)
+            return problem;
+        if (peer == _node.Id)
+            return $"{at} is this node, or shares its secret key";
+
+        // As a hint, which ends: replicas may have another id at every start.
+        _node.UpdateAddresses((book, now) => book.Add(peer, AddressSource.Gossip, [new TransportAddress.Ip(at)], now));
+        bool isNew;
+        lock (dialled)
+            (isNew, dialled[at]) = (dialled.GetValueOrDefault(at) != peer, peer);
+        if (IsAlone || discovery.Catalog.GetSigned(peer) is null)
+            await (isNew ? discovery.DialAsync([new EndpointAddress(peer)], end) : discovery.DialAgainAsync(peer)).ConfigureAwait(false);
+        return null;
+    }
+
+    private bool IsOwn(IPEndPoint at) => _node.Endpoint.LocalAddresses.Contains(at)
+        || (IPAddress.IsLoopback(at.Address) && _node.Endpoint.LocalEndPoints.Any(
+            own => own.Port == at.Port && (own.Address.Equals(IPAddress.Any) || own.Address.Equals(IPAddress.IPv6Any))));
+
+    [LoggerMessage(2041, LogLevel.Warning, "Nobody is found at dns:{Host}:{Port}: {Problem}. It is asked again and again")]
+    private static partial void LogNobody(ILogger logger, string host, int port, string problem);
+}

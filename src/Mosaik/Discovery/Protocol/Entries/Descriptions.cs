@@ -1,0 +1,32 @@
+using System.Text;
+using System.Text.Unicode;
+using Mosaik.Primitives;
+
+namespace Mosaik.Discovery.Protocol.Entries;
+
+/// <summary>Texts in an entry. Each is a ticket, which nodes of all versions keep and pass on (docs/protocol/discovery.md#descriptions).</summary>
+internal static class Descriptions
+{
+    /// <summary>Bytes of a text: an entry with a few of them can still be announced.</summary>
+    public const int MaxBytes = 1024;
+
+    private static readonly UniqueId Root = UniqueId.Hash("mosaik.net/description/1"u8);
+    private static readonly UTF8Encoding Strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+
+    public static TicketClass ClassOf(string name)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        return (TicketClass)Root.Derive(name);
+    }
+
+    /// <exception cref="ArgumentException">The text is too long, or has half a surrogate pair.</exception>
+    public static Ticket TicketOf(string name, string text) => Strict.GetBytes(text) is { Length: <= MaxBytes } bytes
+        ? new Ticket(ClassOf(name), bytes)
+        : throw new ArgumentException($"A description has at most {MaxBytes} bytes: all nodes keep it. Put more into a collection.", nameof(text));
+
+    /// <summary>Null also for what no honest node writes.</summary>
+    public static string? Find(PeerEntry entry, string name) =>
+        entry.TicketsOf(ClassOf(name)).FirstOrDefault() is { Data: { Length: <= MaxBytes } data } && Utf8.IsValid(data.Span)
+            ? Strict.GetString(data.Span)
+            : null;
+}

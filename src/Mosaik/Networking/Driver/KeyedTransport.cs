@@ -1,0 +1,224 @@
+using System.Net;
+using Microsoft.Extensions.Logging;
+using Mosaik.Networking.Protocol;
+using Mosaik.Networking.Transport;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Networking.Driver;
+
+/// <summary>
+/// Hands out only connections whose other end has proved the key of the network (docs/protocol/links.md#the-key-of-a-network). It lies below
+/// all protocols, so that none of them can forget to ask.
+/// </summary>
+/// <param name="below">Makes the connections; it belongs to the node.</param>
+/// <param name="key">What both ends prove.</param>
+/// <param name="context">Of the node.</param>
+/// <param name="tasks">Waited for when the node stops.</param>
+internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, LinkContext context, TaskSet tasks) : ITransport
+{
+    /// <summary>Inbound connections that have not proved the key yet. One more ends the oldest: members need a round trip, strangers linger.</summary>
+    internal const int MaxUnproven = 1024;
+
+    private const string NoKey = "has no key", OtherKey = "has another key";
+
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+
+    private readonly Lock _lock = new();
+    private readonly LinkedList<ITransportConnection> _unproven = [];
+    private readonly Mailbox<ITransportConnection> _proven = new(MaxUnproven, context.Scheduler);
+    private readonly LogLimiter _limiter = new(context.TimeProvider, TimeSpan.FromMinutes(1));
+    private int _isAccepting;
+
+    public event EventHandler? LocalAddressesChanged
+    {
+        add => below.LocalAddressesChanged += value;
+        remove => below.LocalAddressesChanged -= value;
+    }
+
+    public PeerId LocalId => below.LocalId;
+
+    public IReadOnlyList<IPEndPoint> LocalEndPoints => below.LocalEndPoints;
+
+    public IReadOnlyList<IPEndPoint> LocalAddresses => below.LocalAddresses;
+
+    public TransportAddress.Relay? HomeRelay => below.HomeRelay;
+
+    public void SetAcceptedAlpn(IReadOnlyList<string> protocols) => below.SetAcceptedAlpn(protocols);
+
+    public ValueTask<PeerId> IdentifyAsync(IPEndPoint at, string alpn, CancellationToken cancellationToken = default) =>
+        below.IdentifyAsync(at, alpn, cancellationToken);
+
+    public ValueTask<ITransportConnection> ConnectAsync(
+        PeerId peer, IReadOnlyList<TransportAddress> addresses, string alpn, CancellationToken cancellationToken = default) =>
+        ProveAsync(below.ConnectAsync(peer, addresses, alpn, cancellationToken), cancellationToken);
+
+    public ValueTask<ITransportConnection> ConnectAnyAsync(
+        PeerId peer, IReadOnlyList<TransportAddress> addresses, IReadOnlyList<string> protocols, CancellationToken cancellationToken = default) =>
+        ProveAsync(below.ConnectAnyAsync(peer, addresses, protocols, cancellationToken), cancellationToken);
+
+    public ValueTask<ITransportConnection> AcceptAsync(CancellationToken cancellationToken = default)
+    {
+        if (Interlocked.Exchange(ref _isAccepting, 1) == 0)
+            tasks.Start(AcceptAllAsync);
+        return _proven.ReadAsync(cancellationToken);
+    }
+
+    public void Abort() => below.Abort();
+
+    public ValueTask DisposeAsync() => below.DisposeAsync();
+
+    /// <returns>False if the stream ends before.</returns>
+    private static async ValueTask<bool> FillAsync(ITransportStream stream, Memory<byte> rest, CancellationToken token)
+    {
+        while (!rest.IsEmpty && await stream.ReadAsync(rest, token).ConfigureAwait(false) is > 0 and var read)
+            rest = rest[read..];
+        return rest.IsEmpty;
+    }
+
+    /// <summary>Reads the rest of a message, and the end of its stream behind it.</summary>
+    private static async ValueTask<bool> ReadLastAsync(ITransportStream stream, Memory<byte> rest, CancellationToken token) =>
+        await FillAsync(stream, rest, token).ConfigureAwait(false) && await stream.ReadAsync(new byte[1], token).ConfigureAwait(false) == 0;
+
+    private async ValueTask<ITransportConnection> ProveAsync(ValueTask<ITransportConnection> dial, CancellationToken token)
+    {
+        var connection = await dial.ConfigureAwait(false);
+        try
+        {
+            var (binding, answer) = (BindingOf(connection), new byte[NetworkKey.ProofLength]);
+            var stream = await connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, token).ConfigureAwait(false);
+            await stream.WriteAsync(key.Offer(binding), completeWrites: true, token).ConfigureAwait(false);
+            if (await ReadLastAsync(stream, answer, token).ConfigureAwait(false) && key.Accepts(binding, answer))
+                return connection;
+        }
+        catch (TransportException e) when (e.CloseInfo?.RemoteCode is { } code && (code == CloseCode.WrongKey || code == CloseCode.ProtocolViolation))
+        {
+            throw Failure(connection, code == CloseCode.WrongKey ? OtherKey : NoKey);
+        }
+        catch
+        {
+            connection.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name);
+            throw;
+        }
+
+        throw Failure(connection, OtherKey);
+    }
+
+    private async Task AcceptAllAsync()
+    {
+        try
+        {
+            while (true)
+            {
+                var connection = await below.AcceptAsync(context.Termination).ConfigureAwait(false);
+                var place = Enter(connection);
+                tasks.Start(() => AdmitAsync(place));
+            }
+        }
+        catch (Exception e)
+        {
+            _proven.Complete(e); // for who accepts
+        }
+    }
+
+    private LinkedListNode<ITransportConnection> Enter(ITransportConnection connection)
+    {
+        LinkedListNode<ITransportConnection> place;
+        ITransportConnection oldest;
+        lock (_lock)
+        {
+            place = _unproven.AddLast(connection);
+            if (_unproven.Count <= MaxUnproven)
+                return place;
+            oldest = _unproven.First!.Value; // there are many
+            _unproven.RemoveFirst();
+        }
+
+        oldest.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name);
+        context.OnRefused("too many connections", oldest.RemoteId, oldest.Alpn);
+        return place;
+    }
+
+    private async Task AdmitAsync(LinkedListNode<ITransportConnection> place)
+    {
+        var connection = place.Value;
+        using var deadline = new Deadline(context.TimeProvider, Patience, "The proof of the key", connection.RemoteId, null, context.Termination);
+        try
+        {
+            if (await CheckAsync(connection, deadline.Token).ConfigureAwait(false) is { } problem)
+                Refuse(connection, problem);
+            else if (!await _proven.PostAsync(connection, deadline.Token).ConfigureAwait(false))
+                connection.Abort(CloseCode.None, "");
+        }
+        catch (Exception e) when (e is TransportException or OperationCanceledException)
+        {
+            // It has only asked who is here, is silent, or the node stops.
+            if (deadline.IsExpired)
+                context.OnRefused("no proof of the key in time", connection.RemoteId, connection.Alpn);
+            connection.Abort(CloseCode.Cancelled, CloseCode.Cancelled.Name);
+        }
+        finally
+        {
+            lock (_lock)
+            {
+                if (place.List is not null)
+                    _unproven.Remove(place);
+            }
+        }
+    }
+
+    /// <returns>What is wrong with the dialler; null = nothing, and it has the answer.</returns>
+    private async ValueTask<string?> CheckAsync(ITransportConnection connection, CancellationToken token)
+    {
+        var offer = new byte[NetworkKey.OfferLength];
+        var stream = await connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional, token).ConfigureAwait(false);
+        if (!await FillAsync(stream, offer.AsMemory(..NetworkKey.MarkLength), token).ConfigureAwait(false) || !NetworkKey.IsMark(offer))
+            return NoKey;
+        if (!await ReadLastAsync(stream, offer.AsMemory(NetworkKey.MarkLength), token).ConfigureAwait(false)
+            || key.Answer(BindingOf(connection), offer) is not { } answer)
+        {
+            return OtherKey;
+        }
+
+        await stream.WriteAsync(answer, completeWrites: true, token).ConfigureAwait(false);
+        try
+        {
+            // A protocol may close at once, which would drop the answer.
+            await stream.WaitAllAcknowledgedAsync(token).ConfigureAwait(false);
+        }
+        catch (TransportException) when (connection.CloseInfo is { IsRemote: true })
+        {
+            // It is a member, and what it has said before closing counts.
+        }
+
+        return null;
+    }
+
+    private byte[] BindingOf(ITransportConnection connection)
+    {
+        Span<byte> exported = stackalloc byte[NetworkKey.ExportedLength];
+        connection.ExportKeyingMaterial(NetworkKey.Label, [], exported);
+        return connection.IsDialler
+            ? NetworkKey.Binding(exported, LocalId, connection.RemoteId)
+            : NetworkKey.Binding(exported, connection.RemoteId, LocalId);
+    }
+
+    private TransportException Failure(ITransportConnection connection, string problem)
+    {
+        Refuse(connection, problem);
+        return new TransportException(
+            TransportErrorKind.ConnectFailed, $"It {problem}; all nodes of a network need the same one.", connection.CloseInfo);
+    }
+
+    private void Refuse(ITransportConnection connection, string problem)
+    {
+        connection.Abort(CloseCode.WrongKey, "the network has a key, and all its nodes need the same one");
+        context.Metrics.OnRefused("wrong key");
+        if (_limiter.TryPass(problem, out var suppressed))
+            LogRefused(context.Logger, connection.RemoteId, connection.RemoteAddress, problem, suppressed);
+    }
+
+    [LoggerMessage(1060, LogLevel.Warning,
+        "{Peer:N} at {Address} {Problem} and is refused: all nodes of a network need the same key ({Suppressed} more since the last line)")]
+    private static partial void LogRefused(ILogger logger, PeerId peer, TransportAddress address, string problem, int suppressed);
+}
