@@ -185,7 +185,7 @@ public sealed partial class Network
         };
         var subsystem = new GroupsSubsystem(Local, context);
         _groups = subsystem.Groups;
-        _collections = new NetworkCollections(_groups, LoggerOf("Collections"));
+        _collections = new NetworkCollections(_groups, Streams, LoggerOf("Collections"));
         AddMonitor();
         return subsystem;
     }

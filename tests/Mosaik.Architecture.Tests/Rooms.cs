@@ -41,7 +41,7 @@ internal static class Rooms
         ["Mosaik.Collections"] =
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Diagnostics",
-            "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Groups",
+            "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups",
         ],
         ["Mosaik.Monitoring"] =
         [

@@ -13,13 +13,11 @@ namespace Mosaik.Collections;
 /// </remarks>
 /// <typeparam name="TKey">The keys.</typeparam>
 /// <typeparam name="TValue">The values.</typeparam>
-public sealed class Map<TKey, TValue> : MapReader<TKey, TValue>
+public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     where TKey : notnull
 {
     internal Map(CollectionHandle handle)
-        : base(handle)
-    {
-    }
+        : base(handle) => _updates = new KeyUpdates<TKey>(handle.Collections.Context, EncodedValueOf, ExchangeEncodedAsync);
 
     /// <summary>Gives a key a value, on all members: returns when that is committed, and is read here.</summary>
     /// <remarks>Without a leader it waits for one, for <see cref="CollectionOptions.WriteTimeout"/>.</remarks>

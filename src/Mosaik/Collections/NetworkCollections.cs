@@ -9,6 +9,7 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using Mosaik.Streams;
 
 namespace Mosaik.Collections;
 
@@ -26,15 +27,19 @@ public sealed partial class NetworkCollections
     private readonly Lock _lock = new();
     private readonly Dictionary<GroupId, CollectionInstance> _open = [];
     private readonly NetworkGroups _groups;
+    private readonly NetworkStreams _streams;
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
     private readonly WireNameResolver _names;
 
-    internal NetworkCollections(NetworkGroups groups, ILogger logger)
+    internal NetworkCollections(NetworkGroups groups, NetworkStreams streams, ILogger logger)
     {
-        (_groups, _context, _logger) = (groups, groups.Context, logger);
+        (_groups, _streams, _context, _logger) = (groups, streams, groups.Context, logger);
         _names = new WireNameResolver(logger);
     }
+
+    /// <summary>The clock and the scheduler of the node.</summary>
+    internal GroupsContext Context => _context;
 
     /// <summary>Closes a handle; the last one leaves the collection.</summary>
     internal async ValueTask ReleaseAsync(CollectionHandle handle)

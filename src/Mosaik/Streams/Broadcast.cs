@@ -39,6 +39,9 @@ public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsync
     /// <summary>The nodes that hear this one now. One that was killed stays among them until its connection has timed out.</summary>
     public IReadOnlyList<PeerId> Listeners => [.. _speaker.Producer.Consumers.Select(static channel => channel.ConsumerId).Distinct()];
 
+    /// <summary>What the nodes that take part list in their entries.</summary>
+    internal StreamId StreamId => _speaker.Producer.StreamId;
+
     /// <summary>Waits until so many other nodes hear this one.</summary>
     /// <param name="count">How many.</param>
     /// <param name="cancellationToken">Ends the wait.</param>

@@ -52,6 +52,7 @@ public sealed class CatalogueTests : IDisposable
             node.Collections.Register<int>("c"), node.Collections.Cell<int>("c"), node.Collections.Once<int>("c"),
             node.Collections.PriorityQueue<int, int, int>("c"),
         ];
+        node.Collections.Cache<int, int>("c").Set(1, 1);
         await _world.Nodes.DiscoverAsync(node, other);
         await _world.OnlineAsync(collections);
         await _world.Nodes.WithinAsync(producer.When.Online().WaitAsync(), 60);

@@ -13,6 +13,10 @@ public sealed class CollectionClosedException : NetworkClosedException
         : base($"The collection {store:N} was closed on this node, or the node stops.{TextOf(cause.Outcome)}", cause) =>
         (StoreId, Outcome) = (store, cause.Outcome);
 
+    /// <summary>For a cache, which is no group.</summary>
+    internal CollectionClosedException(StoreId store)
+        : base($"The collection {store:N} was closed on this node, or the node stops.", null) => StoreId = store;
+
     /// <inheritdoc/>
     public override bool IsSafeToRepeat => Outcome is OfflineOutcome.NotSubmitted or OfflineOutcome.Lost;
 

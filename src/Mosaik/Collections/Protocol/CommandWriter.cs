@@ -90,6 +90,14 @@ internal ref struct CommandWriter : IDisposable
             Part(item, part);
     }
 
+    /// <summary>A value that is encoded already, or none.</summary>
+    public void OptionalBytes(byte[]? value)
+    {
+        _writer.WriteOption(value is not null);
+        if (value is not null)
+            _writer.WriteBytes(value);
+    }
+
     /// <summary>Who asks for a snapshot, and when: to the millisecond.</summary>
     public void Request(SnapshotRequest request)
     {

@@ -27,6 +27,15 @@ internal static class MapCommands<TKey, TValue>
             w.Option(a.Replacement);
         });
 
+    /// <summary>The same with values that are encoded already; null = none.</summary>
+    public static byte[] ExchangeEncoded(TKey key, byte[]? expected, byte[]? replacement) =>
+        CommandWriter.Encode((uint)CompareExchange, (key, expected, replacement), static (ref w, a) =>
+        {
+            w.Value(a.key);
+            w.OptionalBytes(a.expected);
+            w.OptionalBytes(a.replacement);
+        });
+
     private static void WriteEntry(ref CommandWriter writer, KeyValuePair<TKey, TValue> entry)
     {
         writer.Value(entry.Key);

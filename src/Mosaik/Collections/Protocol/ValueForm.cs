@@ -108,6 +108,15 @@ internal sealed class ValueForm<T>() : ValueForm(BitsOf())
     /// <summary>The value of canonical bytes.</summary>
     public T Decode(ReadOnlySpan<byte> bytes) => Converter.Decode(bytes);
 
+    /// <summary>The bytes of a value that can be read again: its constructor may refuse it, and then on every node.</summary>
+    public byte[] Encode(T value)
+    {
+        var bytes = Converter.Encode(in value);
+        if (!IsPlain)
+            Decode(bytes);
+        return bytes;
+    }
+
     private static int BitsOf() =>
         typeof(T) == typeof(ulong) || typeof(T) == typeof(long) ? 64
         : typeof(T) == typeof(uint) || typeof(T) == typeof(int) ? 32

@@ -1,0 +1,219 @@
+using Mosaik.Collections.Protocol.Caching;
+using Mosaik.Waiting;
+
+namespace Mosaik.Collections.Driver.Caching;
+
+/// <content>The calls of handles, and those that wait.</content>
+internal sealed partial class CacheDriver
+{
+    private readonly Queue<(long Number, Completion Delivered)> _writes = [];
+    private readonly Dictionary<Lookup, Callers> _callers = [];
+
+    /// <summary>The value of a key, counted as a read. A node that has stopped hears of no removal, and so has nothing.</summary>
+    public byte[]? Find(ReadOnlySpan<byte> key)
+    {
+        var now = _context.Now;
+        if (_core.Table.Find(key) is not { } entry || !entry.IsLiveAt(now) || _isClosed)
+            return null;
+        Metrics.Hit();
+        return Use(entry, now);
+    }
+
+    public void Write(byte[] key, byte[]? value, Expiry expiry)
+    {
+        lock (_lock)
+        {
+            RequireOpen();
+            _core.Write(key, value, expiry, _context.Now);
+            CarryOut();
+        }
+
+        Metrics.Wrote();
+    }
+
+    public ValueTask WriteAsync(byte[] key, byte[]? value, Expiry expiry, CancellationToken cancellationToken)
+    {
+        var delivered = new Completion(_context.Scheduler);
+        lock (_lock)
+        {
+            RequireOpen();
+            _writes.Enqueue((_core.Write(key, value, expiry, _context.Now), delivered));
+            _core.AwaitReceipts();
+            CarryOut();
+        }
+
+        Metrics.Wrote();
+        return delivered.WaitAsync(cancellationToken);
+    }
+
+    /// <summary>The value that another node has; null = none.</summary>
+    public async ValueTask<byte[]?> FetchAsync(byte[] key, CancellationToken cancellationToken)
+    {
+        var callers = Join(key, makes: false);
+        try
+        {
+            if (await callers.Decided.WaitAsync(cancellationToken).ConfigureAwait(false) is { } entry)
+                return Fetched(entry);
+            Metrics.Missed();
+            return null;
+        }
+        finally
+        {
+            Leave(callers);
+        }
+    }
+
+    /// <summary>The same; if there is none, the first of this node's callers to learn that makes it.</summary>
+    public async ValueTask<byte[]> FetchOrMakeAsync(byte[] key, Func<ValueTask<byte[]>> make, Expiry expiry, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            var callers = Join(key, makes: true);
+            try
+            {
+                if (await callers.Decided.WaitAsync(cancellationToken).ConfigureAwait(false) is { } entry)
+                    return Fetched(entry);
+                if (callers.TryBecomeMaker())
+                    return await MakeAsync(callers, make, expiry, cancellationToken).ConfigureAwait(false);
+                if (await callers.Made.WaitAsync(cancellationToken).ConfigureAwait(false) is not { } value)
+                    continue;
+                Metrics.Fetched();
+                return value;
+            }
+            finally
+            {
+                Leave(callers);
+            }
+        }
+    }
+
+    private async ValueTask<byte[]> MakeAsync(Callers callers, Func<ValueTask<byte[]>> make, Expiry expiry, CancellationToken cancellationToken)
+    {
+        var lookup = callers.Lookup!; // there was no entry
+        Metrics.Missed();
+        try
+        {
+            var value = await make().ConfigureAwait(false);
+            lock (_lock)
+            {
+                _core.OnMade(lookup, value, expiry, _context.Now);
+                CarryOut();
+            }
+
+            Metrics.Wrote();
+            callers.Made.TrySetResult(value);
+            return value;
+        }
+        catch (Exception e)
+        {
+            lock (_lock)
+                _core.Abandon(lookup);
+
+            // That one caller has given up says nothing to the others: they begin again.
+            _ = cancellationToken.IsCancellationRequested ? callers.Made.TrySetResult(null) : callers.Made.TrySetException(e);
+            throw;
+        }
+    }
+
+    private Callers Join(byte[] key, bool makes)
+    {
+        lock (_lock)
+        {
+            RequireOpen();
+            var now = _context.Now;
+            if (_core.Table.Find(key) is { } entry && entry.IsLiveAt(now))
+            {
+                // It has come since the caller looked.
+                var served = new Callers(null, _context.Scheduler);
+                served.Decided.TrySetResult(entry);
+                return served;
+            }
+
+            var lookup = _core.Ask(key, makes, now);
+            if (!_callers.TryGetValue(lookup, out var callers))
+                _callers.Add(lookup, callers = new Callers(lookup, _context.Scheduler));
+            callers.Count++;
+            CarryOut();
+            return callers;
+        }
+    }
+
+    private void Leave(Callers callers)
+    {
+        lock (_lock)
+        {
+            if (callers.Lookup is not { } lookup || --callers.Count > 0)
+                return;
+            _callers.Remove(lookup);
+            _core.Abandon(lookup);
+        }
+    }
+
+    private byte[] Fetched(CacheEntry entry)
+    {
+        Metrics.Fetched();
+        return Use(entry, _context.Now);
+    }
+
+    private byte[] Use(CacheEntry entry, TimeSpan now)
+    {
+        if (entry.Use(now))
+        {
+            lock (_lock)
+            {
+                _core.OnUsed(entry, now);
+                CarryOut();
+            }
+        }
+
+        return entry.Value!; // it lives
+    }
+
+    /// <summary>After each step of the core, under its lock: whoever is woken goes on elsewhere.</summary>
+    private void CarryOut()
+    {
+        while (_core.Decided.TryDequeue(out var lookup))
+            _callers.GetValueOrDefault(lookup)?.Decided.TrySetResult(lookup.Entry);
+        while (_writes.TryPeek(out var write) && write.Number <= _core.Delivered)
+            _writes.Dequeue().Delivered.TrySetResult();
+        if (_core.IsWarm && !Warm.IsCompleted)
+            Warm.TrySetResult();
+        if (_isSenderAwake || !_core.HasMessage)
+            return;
+        _isSenderAwake = true;
+        _toSend.Set();
+    }
+
+    private void FailCalls()
+    {
+        Warm.TrySetException(Closed());
+        foreach (var callers in _callers.Values)
+            callers.Decided.TrySetException(Closed());
+        while (_writes.TryDequeue(out var write))
+            write.Delivered.TrySetException(Closed());
+    }
+
+    private void RequireOpen()
+    {
+        if (_isClosed)
+            throw Closed();
+    }
+
+    /// <summary>Those who wait for one lookup.</summary>
+    private sealed class Callers(Lookup? lookup, TaskScheduler scheduler)
+    {
+        private int _hasMaker;
+
+        public Lookup? Lookup => lookup;
+
+        public int Count { get; set; }
+
+        /// <summary>The entry; null = nobody has one.</summary>
+        public Completion<CacheEntry?> Decided { get; } = new(scheduler);
+
+        /// <summary>What one of them has made; null = it has given up.</summary>
+        public Completion<byte[]?> Made { get; } = new(scheduler);
+
+        public bool TryBecomeMaker() => Interlocked.Exchange(ref _hasMaker, 1) == 0;
+    }
+}

@@ -1,0 +1,242 @@
+using System.Threading.Channels;
+using Microsoft.Extensions.Logging;
+using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Caching;
+using Mosaik.Groups.Driver;
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+using Mosaik.Streams;
+using Mosaik.Waiting;
+
+namespace Mosaik.Collections.Driver.Caching;
+
+/// <summary>Owns the core of one cache, and connects it to a broadcast and a clock.</summary>
+/// <remarks>
+/// Callers enter the core under a lock, so that a write is read at once; reads that find a value take none. Lock order: that of sending, then
+/// that of the core.
+/// </remarks>
+internal sealed partial class CacheDriver : IAsyncDisposable
+{
+    private readonly Lock _lock = new(), _sendLock = new();
+    private readonly GroupsContext _context;
+    private readonly ILogger _logger;
+    private readonly CacheCore _core;
+    private readonly Broadcast<CacheMessage> _others;
+    private readonly Signal _toSend, _ended;
+    private readonly TaskSet _loops;
+    private readonly LogLimiter _logLimiter;
+    private bool _isSenderAwake = true;
+    private volatile bool _isClosed;
+
+    public CacheDriver(
+        string name, string channel, CacheOptions options, ValueForm values, NetworkStreams streams, GroupsContext context, ILogger logger)
+    {
+        (Name, Channel, Options, Values, _context, _logger) = (name, channel, options, values, context, logger);
+        var settings = options.ToSettings();
+        MaxEntryBytes = settings.MaxEntryBytes;
+        _core = new CacheCore(context.Random.NextUInt64(), settings, context.TimeProvider.GetUtcNow().UtcTicks - context.Now.Ticks);
+        (_toSend, _ended) = (new Signal(context.Scheduler), new Signal(context.Scheduler, context.TimeProvider));
+        (_loops, _logLimiter) = (new TaskSet(context.Scheduler), new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1)));
+        Warm = new Completion(context.Scheduler);
+        Metrics = new CacheMetrics(context.Meter, context.NetworkId, name);
+        _others = streams.Broadcast(channel, new CacheCodec(values, TellUndecodable), new BroadcastOptions { Tickets = options.Tickets });
+        LookAround();
+        CarryOut();
+        foreach (var loop in (Func<Task>[])[ReceiveAsync, SendAsync, BeatAsync])
+            _loops.Start(() => RunAsync(loop));
+        CacheLog.Opened(logger, name, channel);
+    }
+
+    public string Name { get; }
+
+    /// <summary>The name of its broadcast.</summary>
+    public string Channel { get; }
+
+    public CacheOptions Options { get; }
+
+    public ValueForm Values { get; }
+
+    public int MaxEntryBytes { get; }
+
+    public CacheMetrics Metrics { get; }
+
+    public Completion Warm { get; }
+
+    /// <summary>Counted by <see cref="NetworkCollections"/>, under its lock.</summary>
+    public int Handles { get; set; }
+
+    public int Count => _core.Table.Values;
+
+    public long Bytes => _core.Table.Bytes;
+
+    public IReadOnlyList<PeerId> Members
+    {
+        get
+        {
+            lock (_lock)
+                return _isClosed ? [] : [.. _core.Members];
+        }
+    }
+
+    /// <summary>The broadcast is given up before anything is awaited. What was written goes out first, as far as its buffer takes it.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        var sending = Task.CompletedTask;
+        lock (_sendLock)
+        {
+            while (sending.IsCompleted && HasUnsentWrites())
+                sending = SendNextAsync() ?? Task.CompletedTask;
+            Close();
+        }
+
+        await _others.DisposeAsync().ConfigureAwait(false);
+        await sending.ConfigureAwait(false);
+        await _loops.WhenEmptyAsync().ConfigureAwait(false);
+    }
+
+    private bool HasUnsentWrites()
+    {
+        lock (_lock)
+            return !_isClosed && _core.HasUnsentWrites;
+    }
+
+    /// <summary>With any loop the cache ends: because it was left, because the node stops, or by a fault.</summary>
+    private async Task RunAsync(Func<Task> loop)
+    {
+        try
+        {
+            await loop().ConfigureAwait(false);
+        }
+        catch (ChannelClosedException)
+        {
+            // The node has failed, and says so itself.
+        }
+        catch (Exception e)
+        {
+            CacheLog.Failed(_logger, e, Name);
+        }
+        finally
+        {
+            Close();
+        }
+    }
+
+    private async Task ReceiveAsync()
+    {
+        await foreach (var message in _others.WithCancellation(CancellationToken.None).ConfigureAwait(false))
+        {
+            lock (_lock)
+            {
+                // A gap says that something may be lost. The numbers of writes say whether it is, and a killed node loses none as a rule.
+                if (message.IsGap)
+                    Part(message.From);
+                else
+                    _core.Receive(message.From, message.Datum, _context.Now);
+                if (!_core.HasMetAll)
+                    LookAround();
+                CarryOut();
+            }
+        }
+    }
+
+    private async Task SendAsync()
+    {
+        while (!_isClosed)
+        {
+            Task? sending;
+            lock (_sendLock)
+                sending = SendNextAsync();
+            if (sending is null)
+                await _toSend.WaitAsync().ConfigureAwait(false);
+            else
+                await sending.ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Under the lock of sending, so that messages keep their order; null = there is none.</summary>
+    private Task? SendNextAsync()
+    {
+        CacheMessage? message;
+        lock (_lock)
+        {
+            message = _isClosed ? null : _core.TakeMessage(_context.Now);
+            _isSenderAwake = message is not null;
+        }
+
+        return message is null ? null : SendAsync(message);
+    }
+
+    private async Task SendAsync(CacheMessage message)
+    {
+        try
+        {
+            await _others.SendAsync(message).ConfigureAwait(false);
+        }
+        catch (ChannelClosedException)
+        {
+            Close();
+        }
+        catch (DatumTooLargeException e)
+        {
+            if (_logLimiter.TryPass(nameof(CacheLog.TooLarge), out var suppressed))
+                CacheLog.TooLarge(_logger, e, Name, suppressed);
+        }
+    }
+
+    private async Task BeatAsync()
+    {
+        while (!await _ended.WaitAsync(CacheSettings.Beat).ConfigureAwait(false))
+        {
+            int forgotten, members;
+            lock (_lock)
+            {
+                LookAround();
+                forgotten = _core.OnBeat(_context.Now);
+                members = _core.Members.Count();
+                CarryOut();
+            }
+
+            Metrics.Record(Count, Bytes, members, _core.Table.Evictions, forgotten);
+            if (forgotten > 0 && _logLimiter.TryPass(nameof(CacheLog.Forgets), out var suppressed))
+                CacheLog.Forgets(_logger, Name, forgotten, Options.ForgetWithin, suppressed);
+        }
+    }
+
+    /// <summary>Tells the core what the catalog knows: who has left, and whether anybody is still to be met.</summary>
+    private void LookAround()
+    {
+        var listed = _context.Discovery.Catalog.PeersOf(_others.StreamId).Select(static p => p.Id).ToHashSet();
+        _core.Part(node => !listed.Contains(node), _context.Now);
+        listed.Remove(_context.LocalId);
+        if (_core.HasMetAll || !listed.IsSubsetOf(_core.Members))
+            return;
+
+        // One node that has the cache has named all others. Without one, the peers that this node was told of have to answer first.
+        if ((listed.Count > 0 ? TimeSpan.Zero : _context.Discovery.Driver.Contacts.TimeLeft()) is { } left)
+            _core.Settle(hasMetAll: left == TimeSpan.Zero, _context.Now);
+    }
+
+    private void Part(PeerId gone) => _core.Part(node => node == gone, _context.Now);
+
+    private void Close()
+    {
+        lock (_lock)
+        {
+            if (_isClosed)
+                return;
+            _isClosed = true;
+            FailCalls();
+        }
+
+        _toSend.Set();
+        _ended.Set();
+    }
+
+    private void TellUndecodable()
+    {
+        if (_logLimiter.TryPass(nameof(CacheLog.Undecodable), out var suppressed))
+            CacheLog.Undecodable(_logger, Name, suppressed);
+    }
+
+    private CollectionClosedException Closed() => new(StoreId.From(Name));
+}

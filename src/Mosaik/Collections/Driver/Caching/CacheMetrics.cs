@@ -1,0 +1,52 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+using Mosaik.Diagnostics;
+using Mosaik.Primitives;
+
+namespace Mosaik.Collections.Driver.Caching;
+
+/// <summary>The instruments <c>mosaik.collections.cache.*</c> of one cache.</summary>
+internal sealed class CacheMetrics
+{
+    private readonly GuardedGauge _size, _bytes, _members;
+    private readonly GuardedCounter _reads, _writes, _evicted, _forgotten;
+    private readonly TagList _labels, _hit, _fetched, _miss;
+    private long _evictions;
+
+    public CacheMetrics(Meter meter, NetworkId network, string name)
+    {
+        _labels = new TagList { { "network", network.ToString("S", null) }, { "cache", name } };
+        _size = meter.CreateGauge<long>("mosaik.collections.cache.size", null, "Values on this node.");
+        _bytes = meter.CreateGauge<long>("mosaik.collections.cache.bytes", "By", "Memory of the entries on this node.");
+        _members = meter.CreateGauge<long>("mosaik.collections.cache.members", null, "Other nodes that share the cache now.");
+        _reads = meter.CreateCounter<long>("mosaik.collections.cache.reads", null, "Reads, by where the value was.");
+        _writes = meter.CreateCounter<long>("mosaik.collections.cache.writes", null, "Writes and removals of this node.");
+        _evicted = meter.CreateCounter<long>("mosaik.collections.cache.evicted", null, "Values that have had to make room.");
+        _forgotten = meter.CreateCounter<long>("mosaik.collections.cache.forgotten", null, "Values given up because writes were missed.");
+        (_hit, _fetched, _miss) = (Result("hit"), Result("fetched"), Result("miss"));
+        GuardedCounter.Begin(_labels, _writes, _evicted, _forgotten);
+        _reads.Begin(_labels, "result", "hit", "fetched", "miss");
+
+        TagList Result(string result) => [.. _labels, new("result", result)];
+    }
+
+    public void Hit() => _reads.Add(1, _hit);
+
+    /// <summary>The value has come from another node, or from another caller that has made it.</summary>
+    public void Fetched() => _reads.Add(1, _fetched);
+
+    public void Missed() => _reads.Add(1, _miss);
+
+    public void Wrote() => _writes.Add(1, _labels);
+
+    /// <summary>What a beat has found; called by one at a time.</summary>
+    public void Record(int values, long bytes, int members, long evictions, int forgotten)
+    {
+        _size.Record(values, _labels);
+        _bytes.Record(bytes, _labels);
+        _members.Record(members, _labels);
+        _evicted.Add(evictions - _evictions, _labels);
+        _forgotten.Add(forgotten, _labels);
+        _evictions = evictions;
+    }
+}

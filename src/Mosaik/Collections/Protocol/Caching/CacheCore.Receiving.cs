@@ -1,0 +1,167 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Collections.Protocol.Caching;
+
+/// <content>What others say.</content>
+internal sealed partial class CacheCore
+{
+    /// <summary>Takes a message of another node.</summary>
+    public void Receive(PeerId node, CacheMessage message, TimeSpan now)
+    {
+        if (message.From == _id)
+            return;
+        var sentAt = now - _clock.Hear(message.Clock, now);
+        var sender = Learn(message.From, message.Before);
+        var isNewMember = Meet(sender, node, message);
+        foreach (var news in message.Writers)
+            LearnOfOther(news.Id, news.Known, news.Known.Stamp, now);
+        if (sender.Known.Number < message.Lost.Number)
+            Skip(sender, message.Lost);
+
+        var arrival = new Arrival(message, sentAt, now);
+        foreach (var record in message.Writes)
+            Merge(record, arrival);
+        Follow(sender, message);
+        foreach (var renewal in message.Renewals)
+            Renew(renewal, arrival);
+        TakeAnswers(sender, arrival);
+        TakeQuestions(message);
+        if (isNewMember)
+            _lookups.Review(now);
+        Advance();
+    }
+
+    /// <summary>Somebody says that a writer has made so many writes.</summary>
+    private Writer Learn(ulong id, WriteMark writes)
+    {
+        if (_writers.Find(id) is not { } writer)
+        {
+            // What was written before all that this node has need not be heard.
+            writer = _writers.Add(id);
+            if (writes.Number > 0 && writes.Stamp < Table.EarliestStamp)
+                Skip(writer, writes);
+        }
+
+        if (writes.Number > writer.Announced.Number)
+            writer.Announced = writes;
+        return writer;
+    }
+
+    /// <summary>The same, unless it is this node, or one that has ended so long ago that this node may have forgotten it.</summary>
+    private void LearnOfOther(ulong id, WriteMark writes, long writtenAt, TimeSpan now)
+    {
+        if (id != _id && writes.Number > 0 && (_writers.Find(id) is not null || WriterSet.IsRecent(writtenAt, _clock.Read(now))))
+            Learn(id, writes);
+    }
+
+    /// <summary>Notes what a message says of its sender.</summary>
+    /// <returns>Whether that has become a member.</returns>
+    private bool Meet(Writer sender, PeerId node, CacheMessage message)
+    {
+        var wasMember = sender.IsMember;
+        if (sender.Node is null)
+            _writers.Part(other => other == node); // it has started again
+        var us = message.KnownOf(_id);
+        _isDue |= sender.HeardAt is null || message.WantsReceipt;
+        (sender.Node, sender.HeardAt, sender.HearsUs, sender.Values) = (node, _beat, us.IsHeard, message.Values);
+        sender.Confirmed = Math.Max(sender.Confirmed, us.Known.Number);
+        if (sender.IsMember && !sender.WasMember && message.Values > Table.Values)
+            _refill.Want();
+        sender.WasMember |= sender.IsMember;
+        return sender.IsMember && !wasMember;
+    }
+
+    /// <summary>Counts the writes of a message as known, if none is missing before them.</summary>
+    private void Follow(Writer sender, CacheMessage message)
+    {
+        Learn(sender.Id, message.After);
+        if (sender.Known.Number < message.Before.Number)
+            AskForWrites(sender);
+        else if (sender.Known.Number < message.After.Number)
+            Know(sender, message.After);
+    }
+
+    private void Renew(CacheRenewal renewal, Arrival arrival)
+    {
+        if (Table.Find(renewal.Key) is not { } entry || entry.Version != renewal.Version || entry.UsedAt >= arrival.SentAt)
+            return;
+        entry.UsedAt = entry.ToldUsedAt = arrival.SentAt;
+        _lookups.OnEntry(entry, arrival.Now); // it may have seemed to be expired
+    }
+
+    private void TakeAnswers(Writer sender, Arrival arrival)
+    {
+        foreach (var answer in arrival.Message.Answers)
+        {
+            if (answer.To != _id)
+                continue;
+            if (answer.Record is { } record)
+                Merge(record, arrival);
+            _lookups.OnAnswer(sender.Id, answer.Id, answer.IsBusy, arrival.Now);
+        }
+
+        if (arrival.Message.Page is not { } page || page.To != _id || !_refill.OnPage(sender, page, IsVouchedFor(arrival), _beat))
+            return;
+        foreach (var record in page.Records)
+            Merge(record, arrival);
+    }
+
+    private void TakeQuestions(CacheMessage message)
+    {
+        foreach (var question in message.Questions)
+        {
+            if (_questions.Count < CacheSettings.MaxPending && _questionBytes < CacheSettings.MaxValueBytes)
+            {
+                _questions.Enqueue((message.From, question));
+                _questionBytes += question.Key.Length;
+            }
+        }
+
+        foreach (var request in message.Requests)
+        {
+            if (request.To != _id)
+                continue;
+            if (request.IsForPage)
+                _copies.OnRequest(message.From, request.Number, _beat);
+            else
+                _log.Rewind(request.Number);
+            _isDue = true;
+        }
+    }
+
+    /// <summary>The later write wins. Of the same write, the entry that has its value.</summary>
+    private void Merge(CacheRecord record, Arrival arrival)
+    {
+        var (version, now) = (record.Version, arrival.Now);
+        if (version.Writer != arrival.Message.From)
+            LearnOfOther(version.Writer, new WriteMark(version.Number, arrival.Message.Clock), version.Stamp, now);
+        var current = Table.Find(record.Key);
+        var isLater = current is null || version.IsAfter(current.Version);
+        if (!isLater && (version != current!.Version || Table.IsSound(current, now))) // there is one
+            return;
+
+        var key = current?.Key ?? record.Key;
+        var usedAt = arrival.SentAt - record.Idle;
+        var entry = new CacheEntry(key, version, record.Value)
+        {
+            EndsAt = arrival.SentAt + record.Lifetime,
+            Sliding = record.Sliding,
+            UsedAt = usedAt,
+            ToldUsedAt = usedAt,
+        };
+        if (entry.IsLiveAt(now) && key.Length + record.Value!.Length <= _settings.MaxEntryBytes // it lives
+            && (version.Stamp > _writers.Floor || IsVouchedFor(arrival)))
+        {
+            Put(entry, current, now);
+        }
+        else if (isLater)
+        {
+            Put(new CacheEntry(key, version, null), current, now);
+        }
+    }
+
+    private bool IsVouchedFor(Arrival arrival) => _writers.IsVouchedFor(arrival.Message, _clock.Read(arrival.Now));
+
+    /// <summary>A message, and when it was sent and has come by this node's time.</summary>
+    private readonly record struct Arrival(CacheMessage Message, TimeSpan SentAt, TimeSpan Now);
+}

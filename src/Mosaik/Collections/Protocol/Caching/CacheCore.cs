@@ -1,0 +1,199 @@
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Collections.Protocol.Caching;
+
+/// <summary>
+/// One node's part of a cache (docs/protocol/cache.md). It takes messages that are lost, late, repeated or out of order.
+/// </summary>
+/// <remarks>
+/// All rules keep one promise: a value that is not doubted is no older than any write of its key that the node counts as known. So a node
+/// can tell from what another one knows whether that one's values can be trusted.
+/// </remarks>
+internal sealed partial class CacheCore
+{
+    /// <summary>An entry without a value stays so long if there is room: by then the others know its write, as a rule.</summary>
+    private const long TraceKeptFor = 10 * TimeSpan.TicksPerSecond;
+
+    private readonly ulong _id;
+    private readonly CacheSettings _settings;
+    private readonly CacheClock _clock;
+    private readonly WriterSet _writers;
+    private readonly WriteLog _log;
+    private readonly LookupSet _lookups;
+    private readonly Receipts _receipts;
+    private readonly Refill _refill;
+    private readonly Copies _copies;
+    private long _beat;
+
+    /// <summary>Makes an empty one.</summary>
+    /// <param name="id">A random number, another one each time.</param>
+    /// <param name="settings">Its limits.</param>
+    /// <param name="epoch">The wall clock's ticks when the time that the methods are given is zero.</param>
+    public CacheCore(ulong id, CacheSettings settings, long epoch)
+    {
+        (_id, _settings, _clock, _writers) = (id, settings, new CacheClock(epoch), new WriterSet(id));
+        Table = new CacheTable(settings.MaxBytes, _writers.OnDropped);
+        _log = new WriteLog(settings.LoggedWrites);
+        _lookups = new LookupSet(id, settings, _writers, _clock);
+        _receipts = new Receipts(settings, _writers);
+        _refill = new Refill(settings, _writers);
+        _copies = new Copies(settings, Table);
+    }
+
+    public CacheTable Table { get; }
+
+    /// <summary>Lookups that have an outcome, for the driver to take.</summary>
+    public Queue<Lookup> Decided => _lookups.Decided;
+
+    /// <inheritdoc cref="Receipts.Delivered"/>
+    public long Delivered => _receipts.Delivered;
+
+    /// <inheritdoc cref="LookupSet.IsSettled"/>
+    public bool IsSettled => _lookups.IsSettled;
+
+    /// <summary>Whether nobody else is likely to turn up.</summary>
+    public bool HasMetAll { get; private set; }
+
+    /// <summary>Whether it has met all and has copied what the others had. It stays so.</summary>
+    public bool IsWarm { get; private set; }
+
+    /// <summary>The nodes that this one hears, and that hear it.</summary>
+    public IEnumerable<PeerId> Members => _writers.All.Where(static w => w.IsMember).Select(static w => w.Node.GetValueOrDefault());
+
+    /// <summary>Gives a key a value, or (null) removes it.</summary>
+    /// <returns>The number of the write.</returns>
+    public long Write(byte[] key, byte[]? value, Expiry expiry, TimeSpan now) =>
+        Write(key, value, expiry, _clock.Next(now), now);
+
+    /// <summary>Somebody waits until <see cref="Delivered"/> has reached all writes so far.</summary>
+    public void AwaitReceipts()
+    {
+        _receipts.Await(_log.Written.Number);
+        if (IsSettled)
+            _receipts.Advance();
+    }
+
+    /// <summary>Asks the others for a key that has no value here.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="makes">Whether this node makes the value if nobody has it.</param>
+    /// <param name="now">The time.</param>
+    public Lookup Ask(byte[] key, bool makes, TimeSpan now) => _lookups.Begin(key, makes, _beat, now);
+
+    /// <summary>The value of a lookup is made. It is kept unless the key was written meanwhile.</summary>
+    public void OnMade(Lookup lookup, byte[] value, Expiry expiry, TimeSpan now)
+    {
+        _lookups.End(lookup);
+        if (lookup.State == LookupState.Making)
+            Write(lookup.Key, value, expiry, lookup.MakingSince, now);
+    }
+
+    /// <summary>Nobody waits for a lookup any more, or its value could not be made.</summary>
+    public void Abandon(Lookup lookup) => _lookups.End(lookup);
+
+    /// <summary>The node has met all that it knows of, so calls need not wait for more.</summary>
+    /// <param name="hasMetAll">Whether it expects no strangers either.</param>
+    /// <param name="now">The time.</param>
+    public void Settle(bool hasMetAll, TimeSpan now)
+    {
+        HasMetAll |= hasMetAll;
+        if (!IsSettled)
+        {
+            _lookups.IsSettled = true;
+            _lookups.Review(now);
+        }
+
+        Advance();
+    }
+
+    /// <summary>Nodes that have said goodbye, or whose connection has ended, are not waited for until they say something.</summary>
+    public void Part(Func<PeerId, bool> isGone, TimeSpan now)
+    {
+        if (!_writers.Part(isGone))
+            return;
+        _lookups.Review(now);
+        Advance();
+    }
+
+    /// <summary>To be called once in each <see cref="CacheSettings.Beat"/>.</summary>
+    /// <returns>How many values are going to be forgotten because writes were missed.</returns>
+    public int OnBeat(TimeSpan now)
+    {
+        var clock = _clock.Read(now);
+        if (++_beat == _settings.AnswerBeats || _beat == CacheSettings.MeetingBeats)
+            Settle(hasMetAll: _beat == CacheSettings.MeetingBeats, now);
+        foreach (var writer in _writers.All)
+            Watch(writer);
+        _writers.Prune(clock);
+        var forgotten = Table.Forget(now, _settings.ForgetWithin);
+        if (forgotten > 0)
+            _refill.Want();
+        Table.Sweep(now, clock - TraceKeptFor);
+        if (IsSettled)
+            _receipts.OnBeat(_beat);
+        _lookups.OnBeat(_beat, now);
+        _copies.OnBeat(_beat);
+        _asksForReceipts = _receipts.AreAwaited;
+        _isDue |= !HasMetAll || _asksForReceipts || _beat - _sentAt >= CacheSettings.HeartbeatBeats;
+        Advance();
+        return forgotten;
+    }
+
+    private long Write(byte[] key, byte[]? value, Expiry expiry, long stamp, TimeSpan now)
+    {
+        var current = Table.Find(key);
+        var version = new CacheVersion(stamp, _id, _log.Written.Number + 1);
+        Invariant.Holds(current is null || version.IsAfter(current.Version), "an own write is later than what the node has");
+        key = current?.Key ?? key;
+        _log.Append(key, version, _clock.Read(now));
+        Put(new CacheEntry(key, version, value) { EndsAt = now + expiry.Lifetime, Sliding = expiry.Sliding, UsedAt = now, ToldUsedAt = now }, current, now);
+        return version.Number;
+    }
+
+    private void Put(CacheEntry entry, CacheEntry? replaced, TimeSpan now)
+    {
+        Table.Put(entry, replaced, now);
+        _lookups.OnEntry(entry, now);
+    }
+
+    /// <summary>Notices silence, asks for writes that stay away, and in the end gives up on them.</summary>
+    private void Watch(Writer writer)
+    {
+        if (_beat - writer.HeardAt > _settings.SilenceBeats)
+            writer.HeardAt = null;
+        _isDue |= writer is { HeardAt: not null, HearsUs: false };
+        writer.WasAsked = false;
+        if (writer.Announced.Number <= writer.Known.Number)
+            return;
+        if (++writer.StalledFor > _settings.SilenceBeats)
+            Skip(writer, writer.Announced);
+        else if (writer.StalledFor % 2 == 0)
+            AskForWrites(writer);
+    }
+
+    /// <summary>Does without writes: whatever is not later than they are may be out of date.</summary>
+    private void Skip(Writer writer, WriteMark writes)
+    {
+        Know(writer, writes);
+        _writers.OnDropped(new CacheVersion(writes.Stamp, writer.Id, writes.Number));
+        Table.Doubt(writes.Stamp);
+        _lookups.OnMissed(writes.Stamp);
+    }
+
+    private static void Know(Writer writer, WriteMark writes) => (writer.Known, writer.StalledFor, writer.OwesWrites) = (writes, 0, false);
+
+    private void AskForWrites(Writer writer)
+    {
+        if (!writer.WasAsked)
+            writer.WasAsked = writer.OwesWrites = _isDue = true;
+    }
+
+    private void Advance()
+    {
+        if (!IsSettled)
+            return;
+        _receipts.Advance();
+        _refill.Advance(_beat);
+        IsWarm |= (HasMetAll && _refill.IsIdle) || _beat >= CacheSettings.WarmingBeats;
+    }
+}

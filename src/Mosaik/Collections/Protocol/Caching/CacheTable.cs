@@ -1,0 +1,169 @@
+using System.Collections.Concurrent;
+
+namespace Mosaik.Collections.Protocol.Caching;
+
+/// <summary>
+/// The entries of one node within their bound. They stand in a line; when room is needed the oldest goes, unless it was read: then it goes
+/// to the back, with one use less (generalized CLOCK). So a read changes no structure.
+/// </summary>
+/// <remarks><see cref="Find"/> may be called by any thread at any time; all else by one at a time.</remarks>
+internal sealed class CacheTable
+{
+    private const int BeatsPerSweep = 40, LeastSwept = 1024;
+
+    private readonly ConcurrentDictionary<byte[], CacheEntry> _entries = new(concurrencyLevel: 1, capacity: 31, KeyBytes.Comparer);
+    private readonly ConcurrentDictionary<byte[], CacheEntry>.AlternateLookup<ReadOnlySpan<byte>> _bySpan;
+    private readonly long _maxBytes;
+    private readonly Action<CacheVersion> _dropped;
+    private CacheEntry? _oldest, _newest, _nextSwept;
+    private int _count;
+    private long _doubtedUpTo = -1;
+
+    /// <summary>Makes an empty one.</summary>
+    /// <param name="maxBytes">The bound.</param>
+    /// <param name="dropped">Told of each entry that leaves no trace.</param>
+    public CacheTable(long maxBytes, Action<CacheVersion> dropped) =>
+        (_bySpan, _maxBytes, _dropped) = (_entries.GetAlternateLookup<ReadOnlySpan<byte>>(), maxBytes, dropped);
+
+    public long Bytes { get; private set; }
+
+    /// <summary>Entries with a value; those that have expired count until they are swept.</summary>
+    public int Values { get; private set; }
+
+    /// <summary>Values that have had to make room, ever.</summary>
+    public long Evictions { get; private set; }
+
+    /// <summary>No value has an earlier stamp, but those that are doubted.</summary>
+    public long EarliestStamp { get; private set; } = long.MaxValue;
+
+    public CacheEntry? Find(ReadOnlySpan<byte> key) => _bySpan.TryGetValue(key, out var entry) ? entry : null;
+
+    /// <summary>Whether an entry has a value that others may be given.</summary>
+    public bool IsSound(CacheEntry entry, TimeSpan now) => entry.IsLiveAt(now) && !entry.IsDoubted && entry.Version.Stamp > _doubtedUpTo;
+
+    /// <summary>Adds an entry, in place of the one that its key has.</summary>
+    public void Put(CacheEntry entry, CacheEntry? replaced, TimeSpan now)
+    {
+        if (replaced is not null)
+        {
+            Unlink(replaced);
+            entry.Uses = entry.Value is null ? default : replaced.Uses;
+        }
+
+        while (Bytes + entry.Bytes > _maxBytes && _oldest is { } oldest)
+        {
+            if (oldest.Uses > 0 && oldest.IsLiveAt(now))
+            {
+                oldest.Uses--;
+                Unlink(oldest);
+                Link(oldest);
+                continue;
+            }
+
+            Evictions += oldest.IsLiveAt(now) ? 1 : 0;
+            Drop(oldest);
+        }
+
+        Link(entry);
+        _entries[entry.Key] = entry;
+        if (entry.Value is not null)
+            EarliestStamp = Math.Min(EarliestStamp, entry.Version.Stamp);
+    }
+
+    /// <summary>Writes up to a stamp were missed. Costs nothing, for it may come with each message: <see cref="Forget"/> does the work.</summary>
+    public void Doubt(long stamp)
+    {
+        if (stamp >= EarliestStamp)
+            _doubtedUpTo = Math.Max(_doubtedUpTo, stamp);
+    }
+
+    /// <summary>Gives each value that was doubted since the last call an end within some time, evenly spread.</summary>
+    /// <returns>How many.</returns>
+    public int Forget(TimeSpan now, TimeSpan within)
+    {
+        const double GoldenRatio = 0.6180339887498949;
+        if (_doubtedUpTo < 0)
+            return 0;
+        var count = 0;
+        for (var entry = _oldest; entry is not null; entry = entry.Newer)
+        {
+            if (entry.IsDoubted || entry.Version.Stamp > _doubtedUpTo || entry.Value is null)
+                continue;
+            var end = now + (within * (++count * GoldenRatio % 1));
+            (entry.IsDoubted, entry.EndsAt) = (true, end < entry.EndsAt ? end : entry.EndsAt);
+        }
+
+        (EarliestStamp, _doubtedUpTo) = (_doubtedUpTo + 1, -1);
+        return count;
+    }
+
+    /// <summary>Looks at the next part of the line: frees what has expired, and drops entries without a value from before a stamp.</summary>
+    public void Sweep(TimeSpan now, long keptFrom)
+    {
+        _nextSwept ??= _oldest;
+        for (var left = Math.Max(LeastSwept, _count / BeatsPerSweep); left > 0 && _nextSwept is { } entry; left--)
+        {
+            _nextSwept = entry.Newer;
+            if (entry.IsLiveAt(now))
+                continue;
+            if (entry.Version.Stamp < keptFrom)
+                Drop(entry);
+            else if (entry.Value is not null)
+                Put(new CacheEntry(entry.Key, entry.Version, null), entry, now);
+        }
+    }
+
+    /// <summary>The keys that have a value, the next to go first.</summary>
+    public Queue<byte[]> Keys()
+    {
+        var keys = new Queue<byte[]>(Values);
+        for (var entry = _oldest; entry is not null; entry = entry.Newer)
+        {
+            if (entry.Value is not null)
+                keys.Enqueue(entry.Key);
+        }
+
+        return keys;
+    }
+
+    private void Drop(CacheEntry entry)
+    {
+        Unlink(entry);
+        _entries.TryRemove(entry.Key, out _);
+        _dropped(entry.Version);
+    }
+
+    private void Link(CacheEntry entry)
+    {
+        entry.Older = _newest;
+        if (_newest is null)
+            _oldest = entry;
+        else
+            _newest.Newer = entry;
+        _newest = entry;
+        Count(entry, 1);
+    }
+
+    private void Unlink(CacheEntry entry)
+    {
+        if (_nextSwept == entry)
+            _nextSwept = entry.Newer;
+        if (entry.Older is null)
+            _oldest = entry.Newer;
+        else
+            entry.Older.Newer = entry.Newer;
+        if (entry.Newer is null)
+            _newest = entry.Older;
+        else
+            entry.Newer.Older = entry.Older;
+        (entry.Older, entry.Newer) = (null, null);
+        Count(entry, -1);
+    }
+
+    private void Count(CacheEntry entry, int sign)
+    {
+        _count += sign;
+        Bytes += sign * entry.Bytes;
+        Values += entry.Value is null ? 0 : sign;
+    }
+}

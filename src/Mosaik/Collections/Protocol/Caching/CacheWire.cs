@@ -1,0 +1,217 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Postcard;
+
+namespace Mosaik.Collections.Protocol.Caching;
+
+/// <summary>The bytes of a <see cref="CacheMessage"/> (docs/protocol/cache.md).</summary>
+internal static class CacheWire
+{
+    /// <summary>Of one kind in one message; a sender ends it long before.</summary>
+    private const int MaxItems = 65_536;
+
+    private delegate void ItemWriter<T>(ref Output output, T item);
+
+    private delegate T ItemReader<T>(ref Input input);
+
+    public static void Encode(CacheMessage message, IBufferWriter<byte> writer)
+    {
+        var output = new Output(message.Clock);
+        try
+        {
+            output.Id(message.From);
+            output.Number(message.Clock);
+            output.Number(message.Values);
+            output.Flag(message.WantsReceipt);
+            output.Mark(message.Lost);
+            output.Mark(message.Before);
+            output.Mark(message.After);
+            output.List(message.Writers, static (ref o, news) =>
+            {
+                o.Id(news.Id);
+                o.Mark(news.Known);
+                o.Flag(news.IsHeard);
+            });
+            output.List(message.Writes, static (ref o, record) => o.Record(record));
+            output.List(message.Renewals, static (ref o, renewal) =>
+            {
+                o.Bytes(renewal.Key);
+                o.Version(renewal.Version);
+            });
+            output.List(message.Questions, static (ref o, question) =>
+            {
+                o.Number(question.Id);
+                o.Bytes(question.Key);
+                o.Stamp(question.Claim);
+            });
+            output.List(message.Answers, static (ref o, answer) =>
+            {
+                o.Id(answer.To);
+                o.Number(answer.Id);
+                o.Flag(answer.IsBusy);
+                o.Flag(answer.Record is not null);
+                if (answer.Record is { } record)
+                    o.Record(record);
+            });
+            output.List(message.Requests, static (ref o, request) =>
+            {
+                o.Id(request.To);
+                o.Flag(request.IsForPage);
+                o.Number(request.Number);
+            });
+            output.Flag(message.Page is not null);
+            if (message.Page is { } page)
+            {
+                output.Id(page.To);
+                output.Number(page.Number);
+                output.Flag(page.IsLast);
+                output.List(page.Records, static (ref o, record) => o.Record(record));
+            }
+
+            writer.Write(output.Written);
+        }
+        finally
+        {
+            output.Dispose();
+        }
+    }
+
+    /// <summary>Reads a message. What follows it is for later versions.</summary>
+    /// <param name="bytes">What has arrived.</param>
+    /// <param name="values">The type of the cache's values. A record whose value is none of these is read as one without.</param>
+    /// <param name="message">The message.</param>
+    /// <param name="refused">How many such records it had.</param>
+    public static bool TryDecode(ReadOnlySpan<byte> bytes, ValueForm values, [NotNullWhen(true)] out CacheMessage? message, out int refused)
+    {
+        var input = new Input(bytes, values);
+        message = new CacheMessage
+        {
+            From = input.Id(),
+            Clock = input.Clock(),
+            Values = (int)input.Number(int.MaxValue),
+            WantsReceipt = input.Flag(),
+            Lost = input.Mark(),
+            Before = input.Mark(),
+            After = input.Mark(),
+        };
+        input.List(message.Writers, static (ref i) => new WriterNews(i.Id(), i.Mark(), i.Flag()), WriterSet.MaxWriters);
+        input.List(message.Writes, static (ref i) => i.Record());
+        input.List(message.Renewals, static (ref i) => new CacheRenewal(i.Key(), i.Version()));
+        input.List(message.Questions, static (ref i) => new CacheQuestion(i.Number(), i.Key(), i.Stamp()));
+        input.List(message.Answers, static (ref i) => new CacheAnswer(i.Id(), i.Number(), i.Flag(), i.Flag() ? i.Record() : null));
+        input.List(message.Requests, static (ref i) => new CacheRequest(i.Id(), i.Flag(), i.Number()), WriterSet.MaxWriters + 1);
+        if (input.Flag())
+        {
+            message.Page = new CachePage(input.Id(), input.Number(), input.Flag(), []);
+            input.List(message.Page.Records, static (ref i) => i.Record());
+        }
+
+        refused = input.Refused;
+        if (input.IsBad || message.Lost.Number > message.Before.Number || message.Before.Number > message.After.Number)
+            message = null;
+        return message is not null;
+    }
+
+    /// <summary>Stamps are written as their age, which is short, and cannot be later than the clock.</summary>
+    private ref struct Output(long clock) : IDisposable
+    {
+        private PostcardWriter _writer = new([]);
+
+        public readonly ReadOnlySpan<byte> Written => _writer.Written;
+
+        public void Dispose() => _writer.Dispose();
+
+        public void Id(ulong id) => BinaryPrimitives.WriteUInt64LittleEndian(_writer.Take(sizeof(ulong)), id);
+
+        public void Number(long number) => _writer.WriteUInt64((ulong)number);
+
+        public void Flag(bool flag) => _writer.WriteBool(flag);
+
+        public void Bytes(byte[] bytes) => _writer.WriteBytes(bytes);
+
+        public void Stamp(long stamp) => Number(clock - stamp);
+
+        public void Mark(WriteMark mark)
+        {
+            Number(mark.Number);
+            Stamp(mark.Stamp);
+        }
+
+        public void Version(CacheVersion version)
+        {
+            Stamp(version.Stamp);
+            Id(version.Writer);
+            Number(version.Number);
+        }
+
+        public void Record(CacheRecord record)
+        {
+            Bytes(record.Key);
+            Version(record.Version);
+            Flag(record.Value is not null);
+            if (record.Value is null)
+                return;
+            Bytes(record.Value);
+            Number(record.Lifetime.Ticks);
+            Number(record.Sliding.Ticks);
+            Number(record.Idle.Ticks);
+        }
+
+        public void List<T>(List<T> items, ItemWriter<T> write)
+        {
+            Number(items.Count);
+            foreach (var item in items)
+                write(ref this, item);
+        }
+    }
+
+    /// <summary>After the first fault it gives defaults, and lists end.</summary>
+    private ref struct Input(ReadOnlySpan<byte> bytes, ValueForm values)
+    {
+        private PostcardReader _reader = new(bytes);
+        private long _clock;
+
+        public bool IsBad { get; private set; }
+
+        public int Refused { get; private set; }
+
+        public ulong Id() => Check(_reader.TryReadRaw(sizeof(ulong), out var id)) ? BinaryPrimitives.ReadUInt64LittleEndian(id) : 0;
+
+        public long Number(long max = CacheClock.Latest) => Check(_reader.TryReadUInt64(out var number) && number <= (ulong)max) ? (long)number : 0;
+
+        public bool Flag() => Check(_reader.TryReadBool(out var flag)) && flag;
+
+        public long Clock() => _clock = Number();
+
+        public long Stamp() => _clock - Number(_clock);
+
+        public byte[] Key() => Check(_reader.TryReadBytes(CacheSettings.MaxKeyBytes, out var key)) ? key.ToArray() : [];
+
+        public WriteMark Mark() => new(Number(), Stamp());
+
+        public CacheVersion Version() => new(Stamp(), Id(), Number());
+
+        public CacheRecord Record()
+        {
+            var bare = new CacheRecord(Key(), Version());
+            if (!Flag() || !Check(_reader.TryReadBytes(CacheSettings.MaxValueBytes, out var value)))
+                return bare;
+            var (lifetime, sliding, idle) = (Time(), Time(), Time());
+            if (values.IsCanonical(value) || values.TryCanonicalize(value, out _))
+                return bare with { Value = value.ToArray(), Lifetime = lifetime, Sliding = sliding, Idle = idle };
+            Refused++;
+            return bare;
+        }
+
+        public void List<T>(List<T> items, ItemReader<T> read, int max = MaxItems)
+        {
+            for (var left = Number(max); left > 0 && !IsBad; left--)
+                items.Add(read(ref this));
+        }
+
+        private TimeSpan Time() => TimeSpan.FromTicks(Number(CacheSettings.Forever.Ticks));
+
+        private bool Check(bool isGood) => !(IsBad |= !isGood);
+    }
+}

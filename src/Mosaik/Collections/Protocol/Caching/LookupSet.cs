@@ -1,0 +1,185 @@
+namespace Mosaik.Collections.Protocol.Caching;
+
+/// <summary>
+/// This node's questions for keys. Who is to make a value is decided as by Ricart and Agrawala: the node that all members have declined
+/// to, while a member does not decline if it makes the value itself or has the earlier claim.
+/// </summary>
+/// <remarks>Its dictionaries are enumerated in the order of their slots, in which hashes have no part.</remarks>
+internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet writers, CacheClock clock)
+{
+    private readonly Dictionary<long, Lookup> _asking = [];
+    private readonly Dictionary<byte[], Lookup> _reads = new(KeyBytes.Comparer);
+    private readonly Dictionary<byte[], Lookup> _claims = new(KeyBytes.Comparer);
+    private readonly Queue<Lookup> _due = [];
+    private long _lastId;
+
+    /// <summary>Those that have left <see cref="LookupState.Asking"/>, for the driver to take.</summary>
+    public Queue<Lookup> Decided { get; } = [];
+
+    /// <summary>Whether the node has met those that it expects. Before that it is too early to say that nobody has a value.</summary>
+    public bool IsSettled { get; set; }
+
+    public bool HasDue => _due.Count > 0;
+
+    /// <summary>Begins a lookup, or gives the one that is under way.</summary>
+    public Lookup Begin(byte[] key, bool makes, long beat, TimeSpan now)
+    {
+        var table = makes ? _claims : _reads;
+        if (table.TryGetValue(key, out var lookup))
+            return lookup;
+        lookup = new Lookup(++_lastId, key, makes ? clock.Next(now) : 0, beat);
+        table.Add(key, lookup);
+        _asking.Add(lookup.Id, lookup);
+        if (_asking.Count > CacheSettings.MaxPending)
+            Conclude(lookup, now);
+        else if (!TryConclude(lookup, now))
+            Ask(lookup);
+        return lookup;
+    }
+
+    /// <summary>Nobody waits for it any more, or its value is made.</summary>
+    public void End(Lookup lookup)
+    {
+        _asking.Remove(lookup.Id);
+        var table = lookup.Claim == 0 ? _reads : _claims;
+        if (table.TryGetValue(lookup.Key, out var current) && current == lookup)
+            table.Remove(lookup.Key);
+    }
+
+    /// <summary>Whether another node's claim has to wait for this one.</summary>
+    public bool ComesFirst(byte[] key, long claim, ulong claimant) =>
+        claim != 0 && _claims.TryGetValue(key, out var own)
+        && (own.State == LookupState.Making || (own.Claim != claim ? own.Claim < claim : self < claimant));
+
+    /// <summary>The table has a new entry.</summary>
+    public void OnEntry(CacheEntry entry, TimeSpan now)
+    {
+        if (_reads.Count > 0 && _reads.TryGetValue(entry.Key, out var read) && entry.IsLiveAt(now))
+            Find(read, entry);
+        if (_claims.Count == 0 || !_claims.TryGetValue(entry.Key, out var claim))
+            return;
+        if (claim.State == LookupState.Making)
+            Overtake(claim, entry.Version.Stamp);
+        else if (entry.IsLiveAt(now))
+            Find(claim, entry);
+    }
+
+    /// <summary>Writes up to a stamp were missed, of whatever keys.</summary>
+    public void OnMissed(long stamp)
+    {
+        foreach (var claim in _claims.Values)
+        {
+            if (claim.State == LookupState.Making)
+                Overtake(claim, stamp);
+        }
+    }
+
+    /// <summary>An answer that has not brought a value.</summary>
+    public void OnAnswer(ulong from, long id, bool isBusy, TimeSpan now)
+    {
+        if (!_asking.TryGetValue(id, out var lookup) || lookup.Declined.Contains(from))
+            return;
+        var said = isBusy && lookup.Claim != 0 ? lookup.Busy : lookup.Declined;
+        if (!said.Contains(from) && said.Count < WriterSet.MaxWriters)
+            said.Add(from);
+        TryConclude(lookup, now);
+    }
+
+    /// <summary>Members have come or gone: those that are left may have answered, and new ones have not heard the questions.</summary>
+    public void Review(TimeSpan now)
+    {
+        foreach (var lookup in _asking.Values)
+        {
+            if (!TryConclude(lookup, now))
+                Ask(lookup);
+        }
+    }
+
+    /// <summary>Asks again, and gives up on members that do not answer and on makers that do not end.</summary>
+    public void OnBeat(long beat, TimeSpan now)
+    {
+        foreach (var lookup in _asking.Values)
+        {
+            if (!IsSettled)
+                lookup.RoundAt = beat;
+            else if (beat - lookup.RoundAt > settings.AnswerBeats)
+                EndRound(lookup, beat);
+            if (lookup.Busy.Count > 0 && beat - lookup.BeganAt > settings.MakeBeats)
+                Conclude(lookup, now);
+            else if (!TryConclude(lookup, now) && beat - lookup.BeganAt > 1)
+                Ask(lookup);
+        }
+    }
+
+    /// <summary>The questions of the next message.</summary>
+    public void TakeDue(List<CacheQuestion> questions)
+    {
+        for (var bytes = 0; bytes < settings.MessageBytes && _due.TryDequeue(out var lookup);)
+        {
+            lookup.IsDue = false;
+            if (!_asking.ContainsKey(lookup.Id))
+                continue;
+            questions.Add(new CacheQuestion(lookup.Id, lookup.Key, lookup.Claim));
+            bytes += lookup.Key.Length + CacheRecord.Overhead;
+        }
+    }
+
+    private void EndRound(Lookup lookup, long beat)
+    {
+        foreach (var writer in writers.All)
+        {
+            if (writer.IsMember && !lookup.Declined.Contains(writer.Id) && !lookup.Busy.Contains(writer.Id))
+                writer.HeardAt = null;
+        }
+
+        lookup.Busy.Clear();
+        lookup.RoundAt = beat;
+    }
+
+    private void Ask(Lookup lookup)
+    {
+        if (lookup.IsDue || _due.Count >= CacheSettings.MaxPending)
+            return;
+        lookup.IsDue = true;
+        _due.Enqueue(lookup);
+    }
+
+    private bool TryConclude(Lookup lookup, TimeSpan now)
+    {
+        if (!IsSettled || writers.All.Any(w => w.IsMember && !lookup.Declined.Contains(w.Id)))
+            return false;
+        Conclude(lookup, now);
+        return true;
+    }
+
+    private void Conclude(Lookup lookup, TimeSpan now)
+    {
+        if (lookup.Claim == 0)
+        {
+            lookup.State = LookupState.Missing;
+            End(lookup);
+        }
+        else
+        {
+            (lookup.State, lookup.MakingSince) = (LookupState.Making, clock.Next(now));
+            _asking.Remove(lookup.Id);
+        }
+
+        Decided.Enqueue(lookup);
+    }
+
+    private void Find(Lookup lookup, CacheEntry entry)
+    {
+        (lookup.State, lookup.Entry) = (LookupState.Found, entry);
+        End(lookup);
+        Decided.Enqueue(lookup);
+    }
+
+    private void Overtake(Lookup making, long stamp)
+    {
+        if (stamp < making.MakingSince)
+            return;
+        making.State = LookupState.Overtaken;
+        End(making); // who asks from now on must not be given that value
+    }
+}

@@ -1,0 +1,44 @@
+namespace Mosaik.Collections.Protocol.Caching;
+
+/// <summary>How far all members have this node's writes, for callers that wait for that.</summary>
+internal sealed class Receipts(CacheSettings settings, WriterSet writers)
+{
+    private readonly Queue<(long Number, long Beat)> _waits = [];
+    private long _wanted;
+
+    /// <summary>So many writes are with all members, or were waited for long enough.</summary>
+    public long Delivered { get; private set; }
+
+    public bool AreAwaited => Delivered < _wanted;
+
+    public void Await(long number) => _wanted = number;
+
+    /// <summary>Looks at what the members have confirmed.</summary>
+    public void Advance()
+    {
+        var least = _wanted;
+        for (var i = 0; i < writers.All.Count; i++)
+        {
+            if (writers.All[i] is { IsMember: true } member)
+                least = Math.Min(least, member.Confirmed);
+        }
+
+        Delivered = Math.Max(Delivered, least);
+    }
+
+    /// <summary>Who has let a write wait for too long is no member until it says something.</summary>
+    public void OnBeat(long beat)
+    {
+        if (AreAwaited)
+            _waits.Enqueue((_wanted, beat));
+        while (_waits.TryPeek(out var wait) && beat - wait.Beat >= settings.AnswerBeats)
+        {
+            _waits.Dequeue();
+            foreach (var writer in writers.All)
+            {
+                if (writer.IsMember && writer.Confirmed < wait.Number && Delivered < wait.Number)
+                    writer.HeardAt = null;
+            }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+namespace Mosaik.Collections.Protocol.Caching;
+
+/// <summary>
+/// Getting all values of the fullest member, page by page: when a node is new, and when it has had to forget. Without it entries that
+/// nobody reads would be gone once each node has been restarted.
+/// </summary>
+internal sealed class Refill(CacheSettings settings, WriterSet writers)
+{
+    private bool _isWanted;
+    private Writer? _source;
+    private long _page;
+    private long _askedAt;
+
+    /// <summary>What waits to be sent.</summary>
+    public CacheRequest? Request { get; set; }
+
+    public bool IsIdle => !_isWanted && _source is null;
+
+    /// <summary>Asks for a copy; after the one that is under way, if there is one.</summary>
+    public void Want() => _isWanted = true;
+
+    /// <summary>Begins a copy that is wanted, and again one whose source has failed.</summary>
+    public void Advance(long beat)
+    {
+        if (_source is not null && (!_source.IsMember || beat - _askedAt > settings.SilenceBeats))
+            (_source, _isWanted) = (null, true);
+        if (_source is not null || !_isWanted)
+            return;
+        (_isWanted, _page) = (false, 0);
+        _source = writers.All.Where(static w => w.IsMember && w.Values > 0).MaxBy(static w => w.Values);
+        Ask(beat);
+    }
+
+    /// <summary>A page has come. One that cannot be trusted is as good as lost: the copy begins again when its time is up.</summary>
+    /// <returns>Whether its records are to be taken.</returns>
+    public bool OnPage(Writer from, CachePage page, bool isVouchedFor, long beat)
+    {
+        if (from != _source || page.Number != _page || !isVouchedFor)
+            return false;
+        _page++;
+        if (page.IsLast)
+            _source = null;
+        Ask(beat);
+        return true;
+    }
+
+    private void Ask(long beat) => (_askedAt, Request) = (beat, _source is null ? null : new CacheRequest(_source.Id, IsForPage: true, _page));
+}

@@ -1,0 +1,104 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Collections.Protocol.Caching;
+
+/// <summary>
+/// The other writers, and which of their writes have left no trace here. That decides whether an old value may be taken from another node: a
+/// removal that is no longer in the table must not be undone by one that has not heard it.
+/// </summary>
+/// <param name="self">This node's id as a writer.</param>
+internal sealed class WriterSet(ulong self)
+{
+    public const int MaxWriters = 1024;
+
+    /// <summary>For so long after its last write a writer that has ended is told of. By then all have heard of it, or are cut off.</summary>
+    private const long ToldFor = TimeSpan.TicksPerHour;
+
+    private readonly List<Writer> _all = [];
+    private readonly Dictionary<ulong, Writer> _byId = [];
+    private long _ownDropped;
+
+    public IReadOnlyList<Writer> All => _all;
+
+    /// <summary>No write that has left no trace is later.</summary>
+    public long Floor { get; private set; }
+
+    public static bool IsRecent(long stamp, long clock) => clock - stamp < ToldFor;
+
+    public Writer? Find(ulong id) => _byId.GetValueOrDefault(id);
+
+    public Writer Add(ulong id)
+    {
+        if (_all.Count == MaxWriters)
+            Remove(_all.MinBy(static w => (w.HeardAt ?? -1, w.Announced.Stamp))!); // there are some
+        var writer = new Writer(id);
+        _all.Add(writer);
+        _byId.Add(id, writer);
+        return writer;
+    }
+
+    /// <summary>Whatever writer a node has had is not waited for any more.</summary>
+    /// <returns>Whether there was one.</returns>
+    public bool Part(Func<PeerId, bool> isGone)
+    {
+        var any = false;
+        foreach (var writer in _all)
+        {
+            if (writer is { HeardAt: not null, Node: { } node } && isGone(node))
+                (writer.HeardAt, any) = (null, true);
+        }
+
+        return any;
+    }
+
+    /// <summary>Forgets those of which nobody tells any more.</summary>
+    public void Prune(long clock)
+    {
+        for (var i = _all.Count - 1; i >= 0; i--)
+        {
+            if (_all[i] is { HeardAt: null } writer && clock - writer.Announced.Stamp > 2 * ToldFor)
+                Remove(writer);
+        }
+    }
+
+    /// <summary>A write has left no trace, and perhaps those of its writer before it.</summary>
+    public void OnDropped(CacheVersion version)
+    {
+        Floor = Math.Max(Floor, version.Stamp);
+        if (version.Writer == self)
+            _ownDropped = Math.Max(_ownDropped, version.Number);
+        else if (Find(version.Writer) is { } writer)
+            writer.Dropped = Math.Max(writer.Dropped, version.Number);
+    }
+
+    /// <summary>Whether the sender of a message knew all writes that have left no trace here, so that its values are not older than these.</summary>
+    public bool IsVouchedFor(CacheMessage message, long clock)
+    {
+        if (message.KnownOf(self).Known.Number < _ownDropped)
+            return false;
+        foreach (var writer in _all)
+        {
+            var known = writer.Id == message.From ? message.After : message.KnownOf(writer.Id).Known;
+            if (known.Number < writer.Dropped && IsRecent(writer.Announced.Stamp, clock))
+                return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>What each message says of them.</summary>
+    public void Tell(List<WriterNews> news, long clock)
+    {
+        foreach (var writer in _all)
+        {
+            if (writer.HeardAt is not null || (writer.Known.Number > 0 && IsRecent(writer.Known.Stamp, clock)))
+                news.Add(new WriterNews(writer.Id, writer.Known, writer.HeardAt is not null));
+        }
+    }
+
+    private void Remove(Writer writer)
+    {
+        _all.Remove(writer);
+        _byId.Remove(writer.Id);
+    }
+}
