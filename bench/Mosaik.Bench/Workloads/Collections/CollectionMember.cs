@@ -32,17 +32,24 @@ internal sealed class CollectionMember(bool isLate) : INodeRole
     /// <summary>Asks for so many single writes per second, by a schedule that waits for none of them.</summary>
     public static NodeMeasure Write(double seconds, long perSecond) => new(0, seconds, perSecond);
 
-    public async Task<NodeReady> StartAsync(NodeStart start)
+    /// <summary>A node at its address that knows those which are named before it.</summary>
+    public static async Task<Network> JoinAsync(NodeStart start)
     {
         var own = IPEndPoint.Parse(start.Address);
-        _network = await Network.StartAsync("bench", new NetworkOptions
+        var network = await Network.StartAsync("bench", new NetworkOptions
         {
             SecretKey = KeyOf(own),
             BindAddresses = [own],
             Relay = RelayMode.Disabled,
         });
         foreach (var other in start.Key.Split(' ').Select(IPEndPoint.Parse).TakeWhile(other => !other.Equals(own)))
-            await _network.SyncWithAsync(new EndpointAddress(KeyOf(other).PeerId, new TransportAddress.Ip(other)));
+            await network.SyncWithAsync(new EndpointAddress(KeyOf(other).PeerId, new TransportAddress.Ip(other)));
+        return network;
+    }
+
+    public async Task<NodeReady> StartAsync(NodeStart start)
+    {
+        _network = await JoinAsync(start);
         if (isLate)
             return new NodeReady(start.Address, "");
         var map = _network.Collections.Map<ulong, byte[]>("bench");

@@ -4,17 +4,19 @@ using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>C1 to C3: what collections cost on one node, over the network, and to a node that comes late.</summary>
+/// <summary>C1 to C3: what collections cost on one node, over the network, and to a node that comes late. W3: a cache.</summary>
 internal static class CollectionWorkloads
 {
     private const string OneSource = "one-source";
 
-    public static IReadOnlyList<Workload> All { get; } = [C1(), C2(), C3()];
+    public static IReadOnlyList<Workload> All { get; } = [C1(), C2(), C3(), W3()];
 
     public static INodeRole? CreateRole(string name) => name switch
     {
         "collection-member" => new CollectionMember(isLate: false),
         "collection-late" => new CollectionMember(isLate: true),
+        "cache-node" => new CacheNode(),
+        "redis-cache-client" => new RedisCacheClient(),
         _ => null,
     };
 
@@ -69,6 +71,21 @@ internal static class CollectionWorkloads
         {
             ("idle,sources=1,entries=1000000", "quic-stream") => new Target(0.3, 0.5),
             ("idle,sources=2,entries=1000000", OneSource) => new Target(1.3, null),
+            _ => null,
+        },
+    };
+
+    private static Workload W3() => new(
+        "W3", "a cache of three nodes: get and set of 1 KB; a set counts when the other two have it", "rate",
+        ["get,callers=64", "set,callers=64", "set,callers=1"], 3, [Placement.Free])
+    {
+        QuickVariants = ["get,callers=64", "set,callers=64"],
+        Ours = static _ => new CacheSide("mosaik", "cache-node", processes: 3),
+        Peers = static _ => [static () => new CacheSide("redis", "redis-cache-client", processes: 1) { Missing = Brokers.WhyMissing("redis") }],
+        Targets = static (variant, _) => variant switch
+        {
+            "get,callers=64" => new Target(10, null),
+            "set,callers=64" => new Target(1, null),
             _ => null,
         },
     };

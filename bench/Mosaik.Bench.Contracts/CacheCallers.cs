@@ -1,0 +1,65 @@
+using System.Diagnostics;
+using System.Globalization;
+
+namespace Mosaik.Bench.Contracts;
+
+/// <summary>Callers that get or set values of 1 KB under 10,000 keys, each awaiting one call after the other: <c>set,callers=64</c>.</summary>
+public abstract class CacheCallers : INodeRole
+{
+    private const int ValueBytes = 1024;
+
+    private readonly string[] _keys = [.. Enumerable.Range(0, 10_000).Select(static i => $"session:{i:D12}")];
+    private readonly byte[] _value = new byte[ValueBytes];
+    private string[] _variant = [];
+    private bool _isFilled;
+
+    public async Task<NodeReady> StartAsync(NodeStart start)
+    {
+        ArgumentNullException.ThrowIfNull(start);
+        _variant = start.Variant.Split(',', '=');
+        await OpenAsync(start);
+        return new NodeReady(start.Address, "");
+    }
+
+    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    {
+        ArgumentNullException.ThrowIfNull(measure);
+        if (!_isFilled)
+            await Task.WhenAll(_keys.Select(key => SetAsync(key, _value).AsTask()));
+        _isFilled = true;
+        var (meter, start, callers) = (new ResourceMeter(), Stopwatch.GetTimestamp(), int.Parse(_variant[2], CultureInfo.InvariantCulture));
+        var end = start + (long)(measure.WindowSeconds * Stopwatch.Frequency);
+        var calls = await Task.WhenAll(Enumerable.Range(0, callers).Select(caller => Task.Run(() => CallAsync(caller * _keys.Length / callers, end))));
+        RequireValid();
+        return new NodeMeasured(calls.Sum(), Stopwatch.GetElapsedTime(start).TotalSeconds, meter.Stop(), null);
+    }
+
+    public abstract ValueTask DisposeAsync();
+
+    protected abstract Task OpenAsync(NodeStart start);
+
+    /// <summary>Throws if what was measured does not count.</summary>
+    protected virtual void RequireValid()
+    {
+    }
+
+    protected abstract ValueTask<byte[]?> GetAsync(string key);
+
+    /// <summary>Completes when a read by any client gives the value.</summary>
+    protected abstract ValueTask SetAsync(string key, byte[] value);
+
+    private async Task<long> CallAsync(int firstKey, long end)
+    {
+        var (calls, sets) = (0L, _variant[0] == "set");
+        for (; Stopwatch.GetTimestamp() < end; calls++)
+        {
+            var key = _keys[(firstKey + calls) % _keys.Length];
+            if (sets)
+                await SetAsync(key, _value);
+            else if (await GetAsync(key) is not { Length: ValueBytes })
+                throw new InvalidDataException($"{key} is missing.");
+        }
+
+        return calls;
+    }
+}

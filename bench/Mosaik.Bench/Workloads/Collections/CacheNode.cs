@@ -1,0 +1,38 @@
+using Mosaik.Bench.Contracts;
+using Mosaik.Collections;
+
+namespace Mosaik.Bench.Workloads.Collections;
+
+/// <summary>A node with a cache. It waits for all others however slow they are, so that sets go at the rate of the slowest.</summary>
+internal sealed class CacheNode : CacheCallers
+{
+    private Network? _network;
+    private Cache<string, byte[]>? _cache;
+    private int _others;
+
+    public override async ValueTask DisposeAsync()
+    {
+        if (_network is not null)
+            await _network.DisposeAsync();
+    }
+
+    protected override async Task OpenAsync(NodeStart start)
+    {
+        _network = await CollectionMember.JoinAsync(start);
+        _cache = _network.Collections.Cache<string, byte[]>(
+            "bench", new CacheOptions { Lifetime = TimeSpan.FromMinutes(10), AnswerTimeout = TimeSpan.FromHours(1) });
+        _others = Array.IndexOf(start.Key.Split(' '), start.Address);
+        while (_cache.Members.Count < _others)
+            await Task.Delay(10);
+    }
+
+    protected override void RequireValid()
+    {
+        if (_cache?.Members.Count != _others)
+            throw new InvalidOperationException("A node is lost, so sets have not waited for it.");
+    }
+
+    protected override async ValueTask<byte[]?> GetAsync(string key) => (await _cache!.GetAsync(key)).Value; // it was opened
+
+    protected override ValueTask SetAsync(string key, byte[] value) => _cache!.SetAsync(key, value); // it was opened
+}

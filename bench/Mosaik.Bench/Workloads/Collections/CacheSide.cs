@@ -1,0 +1,42 @@
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Contracts.Consensus;
+
+namespace Mosaik.Bench.Workloads.Collections;
+
+/// <summary>A side of W3: processes of one role, of which the last has the callers. Resources are those of that one.</summary>
+internal sealed class CacheSide(string name, string role, int processes) : IWorkloadSide
+{
+    private readonly List<NodeProcess> _nodes = [];
+
+    public string Name => name;
+
+    public bool IsEncrypted => name == "mosaik";
+
+    public string? Missing { get; init; }
+
+    public async ValueTask StartAsync(RunPlan plan)
+    {
+        var addresses = ClusterSide.FreeAddresses(processes);
+        foreach (var address in addresses)
+        {
+            _nodes.Add(NodeProcess.Launch(role, core: null));
+            await _nodes[^1].StartAsync(new NodeStart(address, string.Join(' ', addresses), 0, 0) { Variant = plan.Variant });
+        }
+    }
+
+    public async ValueTask<Sample> RunAsync(RunPlan plan)
+    {
+        await _nodes[^1].MeasureAsync(new NodeMeasure(0, plan.WarmUp.TotalSeconds, 0));
+
+        // The runtime puts optimizing off while all cores are busy.
+        await _nodes[^1].MeasureAsync(new NodeMeasure(0.5, 0, 0));
+        var measured = await _nodes[^1].MeasureAsync(new NodeMeasure(0, plan.Window.TotalSeconds, 0));
+        return new Sample(measured.Operations / measured.Seconds, "1/s", true, measured.Operations, measured.Seconds) { Resources = measured.Resources };
+    }
+
+    public async ValueTask StopAsync()
+    {
+        await Task.WhenAll(_nodes.Select(static node => node.DisposeAsync().AsTask()));
+        _nodes.Clear();
+    }
+}
