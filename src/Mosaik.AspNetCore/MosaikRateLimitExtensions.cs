@@ -1,0 +1,67 @@
+using System.Globalization;
+using Microsoft.AspNetCore.RateLimiting;
+using Microsoft.Extensions.Logging;
+using Mosaik.AspNetCore;
+using Mosaik.AspNetCore.RateLimits;
+using Mosaik.AspNetCore.RateLimits.Protocol;
+using Mosaik.Groups;
+using Mosaik.Hosting;
+using Mosaik.Primitives;
+
+// Where every program that has services to add already looks.
+#pragma warning disable IDE0130
+namespace Microsoft.Extensions.DependencyInjection;
+#pragma warning restore IDE0130
+
+/// <summary>Rate limits over all servers.</summary>
+public static class MosaikRateLimitExtensions
+{
+    private const string GroupName = "rate-limits";
+
+    /// <summary>
+    /// Adds the group <c>rate-limits</c>, which counts for <see cref="MosaikRateLimitPartition"/> and <see cref="MosaikRateLimits"/>. A request
+    /// that one of their limiters refuses is answered with <c>Retry-After</c>.
+    /// </summary>
+    /// <param name="mosaik">The node.</param>
+    /// <param name="answerTimeout">How long a request waits for the other servers before its own decides alone; null = half a second.</param>
+    /// <param name="configure">
+    /// Changes the options of the group, which is <see cref="Safety.Available"/> and not stored whatever the node's default is; null = nothing.
+    /// </param>
+    /// <returns>The same builder.</returns>
+    public static MosaikBuilder AddRateLimits(this MosaikBuilder mosaik, TimeSpan? answerTimeout = null, Func<GroupOptions, GroupOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(mosaik);
+        var timeout = answerTimeout ?? TimeSpan.FromMilliseconds(500);
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeout, TimeSpan.Zero, nameof(answerTimeout));
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(timeout, TimeSpan.FromDays(1), nameof(answerTimeout));
+        mosaik.AddGroup(
+            GroupName,
+            static _ => new BucketTable(),
+            options =>
+            {
+                options = options with { Safety = Safety.Available, IsStored = options.IsStored ?? false };
+                return (configure?.Invoke(options) ?? options) with { AgreesOnTime = true };
+            },
+            GroupKey.FromSecret(UniqueId.From("mosaik.net/rate-limits")));
+        mosaik.Services.AddSingleton(services =>
+        {
+            var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.RateLimits");
+            var time = services.GetService<TimeProvider>() ?? TimeProvider.System;
+            return new MosaikRateLimits(new Arbiter(services.GetRequiredService<Group<Take, Unit, int, Decision>>(), timeout, time, logger), logger);
+        });
+        mosaik.Services.PostConfigure<RateLimiterOptions>(AddRetryAfter);
+        return mosaik;
+    }
+
+    /// <summary>Before the application's own callback, which may change it, or begin the answer.</summary>
+    private static void AddRetryAfter(RateLimiterOptions options)
+    {
+        var own = options.OnRejected;
+        options.OnRejected = (rejected, cancellationToken) =>
+        {
+            if (rejected.Lease is SharedLease { RetryAfter: { } wait })
+                rejected.HttpContext.Response.Headers.RetryAfter = Math.Ceiling(wait.TotalSeconds).ToString("0", CultureInfo.InvariantCulture);
+            return own?.Invoke(rejected, cancellationToken) ?? default;
+        };
+    }
+}

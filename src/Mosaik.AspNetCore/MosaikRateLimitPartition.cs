@@ -1,0 +1,52 @@
+using System.Threading.RateLimiting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
+using Mosaik.AspNetCore.RateLimits.Protocol;
+
+namespace Mosaik.AspNetCore;
+
+/// <summary>As <see cref="RateLimitPartition"/>, for limits that count the requests to all servers together. Needs <c>AddRateLimits()</c>.</summary>
+/// <example>
+/// <code>
+/// builder.Services.AddMosaik("shop").AddRateLimits();
+/// builder.Services.AddRateLimiter(limits => limits.AddPolicy("api", context =>
+///     MosaikRateLimitPartition.GetFixedWindowLimiter(
+///         context, context.User.Identity?.Name ?? "", _ => new() { PermitLimit = 100, Window = TimeSpan.FromMinutes(1) })));
+/// </code>
+/// </example>
+public static class MosaikRateLimitPartition
+{
+    /// <inheritdoc cref="MosaikRateLimits.CreateTokenBucketLimiter" path="/summary"/>
+    /// <param name="context">The request.</param>
+    /// <param name="partitionKey">Whose permits they are: a user, an address.</param>
+    /// <param name="factory">Gives the limit of a key; the same on all servers.</param>
+    /// <param name="name">Tells policies apart that have the same numbers and keys; without names they share their permits.</param>
+    /// <returns>What a policy returns.</returns>
+    /// <exception cref="InvalidOperationException"><c>AddRateLimits()</c> was not called.</exception>
+    public static RateLimitPartition<string> GetTokenBucketLimiter(
+        HttpContext context, string partitionKey, Func<string, TokenBucketRateLimiterOptions> factory, string name = "") =>
+        Get(context, partitionKey, factory, name, MosaikRateLimits.RuleOf);
+
+    /// <inheritdoc cref="MosaikRateLimits.CreateFixedWindowLimiter" path="/summary"/>
+    /// <inheritdoc cref="GetTokenBucketLimiter"/>
+    public static RateLimitPartition<string> GetFixedWindowLimiter(
+        HttpContext context, string partitionKey, Func<string, FixedWindowRateLimiterOptions> factory, string name = "") =>
+        Get(context, partitionKey, factory, name, MosaikRateLimits.RuleOf);
+
+    /// <inheritdoc cref="MosaikRateLimits.CreateSlidingWindowLimiter" path="/summary"/>
+    /// <inheritdoc cref="GetTokenBucketLimiter"/>
+    public static RateLimitPartition<string> GetSlidingWindowLimiter(
+        HttpContext context, string partitionKey, Func<string, SlidingWindowRateLimiterOptions> factory, string name = "") =>
+        Get(context, partitionKey, factory, name, MosaikRateLimits.RuleOf);
+
+    private static RateLimitPartition<string> Get<TOptions>(
+        HttpContext context, string partitionKey, Func<string, TOptions> factory, string name, Func<TOptions, (Limit, int)> ruleOf)
+    {
+        ArgumentNullException.ThrowIfNull(context);
+        ArgumentNullException.ThrowIfNull(partitionKey);
+        ArgumentNullException.ThrowIfNull(factory);
+        var limits = context.RequestServices.GetService<MosaikRateLimits>()
+            ?? throw new InvalidOperationException("Rate limits of all servers need builder.Services.AddMosaik(\"name\").AddRateLimits().");
+        return RateLimitPartition.Get(partitionKey, key => limits.Create(key, ruleOf(factory(key)), name, factory));
+    }
+}

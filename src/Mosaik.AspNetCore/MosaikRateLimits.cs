@@ -1,0 +1,111 @@
+using System.Buffers.Binary;
+using System.Collections.Concurrent;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+using System.Threading.RateLimiting;
+using Microsoft.Extensions.Logging;
+using Mosaik.AspNetCore.RateLimits;
+using Mosaik.AspNetCore.RateLimits.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.AspNetCore;
+
+/// <summary>
+/// Makes limiters that count for all servers together; a service after <c>AddRateLimits()</c>. For requests to a web application there is
+/// <see cref="MosaikRateLimitPartition"/>.
+/// </summary>
+/// <remarks>
+/// Limiters share their permits if they have the same name, key, kind and numbers. They grant only through
+/// <see cref="RateLimiter.AcquireAsync"/>: <see cref="RateLimiter.AttemptAcquire"/> cannot wait for the other servers, and says no.
+/// <c>QueueLimit</c> counts for each server; <c>AutoReplenishment</c> has no meaning.
+/// </remarks>
+public sealed partial class MosaikRateLimits
+{
+    private const int MaxWatchedLimits = 1024;
+
+    private readonly Arbiter _arbiter;
+    private readonly ILogger _logger;
+
+    // Which code has made limiters without a name; null = two places have, and the log knows.
+    private readonly ConcurrentDictionary<Limit, MethodInfo?> _makers = new();
+
+    internal MosaikRateLimits(Arbiter arbiter, ILogger logger) => (_arbiter, _logger) = (arbiter, logger);
+
+    /// <summary>A bucket into which tokens come back evenly, <c>TokensPerPeriod</c> in each <c>ReplenishmentPeriod</c>.</summary>
+    /// <param name="key">Whose permits they are: a user, an address.</param>
+    /// <param name="options">The limit; the same on all servers.</param>
+    /// <param name="name">Tells limits apart that have the same numbers.</param>
+    /// <exception cref="ArgumentException">A value of the options cannot work.</exception>
+    public RateLimiter CreateTokenBucketLimiter(string key, TokenBucketRateLimiterOptions options, string name = "") =>
+        Create(key, RuleOf(options), name);
+
+    /// <summary>A window that begins with the first request; all permits come back at its end.</summary>
+    /// <inheritdoc cref="CreateTokenBucketLimiter"/>
+    public RateLimiter CreateFixedWindowLimiter(string key, FixedWindowRateLimiterOptions options, string name = "") =>
+        Create(key, RuleOf(options), name);
+
+    /// <summary>A window of segments, 64 at most: permits come back a window after the beginning of the segment in which they were taken.</summary>
+    /// <inheritdoc cref="CreateTokenBucketLimiter"/>
+    public RateLimiter CreateSlidingWindowLimiter(string key, SlidingWindowRateLimiterOptions options, string name = "") =>
+        Create(key, RuleOf(options), name);
+
+    internal static (Limit Limit, int Queue) RuleOf(TokenBucketRateLimiterOptions options) => (
+        new Limit(LimitKind.TokenBucket, Positive(options.TokenLimit), Period(options.ReplenishmentPeriod), Positive(options.TokensPerPeriod)),
+        Queue(options.QueueLimit, options.QueueProcessingOrder));
+
+    internal static (Limit Limit, int Queue) RuleOf(FixedWindowRateLimiterOptions options) => (
+        new Limit(LimitKind.Window, Positive(options.PermitLimit), Period(options.Window), 1),
+        Queue(options.QueueLimit, options.QueueProcessingOrder));
+
+    internal static (Limit Limit, int Queue) RuleOf(SlidingWindowRateLimiterOptions options) => (
+        new Limit(LimitKind.Window, Positive(options.PermitLimit), Period(options.Window), Math.Min(Positive(options.SegmentsPerWindow), Limit.MaxSegments)),
+        Queue(options.QueueLimit, options.QueueProcessingOrder));
+
+    /// <param name="key">The partition.</param>
+    /// <param name="rule">The limit.</param>
+    /// <param name="name">Its name.</param>
+    /// <param name="maker">The code that has given the options, if it belongs to a policy.</param>
+    internal RateLimiter Create(string key, (Limit Limit, int Queue) rule, string name, Delegate? maker = null)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        ArgumentNullException.ThrowIfNull(name);
+        var limit = rule.Limit;
+        if (name.Length == 0 && maker is not null)
+            WatchMaker(limit, maker.Method);
+
+        // By its code units, so that text that is no Unicode is a key like any other.
+        var text = FormattableString.Invariant($"{(int)limit.Kind} {limit.Permits} {limit.Period} {limit.Parts} {name.Length} {name}{key}");
+        var hash = UniqueId.Hash(MemoryMarshal.AsBytes(text.AsSpan()));
+        var bucket = new BucketKey(BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()), BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()[8..]));
+        return new SharedLimiter(_arbiter, bucket, limit, rule.Queue);
+    }
+
+    private static int Positive(int value, [CallerArgumentExpression(nameof(value))] string name = "") =>
+        value > 0 ? value : throw new ArgumentException($"{name} is {value}; it must be at least 1.");
+
+    private static long Period(TimeSpan value, [CallerArgumentExpression(nameof(value))] string name = "") =>
+        value.Ticks is >= TimeSpan.TicksPerMillisecond and <= Limit.MaxPeriod
+            ? value.Ticks
+            : throw new ArgumentException($"{name} is {value}; it must be from a millisecond to ten years.");
+
+    private static int Queue(int limit, QueueProcessingOrder order) =>
+        limit < 0 ? throw new ArgumentException($"options.QueueLimit is {limit}; it must not be negative.")
+        : limit > 0 && order != QueueProcessingOrder.OldestFirst
+            ? throw new ArgumentException("options.QueueProcessingOrder must be OldestFirst for a limit that servers share.")
+        : limit;
+
+    [LoggerMessage(7552, LogLevel.Warning,
+        "Two rate limits of {Permits} permits have the same numbers and no name, so a key that occurs in both has the permits only once. "
+        + "Give each a name, as in GetFixedWindowLimiter(context, key, factory, name: \"login\"); the same name, if they shall share.")]
+    private static partial void Alike(ILogger logger, int permits);
+
+    /// <summary>ASP.NET Core keeps policies apart by their names, which it does not tell a partition.</summary>
+    private void WatchMaker(Limit limit, MethodInfo maker)
+    {
+        if (!_makers.TryGetValue(limit, out var first) && _makers.Count < MaxWatchedLimits)
+            first = _makers.GetOrAdd(limit, maker);
+        if (first is not null && first != maker && _makers.TryUpdate(limit, null, first))
+            Alike(_logger, limit.Permits);
+    }
+}

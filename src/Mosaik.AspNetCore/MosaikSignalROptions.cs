@@ -1,0 +1,39 @@
+using Mosaik.Networking;
+
+namespace Mosaik.AspNetCore;
+
+/// <summary>Settings of SignalR on several servers.</summary>
+public sealed class MosaikSignalROptions
+{
+    /// <summary>
+    /// Keeps apart the hubs of programs that share a network and have hub classes of the same full name; default empty. The same on all
+    /// servers of one program.
+    /// </summary>
+    public string Prefix { get; set; } = "";
+
+    /// <summary>The key of the node that <c>AddKeyedMosaik</c> has added; null (the default) = the node of <c>AddMosaik</c>.</summary>
+    public string? NodeKey { get; set; }
+
+    /// <summary>
+    /// How many bytes of messages may wait for one client before it is disconnected; default 32 MiB. A message counts for 256 bytes more
+    /// than it has, and is in memory once for all the clients that it waits for.
+    /// </summary>
+    public long MaxBytesPerClient { get; set; } = 32L * 1024 * 1024;
+
+    /// <summary>
+    /// How long the other servers have to say whether they have a connection, when its groups are changed or it is asked for a result;
+    /// default 30 s.
+    /// </summary>
+    public TimeSpan AnswerTimeout { get; set; } = TimeSpan.FromSeconds(30);
+
+    internal void Validate()
+    {
+        if (MaxBytesPerClient < 1)
+            throw Invalid(nameof(MaxBytesPerClient), "must be at least 1");
+        if (AnswerTimeout <= TimeSpan.Zero || AnswerTimeout > TimeSpan.FromDays(1))
+            throw Invalid(nameof(AnswerTimeout), "must be longer than zero, and at most a day");
+    }
+
+    private static MosaikConfigurationException Invalid(string property, string problem) =>
+        new($"{nameof(MosaikSignalROptions)}.{property}", problem);
+}

@@ -1,0 +1,91 @@
+using System.Runtime.InteropServices;
+using Mosaik.Groups;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+using PolyType;
+
+namespace Mosaik.AspNetCore.RateLimits.Protocol;
+
+/// <summary>A hash of a limit and a partition: what clients choose as their key takes no room.</summary>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct BucketKey(ulong High, ulong Low);
+
+/// <summary>The command: a request for permits. It carries its rule, so that servers need no common list of limits.</summary>
+[GenerateShape]
+[StructLayout(LayoutKind.Auto)]
+internal readonly partial record struct Take(BucketKey Key, Limit Limit, int Permits);
+
+/// <summary>A piece of the saved table.</summary>
+[GenerateShape]
+internal sealed partial record SavedBuckets(KeyValuePair<BucketKey, Bucket>[] Buckets);
+
+/// <summary>The state machine of all rate limits: the buckets that are not full. A query tells their number.</summary>
+/// <param name="capacity">The most that it keeps; beyond that the one is forgotten that would have been full first.</param>
+[WireName("mosaik::rate_limits")]
+internal sealed class BucketTable(int capacity = BucketTable.Capacity) : IStateMachine<Take, Unit, int, Decision>, ISnapshotable
+{
+    public const int Capacity = 250_000;
+
+    private const int BucketsPerPiece = 2048;
+
+    private readonly Dictionary<BucketKey, Bucket> _buckets = [];
+
+    // Each bucket once, at its end as it was when it was queued. Ends only grow, so the first that is up to date is the earliest.
+    private readonly PriorityQueue<BucketKey, (long End, ulong High, ulong Low)> _ends = new();
+
+    public UniqueId Signature { get; } = UniqueId.From("mosaik.net/rate-limits/1");
+
+    public IStateSync StateSync { get; } = new SnapshotSync(typeof(BucketTable)) { RetainedCommands = 20_000 };
+
+    public Decision Apply(Take command, in ApplyContext context)
+    {
+        var now = context.Time.UtcTicks;
+        if (!command.Limit.Admits(command.Permits))
+            return new Decision(default, now, Limit.MaxPeriod); // no server asks for that
+        while (_ends.TryPeek(out _, out var first) && first.End <= now)
+            ForgetFirstIfUpToDate();
+        var isKnown = _buckets.TryGetValue(command.Key, out var bucket);
+        var decision = command.Limit.Take(bucket, command.Permits, now);
+        if (decision.Bucket.End <= now || decision.Wait > 0)
+            return decision;
+        if (!isKnown)
+        {
+            while (_buckets.Count >= capacity)
+                ForgetFirstIfUpToDate();
+            Enqueue(command.Key, decision.Bucket.End);
+        }
+
+        _buckets[command.Key] = decision.Bucket;
+        return decision;
+    }
+
+    public int Query(Unit query) => _buckets.Count;
+
+    public IEnumerable<ReadOnlyMemory<byte>> Save() => _buckets.ToArray()
+        .OrderBy(static bucket => (bucket.Key.High, bucket.Key.Low))
+        .Chunk(BucketsPerPiece)
+        .Select(static buckets => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(new SavedBuckets(buckets)));
+
+    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+    {
+        _buckets.Clear();
+        _ends.Clear();
+        foreach (var (key, bucket) in pieces.SelectMany(static piece => PostcardSerializer.Default.Decode<SavedBuckets>(piece.Span).Buckets))
+        {
+            _buckets.Add(key, bucket);
+            Enqueue(key, bucket.End);
+        }
+    }
+
+    private void Enqueue(BucketKey key, long end) => _ends.Enqueue(key, (end, key.High, key.Low));
+
+    private void ForgetFirstIfUpToDate()
+    {
+        _ends.TryDequeue(out var key, out var queued);
+        var end = _buckets[key].End;
+        if (end > queued.End)
+            Enqueue(key, end);
+        else
+            _buckets.Remove(key);
+    }
+}

@@ -1,0 +1,189 @@
+using System.Threading.RateLimiting;
+using Mosaik.AspNetCore.RateLimits.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.AspNetCore.RateLimits;
+
+/// <summary>One bucket that all servers share.</summary>
+/// <remarks>
+/// It keeps the bucket as the group has told it last. Others only take from it, so what that copy refuses needs no question: a flood costs
+/// the group nothing. While the group cannot answer, the copy also says yes.
+/// </remarks>
+internal sealed class SharedLimiter : RateLimiter
+{
+    private readonly Lock _lock = new();
+    private readonly Arbiter _arbiter;
+    private readonly TimeProvider _time;
+    private readonly BucketKey _key;
+    private readonly Limit _limit;
+    private readonly int _queueLimit;
+    private readonly LinkedList<Signal> _queue = [];
+    private Decision _known;
+    private long _knownAt;
+    private long _usedAt;
+    private bool _isKnownHereOnly;
+    private int _running;
+    private long _queuedPermits;
+    private (long Granted, long Refused) _leases;
+    private volatile bool _isDisposed;
+
+    public SharedLimiter(Arbiter arbiter, BucketKey key, Limit limit, int queueLimit)
+    {
+        (_arbiter, _time, _key, _limit, _queueLimit) = (arbiter, arbiter.Time, key, limit, queueLimit);
+        _known = new Decision(default, _time.GetUtcNow().UtcTicks, 0);
+        _usedAt = _knownAt = _time.GetTimestamp();
+    }
+
+    /// <summary>An idle limiter is thrown away, which is harmless unless it knows of permits that the group does not.</summary>
+    public override TimeSpan? IdleDuration
+    {
+        get
+        {
+            lock (_lock)
+                return _running > 0 || (_isKnownHereOnly && _known.Bucket.End > Now) ? null : _time.GetElapsedTime(_usedAt);
+        }
+    }
+
+    /// <summary>Under the lock: the agreed time, or a little less.</summary>
+    private long Now => _known.Time + _time.GetElapsedTime(_knownAt).Ticks;
+
+    public override RateLimiterStatistics GetStatistics()
+    {
+        lock (_lock)
+        {
+            return new RateLimiterStatistics
+            {
+                CurrentAvailablePermits = _limit.Available(_known.Bucket, Now),
+                CurrentQueuedCount = _queuedPermits,
+                TotalSuccessfulLeases = _leases.Granted,
+                TotalFailedLeases = _leases.Refused,
+            };
+        }
+    }
+
+    /// <summary>Only the group can say yes, and that takes a moment. ASP.NET Core asks again, and waits then.</summary>
+    protected override RateLimitLease AttemptAcquireCore(int permitCount)
+    {
+        Check(permitCount);
+        return SharedLease.Refused;
+    }
+
+    protected override ValueTask<RateLimitLease> AcquireAsyncCore(int permitCount, CancellationToken cancellationToken)
+    {
+        Check(permitCount);
+        return AcquireOrRefuseAsync(permitCount, cancellationToken);
+    }
+
+    /// <summary>Those in the queue are refused, one after the other.</summary>
+    protected override void Dispose(bool disposing)
+    {
+        _isDisposed = true;
+        lock (_lock)
+            _queue.First?.Value.Set();
+    }
+
+    protected override ValueTask DisposeAsyncCore()
+    {
+        Dispose(disposing: true);
+        return default;
+    }
+
+    private void Check(int permits)
+    {
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
+        if (permits > _limit.Permits)
+            throw new ArgumentOutOfRangeException(nameof(permits), permits, $"The limit never has more than {_limit.Permits} permits.");
+    }
+
+    private async ValueTask<RateLimitLease> AcquireOrRefuseAsync(int permits, CancellationToken cancellationToken)
+    {
+        long? wait = null;
+        bool mustQueue;
+        lock (_lock)
+            (mustQueue, _running) = (_queue.Count > 0, _running + 1);
+        try
+        {
+            if (!mustQueue)
+                wait = await TakeAsync(permits, cancellationToken).ConfigureAwait(false);
+            if (wait != 0 && TryEnqueue(permits) is { } place)
+                wait = await TakeInTurnAsync(place, permits, cancellationToken).ConfigureAwait(false);
+            return wait == 0 ? SharedLease.Acquired : new SharedLease(isAcquired: false, TimeSpan.FromTicks(wait ?? WaitBehindQueue(permits)));
+        }
+        finally
+        {
+            lock (_lock)
+            {
+                (_usedAt, _running) = (_time.GetTimestamp(), _running - 1);
+                _leases = wait == 0 ? (_leases.Granted + 1, _leases.Refused) : (_leases.Granted, _leases.Refused + 1);
+            }
+        }
+    }
+
+    /// <summary>0 = taken; else how long to wait.</summary>
+    private async ValueTask<long> TakeAsync(int permits, CancellationToken cancellationToken)
+    {
+        lock (_lock)
+        {
+            if (_limit.Take(_known.Bucket, permits, Now).Wait is > 0 and var wait)
+                return wait;
+        }
+
+        var agreed = await _arbiter.TryDecideAsync(new Take(_key, _limit, permits), cancellationToken).ConfigureAwait(false);
+        lock (_lock)
+        {
+            _known = agreed ?? _limit.Take(_known.Bucket, permits, Now);
+            (_knownAt, _isKnownHereOnly) = (_time.GetTimestamp(), agreed is null);
+            return _known.Wait;
+        }
+    }
+
+    private LinkedListNode<Signal>? TryEnqueue(int permits)
+    {
+        lock (_lock)
+        {
+            if (_queuedPermits + Math.Max(permits, 1) > _queueLimit)
+                return null;
+            _queuedPermits += Math.Max(permits, 1);
+            var place = _queue.AddLast(new Signal(timeProvider: _time));
+            if (_queue.Count == 1)
+                place.Value.Set();
+            return place;
+        }
+    }
+
+    /// <summary>Null = the limiter was disposed first.</summary>
+    private async Task<long?> TakeInTurnAsync(LinkedListNode<Signal> place, int permits, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await place.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
+            while (!_isDisposed)
+            {
+                var wait = await TakeAsync(permits, cancellationToken).ConfigureAwait(false);
+                if (wait == 0)
+                    return 0;
+                await place.Value.WaitAsync(TimeSpan.FromTicks(wait), cancellationToken).ConfigureAwait(false);
+            }
+
+            return null;
+        }
+        finally
+        {
+            lock (_lock)
+            {
+                var wasFirst = _queue.First == place;
+                _queue.Remove(place);
+                _queuedPermits -= Math.Max(permits, 1);
+                if (wasFirst)
+                    _queue.First?.Value.Set();
+            }
+        }
+    }
+
+    /// <summary>There is room in the queue when its first has had its turn, at the earliest.</summary>
+    private long WaitBehindQueue(int permits)
+    {
+        lock (_lock)
+            return Math.Max(_limit.Take(_known.Bucket, permits, Now).Wait, TimeSpan.TicksPerMillisecond);
+    }
+}

@@ -1,0 +1,107 @@
+using System.Collections.Concurrent;
+using Microsoft.AspNetCore.SignalR;
+using Clients = System.Collections.Concurrent.ConcurrentDictionary<string, Mosaik.AspNetCore.SignalR.HubClient>;
+
+namespace Mosaik.AspNetCore.SignalR;
+
+/// <summary>The connections of this server to one hub, by id, group and user. Changes take a lock, deliveries none.</summary>
+internal sealed class HubClients
+{
+    private readonly Lock _lock = new();
+    private readonly Clients _all = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, Clients> _groups = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, Clients> _users = new(StringComparer.Ordinal);
+
+    /// <summary>Whether a group or user of this name has a connection here.</summary>
+    public bool Has(string name) => _groups.ContainsKey(name) || _users.ContainsKey(name);
+
+    public HubClient? Find(string id) => _all.GetValueOrDefault(id);
+
+    public void Add(HubClient client)
+    {
+        lock (_lock)
+        {
+            _all[client.Id] = client;
+            if (client.User is { Length: > 0 } user)
+                Enter(_users, user, client);
+        }
+    }
+
+    public void Remove(string id)
+    {
+        lock (_lock)
+        {
+            if (!_all.TryRemove(id, out var client))
+                return;
+            if (client.User is { Length: > 0 } user)
+                Exit(_users, user, client);
+            foreach (var group in client.Groups)
+                Exit(_groups, group, client);
+        }
+    }
+
+    /// <summary>False if the connection is not here.</summary>
+    public bool TrySetMember(string id, string group, bool isMember)
+    {
+        lock (_lock)
+        {
+            if (!_all.TryGetValue(id, out var client))
+                return false;
+            if (isMember && client.Groups.Add(group))
+                Enter(_groups, group, client);
+            else if (!isMember && client.Groups.Remove(group))
+                Exit(_groups, group, client);
+            return true;
+        }
+    }
+
+    /// <summary>Hands a message to those whom it is for. Who is in two of its groups gets it twice, as without a backplane.</summary>
+    public void Deliver(HubDatum datum)
+    {
+        var delivery = new Delivery(datum);
+        if (datum.Kind == HubDatumKind.All)
+            delivery.To(_all);
+        for (var i = 0; i < datum.Targets.Count; i++)
+        {
+            var target = datum.Targets[i];
+            if (datum.Kind == HubDatumKind.Connections && _all.TryGetValue(target, out var client))
+                delivery.To(client);
+            else if (datum.Kind == HubDatumKind.Groups && _groups.TryGetValue(target, out var members))
+                delivery.To(members);
+            else if (datum.Kind == HubDatumKind.Users && _users.TryGetValue(target, out var connections))
+                delivery.To(connections);
+        }
+    }
+
+    /// <summary>The message that payloads are.</summary>
+    public static SerializedHubMessage MessageOf(HubPayload[] payloads) =>
+        new(Array.ConvertAll(payloads, static payload => new SerializedMessage(payload.Protocol, payload.Bytes)));
+
+    private static void Enter(ConcurrentDictionary<string, Clients> index, string key, HubClient client) =>
+        index.GetOrAdd(key, static _ => new Clients(concurrencyLevel: 1, capacity: 1, StringComparer.Ordinal))[client.Id] = client;
+
+    private static void Exit(ConcurrentDictionary<string, Clients> index, string key, HubClient client)
+    {
+        if (index.TryGetValue(key, out var clients) && clients.TryRemove(client.Id, out _) && clients.IsEmpty)
+            index.TryRemove(key, out _);
+    }
+
+    /// <summary>One message on its way. A server that has no client for it makes nothing of it.</summary>
+    private struct Delivery(HubDatum datum)
+    {
+        private SerializedHubMessage? _message;
+        private HashSet<string>? _excluded;
+
+        public void To(Clients clients)
+        {
+            foreach (var (_, client) in clients)
+                To(client);
+        }
+
+        public void To(HubClient client)
+        {
+            if (datum.Excluded.Count == 0 || !(_excluded ??= new(datum.Excluded, StringComparer.Ordinal)).Contains(client.Id))
+                client.Post(_message ??= MessageOf(datum.Payloads), datum.Payloads);
+        }
+    }
+}

@@ -1,0 +1,108 @@
+using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.AspNetCore.SignalR;
+using Microsoft.AspNetCore.SignalR.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.AspNetCore.SignalR;
+
+/// <content>Results of clients. What goes wrong is thrown as the same types as without a backplane.</content>
+internal sealed partial class MosaikHubLifetimeManager<THub>
+{
+    public override async Task<T> InvokeConnectionAsync<T>(string connectionId, string methodName, object?[] args, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(connectionId);
+        CompletionMessage? answer;
+        try
+        {
+            answer = await (Clients.Find(connectionId) is { } client
+                ? InvokeHereAsync(client, typeof(T), methodName, args, cancellationToken)
+                : InvokeElsewhereAsync(connectionId, typeof(T), methodName, args, cancellationToken)).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException error) when (cancellationToken.IsCancellationRequested)
+        {
+            throw new HubException($"The invocation of '{methodName}' was canceled by the server.", error);
+        }
+
+        if (answer is null)
+            throw new IOException($"Connection '{connectionId}' disconnected.");
+        return answer.HasResult
+            ? (T)answer.Result! // null where the client has said so
+            : throw new HubException(answer.Error ?? $"The client has answered '{methodName}' without a result.");
+    }
+
+    public override bool TryGetReturnType(string invocationId, [NotNullWhen(true)] out Type? type) =>
+        (type = _invocations.Find(invocationId)?.Type) is not null;
+
+    public override Task SetConnectionResultAsync(string connectionId, CompletionMessage result)
+    {
+        if (result.InvocationId is not { } id || _invocations.Find(id) is not { } invocation)
+            return Task.CompletedTask; // it was cancelled
+        if (invocation.Client.Id != connectionId)
+            throw new InvalidOperationException($"The connection '{connectionId}' has answered the invocation '{id}', which is another one's.");
+        _invocations.Take(id)?.End(result);
+        return Task.CompletedTask;
+    }
+
+    private async Task<CompletionMessage?> InvokeHereAsync(
+        HubClient client, Type type, string method, object?[] args, CancellationToken cancellationToken)
+    {
+        var (id, answer) = (Backplane.InvocationIdOf(Backplane.Questions.NextCall()), new Completion<CompletionMessage?>());
+        if (!_invocations.TryAdd(id, new Invocation(client, type, Asker: null, result => answer.TrySetResult(result))))
+            throw new InvalidOperationException($"This server waits for {Invocations.Capacity} results of clients already. Cancel those that take long.");
+        try
+        {
+            await client.Connection.WriteAsync(new InvocationMessage(id, method, args), cancellationToken).ConfigureAwait(false);
+            return await answer.WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            _invocations.Take(id);
+        }
+    }
+
+    private async Task<CompletionMessage?> InvokeElsewhereAsync(
+        string connectionId, Type type, string method, object?[] args, CancellationToken cancellationToken)
+    {
+        var question = Backplane.Questions.Add(Backplane.Servers);
+        var id = Backplane.InvocationIdOf(question.Call);
+        try
+        {
+            var datum = new HubDatum(HubDatumKind.Invoke, [connectionId, id], [], PayloadsOf(new InvocationMessage(id, method, args)));
+            if (!await Backplane.AskAsync(question, datum, cancellationToken).ConfigureAwait(false))
+                throw new IOException($"Connection '{connectionId}' does not exist.");
+            return await question.Result.WaitAsync(cancellationToken).ConfigureAwait(false) is { } result ? Parse(result, type) : null;
+        }
+        finally
+        {
+            Backplane.Questions.Remove(question);
+            if (!question.Result.IsCompleted)
+                Backplane.Post(new HubDatum(HubDatumKind.Withdraw, [id], [], []));
+        }
+    }
+
+    private CompletionMessage Parse(HubPayload result, Type type)
+    {
+        var bytes = new ReadOnlySequence<byte>(result.Bytes);
+        var protocol = Array.Find(_protocols, known => known.Name == result.Protocol);
+        try
+        {
+            return protocol is not null && protocol.TryParseMessage(ref bytes, new ResultBinder(type), out var message) && message is CompletionMessage answer
+                ? answer
+                : throw new HubException($"The client's result is no answer in the hub protocol {result.Protocol}, as this server knows it.");
+        }
+        catch (InvalidDataException error)
+        {
+            throw new HubException($"The client's result is no {type.Name}.", error);
+        }
+    }
+
+    private sealed class ResultBinder(Type type) : IInvocationBinder
+    {
+        public Type GetReturnType(string invocationId) => type;
+
+        public IReadOnlyList<Type> GetParameterTypes(string methodName) => throw new InvalidDataException("It is an invocation.");
+
+        public Type GetStreamItemType(string streamId) => throw new InvalidDataException("It is an item of a stream.");
+    }
+}

@@ -1,0 +1,149 @@
+using Microsoft.AspNetCore.SignalR;
+using Microsoft.AspNetCore.SignalR.Protocol;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+
+namespace Mosaik.AspNetCore.SignalR;
+
+/// <summary>
+/// A hub on several servers. A message is written once for each hub protocol, handed to the clients here, and told to all other servers, which
+/// hand it to theirs: only the server of a connection knows its groups and its user.
+/// </summary>
+internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManager<THub>, IAsyncDisposable
+    where THub : Hub
+{
+    private readonly Invocations _invocations = new();
+    private readonly IHubProtocol[] _protocols;
+    private readonly long _maxBytesPerClient;
+    private readonly ILogger _logger;
+
+    public MosaikHubLifetimeManager(
+        IServiceProvider services,
+        IHubProtocolResolver protocols,
+        IOptions<HubOptions> allHubs,
+        IOptions<HubOptions<THub>> thisHub,
+        IOptions<MosaikSignalROptions> options,
+        ILoggerFactory loggers)
+    {
+        var settings = options.Value;
+        settings.Validate();
+        var network = (settings.NodeKey is { } key ? services.GetKeyedService<Network>(key) : services.GetService<Network>())
+            ?? throw new InvalidOperationException(settings.NodeKey is null
+                ? "AddSignalR().AddMosaik() needs a node: add builder.Services.AddMosaik(\"name of the network\")."
+                : $"MosaikSignalROptions.NodeKey names no node: add builder.Services.AddKeyedMosaik(\"{settings.NodeKey}\").");
+        string[] names = [.. thisHub.Value.SupportedProtocols ?? allHubs.Value.SupportedProtocols ?? []];
+        _protocols = [.. names.Select(name => protocols.GetProtocol(name, names)).OfType<IHubProtocol>().Distinct()];
+        (_maxBytesPerClient, _logger) = (settings.MaxBytesPerClient, loggers.CreateLogger("Mosaik.SignalR"));
+        Backplane = new Backplane(network, typeof(THub).ToString(), Clients, _invocations, settings, _logger);
+    }
+
+    public HubClients Clients { get; } = new();
+
+    public Backplane Backplane { get; }
+
+    public override Task OnConnectedAsync(HubConnectionContext connection)
+    {
+        Clients.Add(new HubClient(connection, _maxBytesPerClient, _logger));
+        return Task.CompletedTask;
+    }
+
+    public override Task OnDisconnectedAsync(HubConnectionContext connection)
+    {
+        Clients.Remove(connection.ConnectionId);
+        return Task.CompletedTask;
+    }
+
+    public override Task SendAllAsync(string methodName, object?[] args, CancellationToken cancellationToken = default) =>
+        SendAsync(HubDatumKind.All, [], [], methodName, args, cancellationToken);
+
+    public override Task SendAllExceptAsync(
+        string methodName, object?[] args, IReadOnlyList<string> excludedConnectionIds, CancellationToken cancellationToken = default) =>
+        SendAsync(HubDatumKind.All, [], Names(excludedConnectionIds), methodName, args, cancellationToken);
+
+    public override Task SendConnectionAsync(string connectionId, string methodName, object?[] args, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(connectionId);
+
+        // Who sends to one client alone may as well go at its pace.
+        return Clients.Find(connectionId) is { } client
+            ? client.Connection.WriteAsync(new InvocationMessage(methodName, args), cancellationToken).AsTask()
+            : SendAsync(HubDatumKind.Connections, [connectionId], [], methodName, args, cancellationToken);
+    }
+
+    public override Task SendConnectionsAsync(
+        IReadOnlyList<string> connectionIds, string methodName, object?[] args, CancellationToken cancellationToken = default) =>
+        SendAsync(HubDatumKind.Connections, Names(connectionIds), [], methodName, args, cancellationToken);
+
+    public override Task SendGroupAsync(string groupName, string methodName, object?[] args, CancellationToken cancellationToken = default) =>
+        SendGroupExceptAsync(groupName, methodName, args, [], cancellationToken);
+
+    public override Task SendGroupsAsync(
+        IReadOnlyList<string> groupNames, string methodName, object?[] args, CancellationToken cancellationToken = default) =>
+        SendAsync(HubDatumKind.Groups, Names(groupNames), [], methodName, args, cancellationToken);
+
+    public override Task SendGroupExceptAsync(
+        string groupName, string methodName, object?[] args, IReadOnlyList<string> excludedConnectionIds, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(groupName);
+        return SendAsync(HubDatumKind.Groups, [groupName], Names(excludedConnectionIds), methodName, args, cancellationToken);
+    }
+
+    public override Task SendUserAsync(string userId, string methodName, object?[] args, CancellationToken cancellationToken = default) =>
+        SendUsersAsync([userId], methodName, args, cancellationToken);
+
+    public override Task SendUsersAsync(IReadOnlyList<string> userIds, string methodName, object?[] args, CancellationToken cancellationToken = default) =>
+        SendAsync(HubDatumKind.Users, Names(userIds), [], methodName, args, cancellationToken);
+
+    public override Task AddToGroupAsync(string connectionId, string groupName, CancellationToken cancellationToken = default) =>
+        SetMemberAsync(connectionId, groupName, isMember: true, cancellationToken);
+
+    public override Task RemoveFromGroupAsync(string connectionId, string groupName, CancellationToken cancellationToken = default) =>
+        SetMemberAsync(connectionId, groupName, isMember: false, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask DisposeAsync() => Backplane.DisposeAsync();
+
+    /// <summary>Each once. Null, as of a user who has not signed in, names nobody.</summary>
+    private static IReadOnlyList<string> Names(IReadOnlyList<string?> names) =>
+        names.Count == 0 ? [] : [.. names.OfType<string>().Distinct(StringComparer.Ordinal)];
+
+    private HubPayload[] PayloadsOf(HubMessage message)
+    {
+        var payloads = new HubPayload[_protocols.Length];
+        for (var i = 0; i < payloads.Length; i++)
+            payloads[i] = new HubPayload(_protocols[i].Name, _protocols[i].GetMessageBytes(message));
+        return payloads;
+    }
+
+    private Task SendAsync(
+        HubDatumKind kind, IReadOnlyList<string> targets, IReadOnlyList<string> excluded, string method, object?[] args, CancellationToken cancellationToken)
+    {
+        if (cancellationToken.IsCancellationRequested)
+            return Task.FromCanceled(cancellationToken);
+        var datum = new HubDatum(kind, targets, excluded, PayloadsOf(new InvocationMessage(method, args)));
+        var telling = Backplane.TellAsync(datum, cancellationToken);
+        if (!telling.IsFaulted)
+            Clients.Deliver(datum); // what is too large for the others is for nobody
+        return telling;
+    }
+
+    /// <summary>As without a backplane, a connection that does not exist is no error: it may have ended a moment ago.</summary>
+    private async Task SetMemberAsync(string connectionId, string groupName, bool isMember, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(connectionId);
+        ArgumentNullException.ThrowIfNull(groupName);
+        if (Clients.TrySetMember(connectionId, groupName, isMember))
+            return;
+        var question = Backplane.Questions.Add(Backplane.Servers);
+        try
+        {
+            var datum = new HubDatum(isMember ? HubDatumKind.Join : HubDatumKind.Leave, [connectionId, groupName], [], []);
+            await Backplane.AskAsync(question, datum, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            Backplane.Questions.Remove(question);
+        }
+    }
+}

@@ -1,0 +1,117 @@
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.AspNetCore.SignalR;
+
+/// <summary>What this server has asked the others about a connection that is not here, and waits for. Thread-safe.</summary>
+/// <param name="lastCall">Above the numbers of this node's earlier runs, whose answers may still come.</param>
+internal sealed class Questions(ulong lastCall)
+{
+    private const int Capacity = 100_000;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<ulong, Question> _open = [];
+    private bool _isClosed;
+
+    /// <summary>A number that no question and no invocation of this node has had.</summary>
+    public ulong NextCall() => Interlocked.Increment(ref lastCall);
+
+    /// <summary>A question to some servers. Its asker has to <see cref="Remove"/> it.</summary>
+    public Question Add(IEnumerable<PeerId> servers)
+    {
+        var question = new Question(NextCall(), [.. servers]);
+        lock (_lock)
+        {
+            if (_open.Count == Capacity)
+                throw new InvalidOperationException($"{Capacity} calls wait for other servers already. Await them, or cancel them.");
+            _open.Add(question.Call, question);
+            if (question.Silent.Count == 0 || _isClosed)
+                question.IsTaken.TrySetResult(false);
+        }
+
+        return question;
+    }
+
+    public void Remove(Question question)
+    {
+        lock (_lock)
+            _open.Remove(question.Call);
+    }
+
+    /// <summary>Which of some servers have not answered a question.</summary>
+    public PeerId[] SilentAmong(Question question, IEnumerable<PeerId> servers)
+    {
+        lock (_lock)
+            return [.. servers.Where(question.Silent.Contains)];
+    }
+
+    /// <summary>A server has answered this one.</summary>
+    public void OnAnswer(PeerId from, HubDatum answer)
+    {
+        lock (_lock)
+        {
+            if (!_open.TryGetValue(answer.Call, out var question))
+                return;
+            if (answer.Kind == HubDatumKind.Unknown)
+            {
+                GiveUpOn(from, question);
+                return;
+            }
+
+            question.Owner = from;
+            question.IsTaken.TrySetResult(true);
+            if (answer.Kind == HubDatumKind.Result)
+                question.Result.TrySetResult(answer.Payloads is [var payload] ? payload : null);
+        }
+    }
+
+    /// <summary>What a server has answered may be lost, most likely with that server and its connections.</summary>
+    public void OnGap(PeerId from)
+    {
+        lock (_lock)
+        {
+            foreach (var question in _open.Values)
+                GiveUpOn(from, question);
+        }
+    }
+
+    /// <summary>Nobody is heard any more.</summary>
+    public void Close()
+    {
+        lock (_lock)
+        {
+            _isClosed = true;
+            foreach (var question in _open.Values)
+            {
+                question.IsTaken.TrySetResult(false);
+                question.Result.TrySetResult(null);
+            }
+        }
+    }
+
+    private static void GiveUpOn(PeerId server, Question question)
+    {
+        if (question.Silent.Remove(server) && question.Silent.Count == 0)
+            question.IsTaken.TrySetResult(false);
+        if (question.Owner == server)
+            question.Result.TrySetResult(null);
+    }
+}
+
+/// <summary>One of them.</summary>
+internal sealed class Question(ulong call, HashSet<PeerId> servers)
+{
+    public ulong Call => call;
+
+    /// <summary>Those that may still have the connection. Under the lock of all questions.</summary>
+    public HashSet<PeerId> Silent => servers;
+
+    /// <summary>The one that has it; as above.</summary>
+    public PeerId? Owner { get; set; }
+
+    /// <summary>Whether a server has the connection, and has done what was asked.</summary>
+    public Completion<bool> IsTaken { get; } = new();
+
+    /// <summary>What the client has answered to an invocation; null = it never will.</summary>
+    public Completion<HubPayload?> Result { get; } = new();
+}

@@ -1,0 +1,114 @@
+using System.Net;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.SignalR;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Mosaik.AspNetCore;
+using Mosaik.AspNetCore.RateLimits.Protocol;
+using Mosaik.AspNetCore.SignalR;
+using Mosaik.Groups;
+
+namespace Mosaik.Hosting.Tests.Web;
+
+/// <summary>A web server on loopback with a hub, and a page that each user may have ten times an hour.</summary>
+internal sealed class ChatServer : IAsyncDisposable
+{
+    public const long MaxBytesPerClient = 2 * 1024 * 1024;
+
+    private WebApplication _app = null!; // set by the start
+
+    public Lines Log { get; } = new();
+
+    public SwitchedSocket? Socket { get; private set; }
+
+    public Uri Url => new(_app.Urls.Single());
+
+    public string NodeAddress => Hosts.AddressOf(_app);
+
+    public IServiceProvider Services => _app.Services;
+
+    public IHubContext<ChatHub> Hub => Services.GetRequiredService<IHubContext<ChatHub>>();
+
+    public MosaikHubLifetimeManager<ChatHub> Manager => (MosaikHubLifetimeManager<ChatHub>)Services.GetRequiredService<HubLifetimeManager<ChatHub>>();
+
+    public Group<Take, Unit, int, Decision> Limits => Services.GetRequiredService<Group<Take, Unit, int, Decision>>();
+
+    /// <param name="peer">Another server's node; empty = none.</param>
+    /// <param name="canBeCut">Whether it has a <see cref="Socket"/>.</param>
+    /// <param name="hasMessagePack">Whether it knows a second hub protocol.</param>
+    public static async Task<ChatServer> StartAsync(string peer, bool canBeCut = false, bool hasMessagePack = true)
+    {
+        var server = new ChatServer();
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(static kestrel => kestrel.Listen(IPAddress.Loopback, 0));
+        builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Peers", peer)]);
+        builder.Services.AddRouting().AddSingleton<ILoggerProvider>(server.Log).AddSingleton<IUserIdProvider, UserOfQuery>();
+        var signalR = builder.Services.AddSignalR().AddMosaik(static options => options.MaxBytesPerClient = MaxBytesPerClient);
+        if (hasMessagePack)
+            signalR.AddMessagePackProtocol();
+        builder.Services.AddMosaik("chat", options => canBeCut ? options with { SocketFactory = at => server.Socket = new(at) } : options)
+            .AddRateLimits(answerTimeout: BusyMachine.Patience);
+        builder.Services.AddRateLimiter(static limits =>
+        {
+            limits.RejectionStatusCode = StatusCodes.Status429TooManyRequests;
+            limits.AddPolicy("tokens", static context => MosaikRateLimitPartition.GetTokenBucketLimiter(
+                context, context.Request.Query["user"].ToString(), static _ => new() { TokenLimit = 10, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromHours(1) }));
+            limits.AddPolicy("fixed", static context => MosaikRateLimitPartition.GetFixedWindowLimiter(
+                context, context.Request.Query["user"].ToString(), static _ => new() { PermitLimit = 10, Window = TimeSpan.FromHours(1) }));
+            limits.AddPolicy("alike", static context => MosaikRateLimitPartition.GetFixedWindowLimiter(
+                context, context.Request.Query["user"].ToString(), static _ => new() { PermitLimit = 10, Window = TimeSpan.FromHours(1) }));
+            limits.AddPolicy("named", static context => MosaikRateLimitPartition.GetFixedWindowLimiter(
+                context, context.Request.Query["user"].ToString(), static _ => new() { PermitLimit = 10, Window = TimeSpan.FromHours(1) }, "named"));
+            limits.AddPolicy("sliding", static context => MosaikRateLimitPartition.GetSlidingWindowLimiter(
+                context, context.Request.Query["user"].ToString(), static _ => new() { PermitLimit = 10, Window = TimeSpan.FromHours(1), SegmentsPerWindow = 6 }));
+        });
+
+        var app = server._app = builder.Build();
+        app.UseRateLimiter();
+        app.MapHub<ChatHub>("/chat", static options => options.AllowStatefulReconnects = true);
+        foreach (var policy in (string[])["tokens", "fixed", "alike", "named", "sliding"])
+            app.MapGet($"/{policy}", static context => context.Response.WriteAsync("ok")).RequireRateLimiting(policy);
+        app.MapGet("/met", context => server.MeetAsync(int.Parse(context.Request.Query["others"].ToString(), provider: null)));
+        await app.StartAsync();
+        return server;
+    }
+
+    /// <summary>Three that hear each other; the last one can be cut off.</summary>
+    public static async Task<ChatServer[]> StartThreeAsync()
+    {
+        var first = await StartAsync("");
+        await first.MeetAsync(0);
+        ChatServer[] servers = [first, await StartAsync(first.NodeAddress), await StartAsync(first.NodeAddress, canBeCut: true)];
+        await Task.WhenAll(servers.Select(static server => server.MeetAsync(2)));
+        return servers;
+    }
+
+    /// <summary>Waits until so many others hear the hub, and the limits have a leader among them.</summary>
+    public async Task MeetAsync(int others)
+    {
+        await Manager.Backplane.WaitForServersAsync(others).AsTask().WaitAsync(BusyMachine.Patience);
+        await Limits.Bonds.WhenAny(bonds => bonds.Count == others).WaitAsync(BusyMachine.Patience);
+        await Limits.When.Online().WaitAsync(BusyMachine.Patience);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _app.StopAsync();
+        await _app.DisposeAsync();
+    }
+
+    private sealed class UserOfQuery : IUserIdProvider
+    {
+        public string? GetUserId(HubConnectionContext connection) => connection.GetHttpContext()?.Request.Query["user"];
+    }
+}
+
+internal sealed class ChatHub : Hub
+{
+    public string Id() => Context.ConnectionId;
+
+    public Task Say(string text) => Clients.All.SendAsync("said", text);
+}

@@ -1,0 +1,82 @@
+using Microsoft.AspNetCore.SignalR;
+
+namespace Mosaik.Hosting.Tests.Web;
+
+/// <summary>The real client of SignalR while servers are cut off, replaced, or unlike each other.</summary>
+public sealed class HubTroubleTests
+{
+    [Fact]
+    public async Task Nothing_is_lost_in_a_cut_of_twelve_seconds_nor_while_all_servers_are_replaced()
+    {
+        const int Rounds = 48;
+        var servers = await ChatServer.StartThreeAsync();
+        var clients = await Task.WhenAll(servers.Select(static server => ChatClient.ConnectAsync(server.Url)));
+        try
+        {
+            servers[2].Socket!.IsCut = true;
+            var joining = servers[0].Hub.Groups.AddToGroupAsync(clients[2].Id, "late");
+            var cut = Task.Delay(TimeSpan.FromSeconds(12));
+            for (var round = 0; round < Rounds; round++)
+            {
+                await Task.WhenAll(clients.Select((client, i) => client.SayAsync($"{i} {round}")));
+                await Task.WhenAny(cut, Task.Delay(250));
+            }
+
+            // Each side has gone on by itself.
+            var during = await Task.WhenAll(clients.Select(static (client, i) => client.TakeAsync(i == 2 ? Rounds : 2 * Rounds)));
+            Assert.All(during[2], static text => Assert.StartsWith("2 ", text));
+            await cut;
+            servers[2].Socket!.IsCut = false;
+            for (var i = 0; i < 3; i++)
+            {
+                List<string> heard = [.. during[i], .. await clients[i].TakeAsync((3 * Rounds) - during[i].Count)];
+                for (var from = 0; from < 3; from++)
+                    Assert.Equal(Enumerable.Range(0, Rounds).Select(round => $"{from} {round}"), heard.Where(text => text[0] == '0' + from));
+            }
+
+            await joining;
+            await servers[0].Hub.Clients.Group("late").SendAsync("said", "joined");
+            Assert.Equal("joined", await clients[2].NextAsync());
+
+            for (var i = 0; i < 3; i++)
+            {
+                var (one, other) = (clients[(i + 1) % 3], clients[(i + 2) % 3]);
+                await servers[i].Hub.Clients.All.SendAsync("said", "last word");
+                await clients[i].DisposeAsync();
+                await servers[i].DisposeAsync();
+                Assert.Empty(await one.UntilAsync("last word"));
+                await one.SayAsync("meanwhile");
+                Assert.Equal(["last word"], await other.UntilAsync("meanwhile"));
+                Assert.Empty(await one.UntilAsync("meanwhile"));
+
+                // It speaks before the others can have found it.
+                servers[i] = await ChatServer.StartAsync(servers[(i + 1) % 3].NodeAddress);
+                await servers[i].Hub.Clients.All.SendAsync("said", "first word");
+                clients[i] = await ChatClient.ConnectAsync(servers[i].Url);
+                Assert.Empty(await one.UntilAsync("first word"));
+                Assert.Empty(await other.UntilAsync("first word"));
+                await other.SayAsync("welcome");
+                foreach (var client in clients)
+                    Assert.DoesNotContain("first word", await client.UntilAsync("welcome"));
+                await servers[i].MeetAsync(2);
+            }
+        }
+        finally
+        {
+            await Task.WhenAll(clients.Select(static client => client.DisposeAsync().AsTask()));
+            await Task.WhenAll(servers.Select(static server => server.DisposeAsync().AsTask()));
+        }
+    }
+
+    [Fact]
+    public async Task A_client_whose_protocol_another_server_lacks_stays_and_the_log_says_what_it_misses()
+    {
+        await using var plain = await ChatServer.StartAsync("", hasMessagePack: false);
+        await using var server = await ChatServer.StartAsync(plain.NodeAddress);
+        await using var client = await ChatClient.ConnectAsync(server.Url, speaksMessagePack: true);
+        await plain.Hub.Clients.All.SendAsync("said", "only in JSON");
+        await server.Log.UntilAsync("does not have its hub protocol messagepack");
+        await client.SayAsync("still here");
+        Assert.Equal("still here", await client.NextAsync());
+    }
+}

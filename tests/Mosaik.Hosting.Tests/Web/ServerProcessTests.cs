@@ -1,0 +1,63 @@
+using System.Diagnostics;
+
+namespace Mosaik.Hosting.Tests.Web;
+
+/// <summary>Three web servers that are processes of their own.</summary>
+public sealed class ServerProcessTests : IDisposable
+{
+    /// <summary>Makes this program a server, with the value as its peer.</summary>
+    internal const string PeerVariable = "MOSAIK_TEST_CHAT_PEER";
+
+    private readonly List<Process> _processes = [];
+    private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = BusyMachine.Patience };
+
+    public void Dispose()
+    {
+        _http.Dispose();
+        foreach (var process in _processes)
+        {
+            process.Kill();
+            process.Dispose();
+        }
+    }
+
+    [Fact]
+    public async Task When_the_leader_is_killed_the_others_go_on_with_the_hub_and_with_what_was_counted()
+    {
+        var first = await StartAsync("");
+        await _http.GetStringAsync(new Uri(first.Url, "/met?others=0")); // it leads
+        Uri[] urls = [first.Url, .. (await Task.WhenAll(StartAsync(first.Node), StartAsync(first.Node))).Select(static server => server.Url)];
+        await Task.WhenAll(urls.Select(url => _http.GetStringAsync(new Uri(url, "/met?others=2"))));
+        await using var one = await ChatClient.ConnectAsync(urls[1]);
+        await using var other = await ChatClient.ConnectAsync(urls[2]);
+        await using (var doomed = await ChatClient.ConnectAsync(urls[0]))
+            await doomed.SayAsync("before");
+        Assert.Equal(["before", "before"], [await one.NextAsync(), await other.NextAsync()]);
+        Assert.Equal(6, await PassingAsync(6, urls[0]));
+
+        _processes[0].Kill();
+        await one.SayAsync("after");
+        Assert.Equal(["after", "after"], [await one.NextAsync(), await other.NextAsync()]);
+        await Task.WhenAll(urls[1..].Select(url => _http.GetStringAsync(new Uri(url, "/met?others=1"))));
+        Assert.Equal(4, await PassingAsync(20, urls[1..]));
+    }
+
+    private async Task<int> PassingAsync(int requests, params Uri[] urls) =>
+        (await Task.WhenAll(Enumerable.Range(0, requests).Select(i => _http.GetAsync(new Uri(urls[i % urls.Length], "/tokens?user=ann")))))
+        .Count(static answer => answer.IsSuccessStatusCode);
+
+    private async Task<(Uri Url, string Node)> StartAsync(string peer)
+    {
+        var program = typeof(ServerProcessTests).Assembly.Location;
+        var process = Process.Start(new ProcessStartInfo(Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet", [program])
+        {
+            RedirectStandardInput = true,
+            RedirectStandardOutput = true,
+            Environment = { ["DOTNET_STARTUP_HOOKS"] = program, [PeerVariable] = peer, ["DOTNET_TieredPGO"] = "0" },
+        })!;
+        _processes.Add(process);
+        var words = (await process.StandardOutput.ReadLineAsync().WaitAsync(BusyMachine.Patience))?.Split(' ');
+        Assert.NotNull(words);
+        return (new Uri(words[0]), words[1]);
+    }
+}

@@ -1,0 +1,117 @@
+using System.Threading.RateLimiting;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Time.Testing;
+using Mosaik.AspNetCore;
+using Mosaik.AspNetCore.RateLimits;
+using Mosaik.AspNetCore.RateLimits.Protocol;
+using Mosaik.Groups;
+using Mosaik.Testing;
+
+namespace Mosaik.Hosting.Tests.Web;
+
+/// <summary>A limiter while leaders go and networks split, and with a queue.</summary>
+public sealed class SharedLimiterTests : IDisposable
+{
+    private static readonly FixedWindowRateLimiterOptions TenAMinute = new() { PermitLimit = 10, Window = TimeSpan.FromMinutes(1) };
+
+    private readonly SimulatedWorld _world = new();
+    private readonly Lines _log = new();
+
+    public void Dispose()
+    {
+        _world.Dispose();
+        _log.Dispose();
+    }
+
+    [Fact]
+    public void Without_a_leader_each_server_goes_on_from_what_it_knew_and_with_a_new_one_they_count_together_again() => _world.Run(async () =>
+    {
+        var servers = await StartAsync();
+        var leader = servers.Single(static server => server.Group.IsLeader);
+        var (one, other) = (servers.First(s => s != leader), servers.Last(s => s != leader));
+        Assert.Equal((4, 2), (await PassingAsync(one, 4), await PassingAsync(other, 2)));
+
+        _world.Crash(leader.Node);
+        var start = _world.Time.GetTimestamp();
+        var alone = await Task.WhenAll(PassingAsync(one, 20), PassingAsync(other, 20));
+        Assert.Equal([6, 4], alone);
+        Assert.InRange(_world.Time.GetElapsedTime(start).TotalSeconds, 0, 0.5);
+        Assert.Contains(_log.Alarms, static line => line.Contains("decides alone", StringComparison.Ordinal));
+        Assert.Null(one.Limiter.IdleDuration); // only it knows
+
+        await _world.DelayAsync(TimeSpan.FromSeconds(61));
+        Assert.NotNull(one.Limiter.IdleDuration);
+        Assert.Equal(10, (await Task.WhenAll(PassingAsync(one, 20), PassingAsync(other, 20))).Sum());
+    });
+
+    [Fact]
+    public void Each_side_of_a_split_gives_the_full_limit_and_afterwards_there_is_one() => _world.Run(async () =>
+    {
+        var servers = await StartAsync();
+        _world.Isolate(servers[2].Node);
+        await _world.DelayAsync(TimeSpan.FromSeconds(15));
+        Assert.Equal((10, 0, 10), (await PassingAsync(servers[0], 20), await PassingAsync(servers[1], 20), await PassingAsync(servers[2], 20)));
+        _world.Heal();
+        await _world.DelayAsync(TimeSpan.FromSeconds(61));
+        Assert.Equal(10, (await Task.WhenAll(servers.Select(static server => PassingAsync(server, 20)))).Sum());
+    });
+
+    [Fact]
+    public void A_flood_that_is_refused_does_not_reach_the_group() => _world.Run(async () =>
+    {
+        var server = (await StartAsync())[1];
+        Assert.Equal(10, await PassingAsync(server, 10));
+        var before = server.Group.Committed;
+        Assert.Equal(0, await PassingAsync(server, 1000));
+        Assert.Equal(before, server.Group.Committed);
+        var statistics = server.Limiter.GetStatistics()!;
+        Assert.Equal((0, 10, 1000), (statistics.CurrentAvailablePermits, statistics.TotalSuccessfulLeases, statistics.TotalFailedLeases));
+    });
+
+    [Fact]
+    public async Task The_queue_is_served_in_order_and_has_its_limit()
+    {
+        var time = new FakeTimeProvider();
+        using var host = Hosts.Build(services => services.AddSingleton<TimeProvider>(time).AddMosaik("shop", Hosts.Curt)
+            .AddRateLimits(configure: static options => options with { Safety = Safety.Majority(2) })); // no leader, so only this clock counts
+        var limits = host.Services.GetRequiredService<MosaikRateLimits>();
+        var limiter = limits.CreateTokenBucketLimiter(
+            "\ud800", new() { TokenLimit = 1, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromSeconds(1), QueueLimit = 3 });
+        Assert.False(limiter.AttemptAcquire().IsAcquired);
+        Assert.True((await limiter.AcquireAsync()).IsAcquired);
+        using var cancel = new CancellationTokenSource();
+        var (first, second, third) = (limiter.AcquireAsync().AsTask(), limiter.AcquireAsync(1, cancel.Token).AsTask(), limiter.AcquireAsync().AsTask());
+        Assert.True((await limiter.AcquireAsync()).TryGetMetadata(MetadataName.RetryAfter, out var wait));
+        Assert.Equal(TimeSpan.FromSeconds(1), wait);
+
+        await cancel.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => second);
+        time.Advance(TimeSpan.FromSeconds(1));
+        Assert.True((await first.WaitAsync(BusyMachine.Patience)).IsAcquired);
+        await limiter.DisposeAsync();
+        Assert.False((await third.WaitAsync(BusyMachine.Patience)).IsAcquired);
+
+        var error = Assert.Throws<ArgumentException>(() => limits.CreateSlidingWindowLimiter("", new() { PermitLimit = 1, Window = TimeSpan.FromSeconds(1) }));
+        Assert.Contains("SegmentsPerWindow is 0", error.Message);
+    }
+
+    private static async Task<int> PassingAsync(Server server, int requests) =>
+        (await Task.WhenAll(Enumerable.Range(0, requests).Select(_ => server.Limiter.AcquireAsync().AsTask()))).Count(static lease => lease.IsAcquired);
+
+    private async Task<List<Server>> StartAsync()
+    {
+        List<Server> servers = [];
+        while (servers.Count < 3)
+        {
+            var node = await _world.StartAsync("shop");
+            var group = node.Groups.Join(GroupKey.FromSecret("limits"), static () => new BucketTable(), new GroupOptions { AgreesOnTime = true });
+            var limits = new MosaikRateLimits(new Arbiter(group, TimeSpan.FromSeconds(0.5), _world.Time, _log), _log);
+            servers.Add(new Server(node, group, limits.CreateFixedWindowLimiter("ann", TenAMinute)));
+        }
+
+        await _world.DelayAsync(TimeSpan.FromSeconds(15));
+        return servers;
+    }
+
+    private sealed record Server(Network Node, Group<Take, Unit, int, Decision> Group, RateLimiter Limiter);
+}

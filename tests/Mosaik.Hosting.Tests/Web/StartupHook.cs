@@ -1,0 +1,16 @@
+using Mosaik.Hosting.Tests.Web;
+
+/// <summary>
+/// What the runtime calls in place of the tests where <see cref="ServerProcessTests"/> has started this program: a web server, until its input
+/// ends. The runtime wants it outside any namespace.
+/// </summary>
+internal static class StartupHook
+{
+    public static void Initialize()
+    {
+        var server = ChatServer.StartAsync(Environment.GetEnvironmentVariable(ServerProcessTests.PeerVariable) ?? "").GetAwaiter().GetResult();
+        Console.WriteLine($"{server.Url} {server.NodeAddress}");
+        Console.In.ReadToEnd();
+        Environment.Exit(0);
+    }
+}
