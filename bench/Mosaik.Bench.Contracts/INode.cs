@@ -12,6 +12,16 @@ public interface INode : IAsyncDisposable
 /// <summary>A node in this process, for profiling.</summary>
 public sealed class LocalNode(INodeRole role) : INode
 {
+    /// <summary>Plays a role for the process that has started this one, until that says it is over.</summary>
+    public static async Task ServeAsync(INodeRole role)
+    {
+        var channel = new NodeChannel(Console.In, Console.Out);
+        await using var node = new LocalNode(role);
+        await channel.SendAsync(await node.StartAsync(await channel.ReceiveAsync<NodeStart>()));
+        while (await channel.ReceiveAsync<NodeMeasure>() is { IsEnd: false } measure)
+            await channel.SendAsync(await node.MeasureAsync(measure));
+    }
+
     public Task<NodeReady> StartAsync(NodeStart start) => role.StartAsync(start);
 
     public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)

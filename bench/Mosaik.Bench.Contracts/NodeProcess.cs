@@ -37,6 +37,12 @@ public sealed partial class NodeProcess : INode
             Process.Start(info) ?? throw new InvalidOperationException($"Cannot start {info.FileName}."), core);
     }
 
+    /// <summary>Starts a role of another program, which is given by its assembly.</summary>
+    public static NodeProcess LaunchOther(string assembly, string role) => new(
+        Process.Start(new ProcessStartInfo("dotnet", [assembly, "node", role]) { RedirectStandardInput = true, RedirectStandardOutput = true })
+            ?? throw new InvalidOperationException($"Cannot start {assembly}."),
+        core: null);
+
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
         await _channel.SendAsync(start);

@@ -142,10 +142,6 @@ static RunOptions? Parse(string[] arguments)
 
 static async Task<int> NodeAsync(string role)
 {
-    var channel = new NodeChannel(Console.In, Console.Out);
-    await using var node = new LocalNode(Catalog.CreateRole(role));
-    await channel.SendAsync(await node.StartAsync(await channel.ReceiveAsync<NodeStart>()));
-    while (await channel.ReceiveAsync<NodeMeasure>() is { IsEnd: false } measure)
-        await channel.SendAsync(await node.MeasureAsync(measure));
+    await LocalNode.ServeAsync(Catalog.CreateRole(role));
     return 0;
 }

@@ -8,6 +8,7 @@ using Mosaik.Bench.Workloads.Groups;
 using Mosaik.Bench.Workloads.Micro;
 using Mosaik.Bench.Workloads.Streams;
 using Mosaik.Bench.Workloads.Transport;
+using Mosaik.Bench.Workloads.Web;
 
 namespace Mosaik.Bench.Workloads;
 
@@ -21,7 +22,7 @@ internal static class Catalog
     public static IReadOnlyList<Workload> All { get; } =
     [
         X1(), Q1(), Q2(), Q3(), Q4(), Q5(), .. FreshWorkloads.All, .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
-        .. DiskWorkloads.All,
+        .. DiskWorkloads.All, .. WebWorkloads.All,
     ];
 
     /// <summary>What <c>micro</c> runs, by the names it takes.</summary>

@@ -1,0 +1,34 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.SignalR;
+using Microsoft.Extensions.DependencyInjection;
+using Mosaik.Bench.Contracts;
+
+namespace Mosaik.Bench.Web;
+
+/// <summary>A server of W1: what a client says goes to all clients of all servers.</summary>
+internal sealed class HubServer : INodeRole
+{
+    private WebApplication? _app;
+
+    public async Task<NodeReady> StartAsync(NodeStart start)
+    {
+        var builder = WebNode.Builder(start);
+        if (WebNode.RedisOf(start) is { } redis)
+            builder.Services.AddSignalR().AddStackExchangeRedis(redis);
+        else
+            WebNode.AddNode(builder.Services.AddSignalR().AddMosaik().Services, start);
+        _app = builder.Build();
+        _app.MapHub<Chat>("/chat");
+        await _app.StartAsync();
+        return new NodeReady(start.Address, "");
+    }
+
+    public Task<NodeMeasured> MeasureAsync(NodeMeasure measure) => new RateWindow().MeasureAsync(measure);
+
+    public ValueTask DisposeAsync() => _app?.DisposeAsync() ?? default;
+
+    internal sealed class Chat : Hub
+    {
+        public Task Say(string text) => Clients.All.SendAsync("said", text);
+    }
+}

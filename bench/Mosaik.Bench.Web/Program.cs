@@ -1,0 +1,18 @@
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Web;
+
+INodeRole? role = args switch
+{
+    ["node", "hub-server"] => new HubServer(),
+    ["node", "hub-clients"] => new HubClients(),
+    ["node", "limit-server"] => new LimitServer(),
+    _ => null,
+};
+if (role is null)
+{
+    Console.Error.WriteLine("This program is started by mosaik-bench run W1 W2.");
+    return 64;
+}
+
+await LocalNode.ServeAsync(role);
+return 0;

@@ -1,0 +1,65 @@
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Contracts.Consensus;
+using Mosaik.Bench.Peers.Messaging;
+
+namespace Mosaik.Bench.Workloads.Web;
+
+/// <summary>Three servers, and perhaps their clients, as processes of the program Mosaik.Bench.Web. What they count is added up.</summary>
+/// <param name="server">The role of the servers.</param>
+/// <param name="load">That of the clients; null = the servers make their own load.</param>
+/// <param name="count">Of clients, or of callers.</param>
+/// <param name="usesRedis">Whether this is the peer's side.</param>
+internal sealed class WebSide(string server, string? load, int count, bool usesRedis) : IWorkloadSide
+{
+    private const string Program = "Mosaik.Bench.Web";
+
+    private readonly List<NodeProcess> _nodes = [];
+
+    public string Name => usesRedis ? "redis" : "mosaik";
+
+    public bool IsEncrypted => !usesRedis;
+
+    public string? Missing => usesRedis ? Brokers.WhyMissing("redis") : null;
+
+    public async ValueTask StartAsync(RunPlan plan)
+    {
+        var addresses = ClusterSide.FreeAddresses(3);
+        var start = new NodeStart("", string.Join(' ', addresses), count, 0) { Variant = usesRedis ? $"127.0.0.1:{Brokers.RedisPort}" : "" };
+        await Task.WhenAll(addresses.Select(address => Launch(server).StartAsync(start with { Address = address })));
+        if (load is not null)
+            await Launch(load).StartAsync(start);
+    }
+
+    public async ValueTask<Sample> RunAsync(RunPlan plan)
+    {
+        await AllAsync(new NodeMeasure(plan.WarmUp.TotalSeconds, 0, 0));
+        var before = Brokers.CpuSeconds("redis-server");
+        var measured = await AllAsync(new NodeMeasure(0, plan.Window.TotalSeconds, 0));
+        var broker = new Resources(CpuSeconds: Brokers.CpuSeconds("redis-server") - before);
+        var operations = measured.Sum(static m => m.Operations);
+        return operations == 0
+            ? throw new InvalidDataException("nothing was done while it was measured")
+            : new Sample(measured.Sum(static m => m.Operations / m.Seconds), "1/s", IsHigherBetter: true, operations, plan.Window.TotalSeconds)
+            {
+                Resources = measured.Aggregate(broker, static (sum, m) => sum.Plus(m.Resources)),
+            };
+    }
+
+    public async ValueTask StopAsync()
+    {
+        await Task.WhenAll(_nodes.Select(static node => node.DisposeAsync().AsTask()));
+        _nodes.Clear();
+    }
+
+    private NodeProcess Launch(string role)
+    {
+        var own = new DirectoryInfo(AppContext.BaseDirectory);
+        var program = Path.Combine(own.FullName, "..", "..", Program, own.Name, Program + ".dll");
+        _nodes.Add(File.Exists(program)
+            ? NodeProcess.LaunchOther(program, role)
+            : throw new FileNotFoundException($"build bench/{Program} in the same configuration first", program));
+        return _nodes[^1];
+    }
+
+    private Task<NodeMeasured[]> AllAsync(NodeMeasure measure) => Task.WhenAll(_nodes.Select(node => node.MeasureAsync(measure)));
+}

@@ -1,0 +1,26 @@
+using System.Globalization;
+using Mosaik.Bench.Contracts;
+
+namespace Mosaik.Bench.Workloads.Web;
+
+/// <summary>W1 and W2: three web servers with nothing beside them, and the same three with Redis.</summary>
+internal static class WebWorkloads
+{
+    public static IReadOnlyList<Workload> All { get; } =
+    [
+        Row("W1", "SignalR on three servers: 100 bytes to all clients, deliveries", ["clients=30", "clients=3"], "hub-server", "hub-clients", must: 1),
+        Row("W2", "rate limits of three servers: decisions, so many callers on each", ["callers=20", "callers=200", "callers=1"], "limit-server", null, must: 2),
+    ];
+
+    /// <summary>The target is that of the first variant.</summary>
+    private static Workload Row(string id, string title, string[] variants, string server, string? load, double must) =>
+        new(id, title, "rate", variants, 2, [Placement.Free])
+        {
+            QuickVariants = [variants[0]],
+            Ours = variant => new WebSide(server, load, CountOf(variant), usesRedis: false),
+            Peers = variant => [() => new WebSide(server, load, CountOf(variant), usesRedis: true)],
+            Targets = (variant, _) => variant == variants[0] ? new Target(must, null) : null,
+        };
+
+    private static int CountOf(string variant) => int.Parse(variant.Split('=')[1], CultureInfo.InvariantCulture);
+}
