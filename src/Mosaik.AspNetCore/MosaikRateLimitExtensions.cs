@@ -47,7 +47,8 @@ public static class MosaikRateLimitExtensions
         {
             var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.RateLimits");
             var time = services.GetService<TimeProvider>() ?? TimeProvider.System;
-            return new MosaikRateLimits(new Arbiter(services.GetRequiredService<Group<Take, Unit, int, Decision>>(), timeout, time, logger), logger);
+            var group = services.GetRequiredService<Group<Take, Unit, int, Decision>>();
+            return new MosaikRateLimits(new Arbiter(group, timeout, time, TaskScheduler.Default, logger), logger);
         });
         mosaik.Services.PostConfigure<RateLimiterOptions>(AddRetryAfter);
         return mosaik;

@@ -1,46 +1,105 @@
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Mosaik.AspNetCore.RateLimits.Protocol;
 using Mosaik.Groups;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.RateLimits;
 
 /// <summary>Has the group of all servers decide about permits, or says in time that it cannot.</summary>
-internal sealed partial class Arbiter(Group<Take, Unit, int, Decision> group, TimeSpan answerTimeout, TimeProvider time, ILogger logger)
+/// <remarks>One call is under way at a time, and what is asked meanwhile is the next: a message costs as much as a hundred requests in it.</remarks>
+internal sealed partial class Arbiter(
+    Group<Take, Unit, int, Decision> group, TimeSpan answerTimeout, TimeProvider time, TaskScheduler scheduler, ILogger logger)
 {
+    private const int MaxBatch = 65_536;
+
     private static readonly TimeSpan TellingInterval = TimeSpan.FromMinutes(1);
 
+    private readonly Lock _lock = new();
+    private Batch? _next;
+    private bool _isBusy;
     private long _quietUntil = long.MinValue;
 
     public TimeProvider Time => time;
 
     /// <summary>Null = there is no leader, or it has not answered in time. The permits may be taken all the same.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Decision?> TryDecideAsync(Take take, CancellationToken cancellationToken)
     {
-        if (!group.IsOnline)
-            return Alone("there is no leader");
-        try
-        {
-            return (await group.ExecuteAsync(take, CancellationToken.None).AsTask().WaitAsync(answerTimeout, time, cancellationToken).ConfigureAwait(false)).Reply;
-        }
-        catch (TimeoutException)
-        {
-            return Alone("the leader has not answered in time");
-        }
-        catch (Exception error) when (error is MosaikException or ObjectDisposedException)
-        {
-            return Alone(error.Message);
-        }
+        if (group.IsOnline && TryAdd(take) is var (batch, index))
+            return (await batch.Decisions.WaitAsync(cancellationToken).ConfigureAwait(false))?[index].Reply;
+        TellAlone(group.IsOnline ? "too many requests wait for the leader" : "there is no leader");
+        return null;
     }
 
     [LoggerMessage(7551, LogLevel.Warning, "Rate limits: this server decides alone, so that each server may give the full limit: {Reason}")]
     private static partial void DecidesAlone(ILogger logger, string reason);
 
-    private Decision? Alone(string reason)
+    private (Batch, int)? TryAdd(Take take)
+    {
+        (Batch, int) place;
+        lock (_lock)
+        {
+            _next ??= new Batch(time.GetTimestamp(), scheduler);
+            if (_next.Takes.Count == MaxBatch)
+                return null;
+            place = (_next, _next.Takes.Count);
+            _next.Takes.Add(take);
+            if (_isBusy)
+                return place;
+            _isBusy = true;
+        }
+
+        Schedule();
+        return place;
+    }
+
+    /// <summary>Behind all that waits for a thread, so that those who are about to ask come along; and without the context of a request.</summary>
+    private void Schedule()
+    {
+        using (ExecutionContext.SuppressFlow())
+            _ = Task.Factory.StartNew(AskAsync, CancellationToken.None, TaskCreationOptions.PreferFairness | TaskCreationOptions.HideScheduler, scheduler);
+    }
+
+    private async Task AskAsync()
+    {
+        Batch? batch;
+        lock (_lock)
+            (batch, _next, _isBusy) = (_next, null, _next is not null);
+        if (batch is null)
+            return;
+        IReadOnlyList<ReplyAt<Decision>>? decisions = null;
+        try
+        {
+            var left = answerTimeout - time.GetElapsedTime(batch.BegunAt);
+            using var patience = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, time);
+            decisions = await group.ExecuteManyAsync(batch.Takes, patience.Token).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is OperationCanceledException or MosaikException or ObjectDisposedException)
+        {
+            TellAlone(error is OperationCanceledException ? "the leader has not answered in time" : error.Message);
+        }
+        finally
+        {
+            batch.Decisions.TrySetResult(decisions);
+            Schedule();
+        }
+    }
+
+    private void TellAlone(string reason)
     {
         var (now, quietUntil) = (time.GetUtcNow().UtcTicks, Volatile.Read(ref _quietUntil));
         if (now >= quietUntil && Interlocked.CompareExchange(ref _quietUntil, now + TellingInterval.Ticks, quietUntil) == quietUntil)
             DecidesAlone(logger, reason);
-        return null;
+    }
+
+    private sealed class Batch(long begunAt, TaskScheduler scheduler)
+    {
+        public long BegunAt => begunAt;
+
+        public List<Take> Takes { get; } = [];
+
+        public Completion<IReadOnlyList<ReplyAt<Decision>>?> Decisions { get; } = new(scheduler);
     }
 }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Threading.RateLimiting;
 using Mosaik.AspNetCore.RateLimits.Protocol;
 using Mosaik.Waiting;
@@ -95,6 +96,7 @@ internal sealed class SharedLimiter : RateLimiter
             throw new ArgumentOutOfRangeException(nameof(permits), permits, $"The limit never has more than {_limit.Permits} permits.");
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<RateLimitLease> AcquireOrRefuseAsync(int permits, CancellationToken cancellationToken)
     {
         long? wait = null;
@@ -120,6 +122,7 @@ internal sealed class SharedLimiter : RateLimiter
     }
 
     /// <summary>0 = taken; else how long to wait.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<long> TakeAsync(int permits, CancellationToken cancellationToken)
     {
         lock (_lock)

@@ -105,7 +105,7 @@ public sealed class SharedLimiterTests : IDisposable
         {
             var node = await _world.StartAsync("shop");
             var group = node.Groups.Join(GroupKey.FromSecret("limits"), static () => new BucketTable(), new GroupOptions { AgreesOnTime = true });
-            var limits = new MosaikRateLimits(new Arbiter(group, TimeSpan.FromSeconds(0.5), _world.Time, _log), _log);
+            var limits = new MosaikRateLimits(new Arbiter(group, TimeSpan.FromSeconds(0.5), _world.Time, new WorldScheduler(_world.Time), _log), _log);
             servers.Add(new Server(node, group, limits.CreateFixedWindowLimiter("ann", TenAMinute)));
         }
 
@@ -114,4 +114,14 @@ public sealed class SharedLimiterTests : IDisposable
     }
 
     private sealed record Server(Network Node, Group<Take, Unit, int, Decision> Group, RateLimiter Limiter);
+
+    /// <summary>Runs tasks in the world, as its timers.</summary>
+    private sealed class WorldScheduler(TimeProvider time) : TaskScheduler
+    {
+        protected override void QueueTask(Task task) => time.CreateTimer(_ => TryExecuteTask(task), null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+
+        protected override bool TryExecuteTaskInline(Task task, bool taskWasPreviouslyQueued) => false;
+
+        protected override IEnumerable<Task> GetScheduledTasks() => [];
+    }
 }
