@@ -60,7 +60,11 @@ internal static class Rooms
             "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups", "Mosaik.Collections", "Mosaik",
             "Mosaik.Monitoring", "Mosaik.Quic",  // an option of the node has a type of it
         ],
-        ["Mosaik.AspNetCore"] = ["Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Groups", "Mosaik.Collections"],
+        ["Mosaik.AspNetCore"] =
+        [
+            "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Streams", "Mosaik.Groups", "Mosaik.Collections",
+            "Mosaik", "Mosaik.Hosting",
+        ],
         ["Mosaik.Ui"] = ["Mosaik.Networking", "Mosaik.Monitoring", "Mosaik"],
         ["Mosaik.Tickets"] =
         [
