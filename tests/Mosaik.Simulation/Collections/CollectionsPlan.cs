@@ -140,10 +140,10 @@ internal sealed class CollectionsPlan
         + $", latency {MaxLatency.TotalMilliseconds:0} ms, loss {Loss:0.000}, window {StreamWindow}, chunks {MaxChunkBytes}, "
         + $"pause {Pause.TotalMilliseconds:0} ms, {_sync}; faults {string.Join("; ", Faults)}";
 
-    /// <summary>As short as an election, and about when the first ones are held.</summary>
+    /// <summary>As short as an election, and about when the first one is held: as soon as the members have met.</summary>
     private GroupFault DrawEarlyFault() => new(
-        Duration(4500, 12_000), Chance(0.5) ? FaultKind.Pause : FaultKind.Partition, Below(Nodes), 1 + Below((1 << Nodes) - 2),
-        Duration(200, 4000));
+        Chance(0.5) ? MaxLatency * (6 + Below(12)) : Duration(500, 6000), Chance(0.5) ? FaultKind.Pause : FaultKind.Partition, Below(Nodes),
+        1 + Below((1 << Nodes) - 2), Duration(200, 4000));
 
     private (string Name, Subject Subject) DrawSubject()
     {

@@ -64,6 +64,10 @@ internal sealed partial class CalmWorld
                 Transports.Links.Block(other.Host, leader.Host);
         }
 
+        // The mute one would hear of a successor before it has to notice anything by itself.
+        var apart = _plan.Trouble == Trouble.Mute && _plan.Voters > 1 ? others.SelectMany(_ => others, static (a, b) => (a, b)).ToList() : [];
+        apart.RemoveAll(static pair => pair.a == pair.b);
+        apart.ForEach(pair => Transports.Links.Block(pair.a.Host, pair.b.Host));
         if (_plan.Trouble == Trouble.Crash)
         {
             Transports.Crash(leader.Host);
@@ -82,6 +86,7 @@ internal sealed partial class CalmWorld
         await DelayAsync(_plan.Trouble == Trouble.Mute ? Heartbeat / 2 : TimeSpan.Zero);
         if (_plan.Voters > 1 && _plan.Trouble != Trouble.Crash && leader.Leads(0))
             Fail("rest", $"{leader} leads without a majority after {Now - begun}. {Describe()}");
+        apart.ForEach(pair => Transports.Links.Unblock(pair.a.Host, pair.b.Host));
         await UntilAsync(() => others.Any(n => n.Leads(0)) && others.All(n => n.IsOnline(0)), 60, "convergence", "another one leads");
         await TryWriteAsync(others[0], 0);
         if (_plan.Trouble == Trouble.Crash)

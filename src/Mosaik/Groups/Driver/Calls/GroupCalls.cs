@@ -94,6 +94,7 @@ internal sealed class GroupCalls
     public void Complete(RaftEffects batch, GroupDriver driver)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
+        Invariant.Holds(driver.Status.Current.Committed == batch.Status.Committed, "who is answered finds the status that the answer is of");
         if (driver.Status.Current.Arrivals > 0)
             _early.Begin(driver);
         var (commands, bytes) = (0L, 0L);
