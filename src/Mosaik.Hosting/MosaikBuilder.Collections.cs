@@ -54,6 +54,23 @@ public sealed partial class MosaikBuilder
         where TKey : notnull =>
         AddCollection("queue", name, configure, static (c, store, options) => c.PriorityQueue<TPriority, TKey, TValue>(store, options: options));
 
+    /// <summary>Adds a cache, injected as <see cref="Cache{TKey, TValue}"/>. The host is ready when it has copied what other nodes have.</summary>
+    /// <param name="name">The cache's name, the same on all nodes.</param>
+    /// <param name="configure">Changes the default options.</param>
+    /// <typeparam name="TKey">The key.</typeparam>
+    /// <typeparam name="TValue">The value.</typeparam>
+    /// <returns>This builder.</returns>
+    public MosaikBuilder AddCache<TKey, TValue>(string name, Func<CacheOptions, CacheOptions>? configure = null)
+        where TKey : notnull =>
+        Add(
+            "cache",
+            name,
+            starter => starter.Network.Collections.Cache<TKey, TValue>(name, configure?.Invoke(new CacheOptions())),
+            static (part, find) => part with
+            {
+                Obstacle = provider => find(provider).IsWarm ? null : "is looking for the other nodes, or copying what they have",
+            });
+
     private MosaikBuilder AddCollection<T>(
         string kind,
         string name,
@@ -74,7 +91,8 @@ public sealed partial class MosaikBuilder
                 },
             });
 
-    private static CollectionOptions OptionsOf(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
+    /// <summary>The options of a collection: those of the settings, after the program has had its say.</summary>
+    internal static CollectionOptions OptionsOf(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
     {
         var section = starter.Section.Section("Collections").Section(name);
         section.Expect("Secret", "Safety", "Stored", "MayFound");

@@ -75,6 +75,8 @@ public static class MosaikServiceCollectionExtensions
             services.AddKeyedSingleton(plan.Key, (provider, _) => provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey).Network);
 
         services.AddSingleton<IHostedService>(provider => new NodeService(provider, plan));
+        if (plan.Key is null)
+            services.AddHostedService<LiveSettingsService>();
         services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(
             provider => new NodeDeparture(provider, provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey))));
         services.AddHealthChecks()

@@ -74,7 +74,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
     {
         var settings = Settings;
         TellUnused($"{plan.Section}:Groups", plan.Parts.Where(static p => p.Kind == "group").Select(static p => p.Name));
-        TellUnused($"{plan.Section}:Collections", plan.Parts.Where(static p => p.Kind is not ("group" or "producer" or "consumer")).Select(static p => p.Name));
+        TellUnused($"{plan.Section}:Collections", CollectionNames());
         if (plan.Nodes.Count > 0)
             TellUnused($"{MosaikBuilder.RootSection}:Networks", plan.Nodes.Select(static n => n.Key).OfType<string>());
         var name = settings.Network ?? plan.Network ?? plan.Key
@@ -109,6 +109,15 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
         };
         Options = plan.Configure(options);
         return await Network.StartAsync(name, Options, _end.Token).ConfigureAwait(false);
+    }
+
+    /// <summary>The collections that have settings.</summary>
+    private IEnumerable<string> CollectionNames()
+    {
+        var added = plan.Parts.Where(static p => p.Kind is not ("group" or "producer" or "consumer" or "cache")).Select(static p => p.Name);
+        return plan.Key is not null
+            ? added
+            : [.. added, .. LiveSettings.Of(provider).Select(static s => s.Name), .. provider.GetServices<CollectionInUse>().Select(static c => c.Name)];
     }
 
     /// <summary>Further nodes lie inside the host's directory, unless they name their own. The current directory of a service is anywhere.</summary>

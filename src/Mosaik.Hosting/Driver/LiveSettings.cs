@@ -1,0 +1,48 @@
+using Microsoft.Extensions.Configuration;
+using Mosaik.Collections;
+
+namespace Mosaik.Hosting.Driver;
+
+/// <summary>A source of configuration that a map fills. It is added before there is a node; <see cref="LiveSettingsService"/> finds it.</summary>
+internal sealed class LiveSettings(string name, Func<CollectionOptions, CollectionOptions>? configure) : ConfigurationProvider, IConfigurationSource
+{
+    /// <summary>The name of the map.</summary>
+    public string Name => name;
+
+    /// <summary>Those of a host.</summary>
+    public static IEnumerable<LiveSettings> Of(IServiceProvider provider) => Of(provider.GetService(typeof(IConfiguration)) as IConfiguration);
+
+    public IConfigurationProvider Build(IConfigurationBuilder builder) => this;
+
+    public Map<string, string> Open(NodeStarter starter) =>
+        starter.Network.Collections.Map<string, string>(name, MosaikBuilder.OptionsOf(starter, name, configure));
+
+    /// <summary>Takes the entries of the map, and tells who listens if they are other ones.</summary>
+    /// <exception cref="AggregateException">A listener has thrown; the entries are taken.</exception>
+    public void Take(IEnumerable<KeyValuePair<string, string>> entries)
+    {
+        // Settings know no case. Of keys that differ by it alone the same one wins on all servers, for maps have one order.
+        var data = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
+        foreach (var (key, value) in entries)
+        {
+            if (!key.StartsWith(MosaikBuilder.RootSection + ":", StringComparison.OrdinalIgnoreCase))
+                data[key] = value;
+        }
+
+        if (data.Count == Data.Count && !data.Except(Data).Any())
+            return;
+        Data = data;
+        OnReload();
+    }
+
+    /// <summary>As <c>GetDebugView</c> names it.</summary>
+    public override string ToString() => $"Mosaik map \"{name}\"";
+
+    private static IEnumerable<LiveSettings> Of(IConfiguration? configuration) => ((configuration as IConfigurationRoot)?.Providers ?? [])
+        .SelectMany(static p => p switch
+        {
+            LiveSettings live => [live],
+            ChainedConfigurationProvider chained => Of(chained.Configuration),
+            _ => [],
+        }).Distinct();
+}

@@ -1,0 +1,50 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Mosaik.Collections;
+using Mosaik.Networking;
+
+namespace Mosaik.Hosting.Driver;
+
+/// <summary>Keeps the <see cref="LiveSettings"/> of a host as their maps are.</summary>
+internal sealed partial class LiveSettingsService(IServiceProvider provider) : BackgroundService
+{
+    private (LiveSettings Settings, Map<string, string> Map)[] _sources = [];
+
+    /// <summary>The maps are opened here, so that a mistake in their settings ends the start.</summary>
+    public override Task StartAsync(CancellationToken cancellationToken)
+    {
+        var starter = provider.GetRequiredKeyedService<NodeStarter>(MosaikBuilder.RootSection);
+        _sources = [.. LiveSettings.Of(provider).Select(settings => (settings, settings.Open(starter)))];
+        return base.StartAsync(cancellationToken);
+    }
+
+    /// <summary>The maps stay open until the node leaves, which hands their leadership over.</summary>
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
+        Task.WhenAll(_sources.Select(source => FollowAsync(source.Settings, source.Map, stoppingToken)));
+
+    private async Task FollowAsync(LiveSettings settings, Map<string, string> map, CancellationToken stoppingToken)
+    {
+        try
+        {
+            await foreach (var update in map.WatchAsync(stoppingToken).ConfigureAwait(false))
+            {
+                try
+                {
+                    settings.Take(update.Snapshot);
+                }
+                catch (AggregateException e)
+                {
+                    Refused(provider.Logger, e, settings.Name);
+                }
+            }
+        }
+        catch (Exception e) when (e is NetworkClosedException || (e is OperationCanceledException && stoppingToken.IsCancellationRequested))
+        {
+            // The host ends; or the map has failed, which it logs, and the settings stay as they are.
+        }
+    }
+
+    [LoggerMessage(7210, LogLevel.Error, "The settings of the map \"{Map}\" have changed, and what reads them has failed. Correct them there.")]
+    private static partial void Refused(ILogger logger, Exception error, string map);
+}
