@@ -1,0 +1,71 @@
+using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Mosaik.Collections;
+
+namespace Mosaik.AspNetCore.Caching;
+
+/// <summary><see cref="IDistributedCache"/> on a cache of strings and bytes, and whether it is ready.</summary>
+/// <remarks>The synchronous methods promise what the asynchronous ones do, and so block where those wait.</remarks>
+[SuppressMessage("Usage", "VSTHRD002", Justification = "the interface has them, and the node needs no synchronization context")]
+internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimeProvider time) : IBufferDistributedCache, IHealthCheck, IAsyncDisposable
+{
+    public byte[]? Get(string key) => Wait(cache.GetAsync(key)).Value;
+
+    public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
+    {
+        token.ThrowIfCancellationRequested();
+        return (await cache.GetAsync(key, token).ConfigureAwait(false)).Value;
+    }
+
+    public bool TryGet(string key, IBufferWriter<byte> destination) => Wait(TryGetAsync(key, destination));
+
+    public async ValueTask<bool> TryGetAsync(string key, IBufferWriter<byte> destination, CancellationToken token = default)
+    {
+        ArgumentNullException.ThrowIfNull(destination);
+        token.ThrowIfCancellationRequested();
+        var found = await cache.GetAsync(key, token).ConfigureAwait(false);
+        destination.Write(found.Value);
+        return found.HasValue;
+    }
+
+    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => SetAsync(key, value, options).GetAwaiter().GetResult();
+
+    public void Set(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options) => Set(key, value.ToArray(), options);
+
+    public Task SetAsync(string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token = default)
+    {
+        ArgumentNullException.ThrowIfNull(value);
+        ArgumentNullException.ThrowIfNull(options);
+        if (token.IsCancellationRequested)
+            return Task.FromCanceled(token);
+        var (lifetime, untilEnd) = (options.AbsoluteExpirationRelativeToNow, options.AbsoluteExpiration - time.GetUtcNow());
+        if (lifetime is null || untilEnd < lifetime)
+            lifetime = untilEnd;
+
+        // A value that has expired already still replaces the one before it.
+        return (lifetime <= TimeSpan.Zero ? cache.RemoveAsync(key, token) : cache.SetAsync(key, value, lifetime, options.SlidingExpiration, token)).AsTask();
+    }
+
+    public ValueTask SetAsync(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options, CancellationToken token = default) =>
+        new(SetAsync(key, value.ToArray(), options, token));
+
+    public void Refresh(string key) => Get(key);
+
+    public Task RefreshAsync(string key, CancellationToken token = default) => GetAsync(key, token);
+
+    public void Remove(string key) => RemoveAsync(key).GetAwaiter().GetResult();
+
+    public Task RemoveAsync(string key, CancellationToken token = default) =>
+        token.IsCancellationRequested ? Task.FromCanceled(token) : cache.RemoveAsync(key, token).AsTask();
+
+    public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default) =>
+        Task.FromResult(cache.IsWarm
+            ? HealthCheckResult.Healthy()
+            : HealthCheckResult.Unhealthy($"The cache \"{cache.Name}\" is looking for the other servers, or copying what they have."));
+
+    public ValueTask DisposeAsync() => cache.DisposeAsync();
+
+    private static T Wait<T>(ValueTask<T> task) => task.IsCompleted ? task.GetAwaiter().GetResult() : task.AsTask().GetAwaiter().GetResult();
+}

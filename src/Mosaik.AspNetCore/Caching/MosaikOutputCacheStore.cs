@@ -1,0 +1,48 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.OutputCaching;
+
+namespace Mosaik.AspNetCore.Caching;
+
+/// <summary>Stands in front of the store of this server, and has all servers evict what one of them evicts.</summary>
+/// <remarks>A store is not told when the request of a response began, so it notes that itself, first of all middleware.</remarks>
+internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter, IAsyncDisposable
+{
+    private readonly AsyncLocal<long?> _requestBegan = new();
+    private readonly IOutputCacheStore _inner;
+    private readonly Removals _removals;
+
+    public MosaikOutputCacheStore(IOutputCacheStore inner, Removals removals)
+    {
+        (_inner, _removals) = (inner, removals);
+        removals.Start((_, tag) => inner.EvictByTagAsync(tag, CancellationToken.None));
+    }
+
+    public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app => next(app.Use(rest => async context =>
+    {
+        _requestBegan.Value = _removals.Book.Now;
+        await rest(context).ConfigureAwait(false);
+    }));
+
+    public ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken) => _inner.GetAsync(key, cancellationToken);
+
+    public async ValueTask SetAsync(string key, byte[] value, string[]? tags, TimeSpan validFor, CancellationToken cancellationToken)
+    {
+        var (since, all) = (_requestBegan.Value ?? _removals.Book.Now, Removals.WithPart(key, tags));
+        if (_removals.Book.IsRemovedSince(since, key, all))
+            return;
+        await _inner.SetAsync(key, value, all, validFor, cancellationToken).ConfigureAwait(false);
+
+        // An eviction between these two lines has not found the entry. A store removes by tag only: the last one is that of its part.
+        if (_removals.Book.IsRemovedSince(since, key, all))
+            await _inner.EvictByTagAsync(all[^1], CancellationToken.None).ConfigureAwait(false);
+    }
+
+    public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(tag);
+        return _removals.MakeAsync(Removal.Tag, tag, () => _inner.EvictByTagAsync(tag, cancellationToken));
+    }
+
+    public ValueTask DisposeAsync() => _removals.DisposeAsync();
+}

@@ -1,0 +1,214 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Text;
+using System.Xml;
+using System.Xml.Linq;
+using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.AspNetCore.DataProtection.Repositories;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Mosaik.Collections;
+using Mosaik.Hosting;
+using Mosaik.Hosting.Driver;
+using Mosaik.Networking;
+using Mosaik.Waiting;
+
+namespace Mosaik.AspNetCore.Keys;
+
+/// <summary>The keys and revocations of Data Protection in a map, each under the hash of its text, so that no write replaces another.</summary>
+/// <remarks>
+/// Of servers that find the ring empty one wins the entry <c>first</c>; the others drop their keys, and find that one when they look again.
+/// The winner also writes it under its hash: servers that began apart have one <c>first</c> after they have met, and both keys.
+/// </remarks>
+[SuppressMessage("Usage", "VSTHRD002", Justification = "Data Protection is synchronous, and the node needs no synchronization context")]
+internal sealed partial class KeyRepository(IServiceProvider provider, string name, Func<CollectionOptions, CollectionOptions>? configure)
+    : IDeletableXmlRepository, IHostedLifecycleService, IHealthCheck, IAsyncDisposable
+{
+    private const string First = "first";
+
+    private readonly Lock _lock = new();
+    private readonly ILogger _logger = provider.Logger;
+    private Map<string, string>? _map;
+    private CancellationTokenSource _changed = new();
+    private Task _following = Task.CompletedTask;
+    private TimeSpan _patience;
+    private volatile bool _wasEmpty;
+
+    /// <summary>Cancelled by the next change of the keys.</summary>
+    public CancellationToken Changed => Volatile.Read(ref _changed).Token;
+
+    /// <summary>Opened when it is first needed: the options of Data Protection name this object, and say whether keys are encrypted.</summary>
+    private Map<string, string> Map
+    {
+        get
+        {
+            lock (_lock)
+                return _map ??= Open();
+        }
+    }
+
+    private KeyManagementOptions Management => provider.GetRequiredService<IOptions<KeyManagementOptions>>().Value;
+
+    /// <summary>What the own disk has will do. But an empty map says nothing before it is online, and to believe it would begin a second ring.</summary>
+    public IReadOnlyCollection<XElement> GetAllElements()
+    {
+        WaitForKeysAsync().GetAwaiter().GetResult();
+        var entries = Map.Snapshot();
+        _wasEmpty = entries.Count == 0;
+        return [.. Read(entries).Select(static e => e.Element)];
+    }
+
+    public void StoreElement(XElement element, string friendlyName)
+    {
+        ArgumentNullException.ThrowIfNull(element);
+        var isFirst = _wasEmpty && element.Name == "key" && Management.AutoGenerateKeys;
+        StoreAsync(element.ToString(SaveOptions.DisableFormatting), isFirst).GetAwaiter().GetResult();
+        _wasEmpty = false;
+        TellChange();
+    }
+
+    public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
+    {
+        ArgumentNullException.ThrowIfNull(chooseElements);
+        var entries = Map.Snapshot();
+        var elements = Read(entries);
+        chooseElements(elements);
+
+        // All at once, which keeps whatever order was asked for.
+        var chosen = elements.Where(static e => e.DeletionOrder is not null).Select(static e => e.Text).ToHashSet(StringComparer.Ordinal);
+        Map.RemoveManyAsync(entries.Where(e => chosen.Contains(e.Value)).Select(static e => e.Key)).AsTask().GetAwaiter().GetResult();
+        TellChange();
+        return true;
+    }
+
+    public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default) =>
+        Task.FromResult(!Map.IsEmpty || Map.When.Online().IsMet
+            ? HealthCheckResult.Healthy()
+            : HealthCheckResult.Unhealthy($"The map \"{name}\" has no keys of Data Protection yet, and no leader. {Map.MissingVoters}".TrimEnd()));
+
+    /// <summary>Before Data Protection's own service, which would only log what is wrong with the settings.</summary>
+    public Task StartingAsync(CancellationToken cancellationToken)
+    {
+        _ = Map;
+        return Task.CompletedTask;
+    }
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public async ValueTask DisposeAsync()
+    {
+        if (_map is not null)
+            await _map.DisposeAsync().ConfigureAwait(false);
+        await _following.ConfigureAwait(false);
+    }
+
+    private Map<string, string> Open()
+    {
+        var network = provider.RequireNode(nameof(MosaikDataProtectionExtensions.PersistKeysToMosaik));
+        var starter = provider.GetRequiredKeyedService<NodeStarter>(MosaikBuilder.RootSection);
+        var options = MosaikBuilder.OptionsOf(starter, name, configure);
+        if (starter.Options?.DataDirectory is null && options.IsStored != false)
+        {
+            throw starter.Section.Wrong("DataDirectory", "is missing: the keys of Data Protection need a disk, or a restart of all servers logs "
+                + $"everybody out. Where that does not matter, set Mosaik:Collections:{name}:Stored to false");
+        }
+
+        if (starter.Options?.Key is null && options is { Secret: null, Tickets.Count: 0 } && Management.XmlEncryptor is null)
+        {
+            throw starter.Section.Wrong("Key", "is missing: whoever knows the network's name could read the keys of Data Protection, and forge "
+                + $"cookies. Set it, or Mosaik:Collections:{name}:Secret, or call ProtectKeysWithCertificate");
+        }
+
+        var map = network.Collections.Map<string, string>(name, options);
+        _patience = options.WriteTimeout;
+        _following = TaskScheduler.Default.Start(() => FollowAsync(map));
+        return map;
+    }
+
+    private async Task WaitForKeysAsync()
+    {
+        var map = Map;
+        if (!map.IsEmpty || map.When.Online().IsMet)
+            return;
+        using var limit = new CancellationTokenSource(_patience, TimeProvider.System);
+        using var changed = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, Changed);
+        try
+        {
+            if (map.IsEmpty)
+                await map.When.Online().WaitAsync(changed.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException e)
+        {
+            if (map.IsEmpty)
+            {
+                throw new TimeoutException(
+                    $"The map \"{name}\" has no keys of Data Protection, and has had no leader for {_patience}. {map.MissingVoters}".TrimEnd(), e);
+            }
+        }
+    }
+
+    private async Task StoreAsync(string text, bool isFirst)
+    {
+        if (!isFirst || await Map.TryCompareExchangeAsync(First, default, text).ConfigureAwait(false))
+            await Map.SetAsync(Primitives.UniqueId.Hash(Encoding.UTF8.GetBytes(text)).ToString(), text).ConfigureAwait(false);
+    }
+
+    private List<Entry> Read(MapSnapshot<string, string> entries)
+    {
+        var elements = new List<Entry>();
+        foreach (var (key, text) in entries.DistinctBy(static e => e.Value, StringComparer.Ordinal))
+        {
+            try
+            {
+                elements.Add(new Entry(text, XElement.Parse(text)));
+            }
+            catch (XmlException e)
+            {
+                NoXml(_logger, name, key, e.LinePosition); // its message may quote a secret
+            }
+        }
+
+        return elements;
+    }
+
+    private async Task FollowAsync(Map<string, string> map)
+    {
+        try
+        {
+            await foreach (var update in map.WatchAsync().ConfigureAwait(false))
+            {
+                if (update.Changes.Any())
+                    TellChange();
+            }
+        }
+        catch (NetworkClosedException)
+        {
+            // The host ends; or the map has failed, which it logs, and keeps the keys that it has.
+        }
+    }
+
+    /// <summary>The old source is not disposed: key rings hold its token, and it has no timer.</summary>
+    private void TellChange() => Interlocked.Exchange(ref _changed, new CancellationTokenSource()).Cancel();
+
+    [LoggerMessage(7203, LogLevel.Warning, "The entry {Key} of the map \"{Map}\" is no XML (at position {Position}), and is left out of the key ring.")]
+    private static partial void NoXml(ILogger logger, string map, string key, int position);
+
+    private sealed class Entry(string text, XElement element) : IDeletableElement
+    {
+        public string Text => text;
+
+        public XElement Element => element;
+
+        public int? DeletionOrder { get; set; }
+    }
+}

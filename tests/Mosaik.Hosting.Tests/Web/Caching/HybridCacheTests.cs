@@ -1,0 +1,132 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Time.Testing;
+
+namespace Mosaik.Hosting.Tests.Web.Caching;
+
+/// <summary>.NET's own <see cref="HybridCache"/> on three servers.</summary>
+public sealed class HybridCacheTests
+{
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task What_one_server_changes_all_forget_and_nothing_else(bool hasSecondLevel)
+    {
+        await using var farm = await StartAsync(hasSecondLevel);
+        var caches = farm.All<HybridCache>();
+        foreach (var cache in caches)
+        {
+            foreach (var key in new[] { "removed", "tagged", "set", "kept" })
+                await ReadAsync(cache, key, "old");
+        }
+
+        await caches[0].RemoveAsync("removed");
+        await caches[1].RemoveByTagAsync("of tagged");
+        await caches[2].SetAsync("set", "given");
+        await HearAsync(caches);
+
+        foreach (var cache in caches)
+        {
+            Assert.Equal("new", await ReadAsync(cache, "removed", "new"));
+            Assert.Equal("new", await ReadAsync(cache, "tagged", "new"));
+            Assert.Equal(hasSecondLevel || cache == caches[2] ? "given" : "new", await ReadAsync(cache, "set", "new"));
+            Assert.Equal("old", await ReadAsync(cache, "kept", "new"));
+        }
+
+        await caches[0].RemoveByTagAsync("*");
+        await Farm.UntilAsync(async () => await ReadAsync(caches[1], "kept", "new") == "new");
+    }
+
+    [Theory, InlineData(false, false), InlineData(true, false), InlineData(false, true)]
+    public async Task A_value_that_was_read_before_its_removal_is_not_stored_after_it(bool byTag, bool hasSecondLevel)
+    {
+        await using var farm = await StartAsync(hasSecondLevel);
+        var (caches, began, read) = (farm.All<HybridCache>(), new TaskCompletionSource(), new TaskCompletionSource<string>());
+        var slow = caches[0].GetOrCreateAsync(
+            "k",
+            _ =>
+            {
+                began.SetResult();
+                return new ValueTask<string>(read.Task);
+            },
+            tags: ["of k"]).AsTask();
+        await began.Task;
+        await (byTag ? caches[1].RemoveByTagAsync("of k") : caches[1].RemoveAsync("k"));
+        await HearAsync(caches);
+        var late = ReadAsync(caches[0], "k", "new");
+        read.SetResult("old");
+
+        Assert.Equal(("old", "new"), (await slow, await late));
+        foreach (var cache in caches)
+            Assert.Equal("new", await ReadAsync(cache, "k", "new"));
+    }
+
+    [Fact]
+    public async Task A_server_that_leaves_costs_nothing_and_one_that_is_killed_everything_bit_by_bit()
+    {
+        var clock = new FakeTimeProvider(DateTimeOffset.UtcNow);
+        await using var farm = await new Farm(b => b.Services.AddSingleton<TimeProvider>(clock).AddHybridCache().AddMosaik()).StartAsync();
+        var caches = farm.All<HybridCache>();
+        await HearAsync(caches);
+        Assert.Equal(320, await CountAsync("old"));
+        await farm.StopAsync(1);
+        await HearAsync([caches[0], caches[2]]);
+        Assert.Equal(320, await CountAsync("new"));
+
+        await farm.StopAsync(2, isKilled: true);
+        await Farm.UntilAsync(async () => await CountAsync("new") < 320);
+        Assert.InRange(await CountAsync("new"), 260, 319);
+        await Farm.UntilAsync(async () =>
+        {
+            clock.Advance(TimeSpan.FromSeconds(0.4));
+            return await CountAsync("new") == 0;
+        });
+
+        async Task<int> CountAsync(string source) =>
+            (await Task.WhenAll(Enumerable.Range(0, 320).Select(i => ReadAsync(caches[0], $"{i}", source)))).Count(static v => v == "old");
+    }
+
+    [Fact]
+    public async Task A_server_that_was_cut_off_gets_what_it_has_missed()
+    {
+        await using var farm = await StartAsync(hasSecondLevel: false);
+        var caches = farm.All<HybridCache>();
+        await ReadAsync(caches[2], "k", "old");
+        farm.Cut(2, true);
+        await caches[0].RemoveAsync("k");
+        await HearAsync(caches[..2]);
+        Assert.Equal("old", await ReadAsync(caches[2], "k", "new"));
+        farm.Cut(2, false);
+        await Farm.UntilAsync(async () => await ReadAsync(caches[2], "k", "new") == "new");
+    }
+
+    private static async Task<Farm> StartAsync(bool hasSecondLevel)
+    {
+        var farm = await new Farm(builder =>
+        {
+            builder.Services.AddHybridCache().AddMosaik();
+            if (hasSecondLevel)
+                builder.Services.AddMosaikCache(static o => o with { AnswerTimeout = BusyMachine.Patience });
+        }).StartAsync();
+        if (hasSecondLevel)
+            await SessionTests.MeetAsync(farm);
+        await HearAsync(farm.All<HybridCache>());
+        return farm;
+    }
+
+    private static Task<string> ReadAsync(HybridCache cache, string key, string source) =>
+        cache.GetOrCreateAsync(key, _ => ValueTask.FromResult(source), tags: [$"of {key}"]).AsTask();
+
+    /// <summary>Each has heard what the others have said so far: it forgets a mark that they remove now.</summary>
+    private static async Task HearAsync(HybridCache[] caches)
+    {
+        var hereOnly = new HybridCacheEntryOptions { Flags = HybridCacheEntryFlags.DisableDistributedCache };
+        foreach (var speaker in caches)
+        {
+            var mark = Guid.NewGuid().ToString();
+            await Task.WhenAll(caches.Select(cache => MarkAsync(cache, mark, false)));
+            await speaker.RemoveAsync(mark);
+            await Farm.UntilAsync(async () => (await Task.WhenAll(caches.Select(cache => MarkAsync(cache, mark, true)))).All(static isNew => isNew));
+        }
+
+        Task<bool> MarkAsync(HybridCache cache, string mark, bool isNew) => cache.GetOrCreateAsync(mark, _ => ValueTask.FromResult(isNew), hereOnly).AsTask();
+    }
+}

@@ -1,0 +1,166 @@
+using System.Security.Claims;
+using System.Security.Cryptography;
+using Microsoft.AspNetCore.Authentication;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.DataProtection;
+using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Mosaik.Collections;
+using Mosaik.Networking;
+
+namespace Mosaik.Hosting.Tests.Web.Caching;
+
+/// <summary>A browser whose requests go to any of three servers keeps its session and its login.</summary>
+public sealed class SessionTests
+{
+    private static readonly string[] Durable = ["DataDirectory={dir}", "Replicas=3", "Key=a key that only these tests have"];
+
+    [Fact]
+    public async Task Session_and_login_outlive_a_killed_server_and_a_rolling_restart()
+    {
+        await using var farm = await Shop().StartAsync();
+        await MeetAsync(farm);
+        Assert.All(farm.All<IKeyManager>(), static keys => Assert.Single(keys.GetAllKeys()));
+        await farm.GetAsync(0, "/login/ann");
+        var visits = 0;
+        await VisitAsync(0, 1, 2, 0, 2, 1);
+
+        await farm.StopAsync(1, isKilled: true);
+        await VisitAsync(0, 2);
+        await farm.StartAsync(1);
+
+        // Nobody reads the session while all three are replaced.
+        for (var replica = 0; replica < 3; replica++)
+        {
+            await MeetAsync(farm);
+            await farm.StopAsync(replica);
+            await farm.StartAsync(replica);
+        }
+
+        await MeetAsync(farm);
+        await VisitAsync(2, 1, 0);
+
+        async Task VisitAsync(params int[] replicas)
+        {
+            foreach (var replica in replicas)
+                Assert.Equal($"ann {++visits}", await farm.GetAsync(replica, "/visit"));
+        }
+    }
+
+    [Fact]
+    public async Task A_server_reads_cookies_from_its_own_disk_after_all_were_killed()
+    {
+        await using var farm = await Shop().StartAsync();
+        await farm.GetAsync(0, "/login/ann");
+        await Farm.UntilAsync(() => farm.All<IKeyManager>().All(static keys => keys.GetAllKeys().Count == 1));
+        for (var replica = 0; replica < 3; replica++)
+            await farm.StopAsync(replica, isKilled: true);
+        await farm.StartAsync(2);
+        Assert.Equal("ann 1", await farm.GetAsync(2, "/visit"));
+    }
+
+    [Fact]
+    public async Task Keys_that_one_server_adds_revokes_or_deletes_count_on_all()
+    {
+        await using var farm = await Shop().StartAsync();
+        var protectors = Array.ConvertAll(farm.All<IDataProtectionProvider>(), static p => p.CreateProtector("test"));
+        var (old, keys, now) = (protectors[1].Protect("old"), farm.Service<IKeyManager>(0), DateTimeOffset.UtcNow);
+        Assert.All(protectors, p => Assert.Equal("old", p.Unprotect(old)));
+
+        var first = Assert.Single(keys.GetAllKeys());
+        keys.CreateNewKey(now, now.AddDays(90));
+        keys.RevokeKey(first.KeyId);
+        await Farm.UntilAsync(() => protectors.All(p => Record.Exception(() => p.Unprotect(old)) is CryptographicException));
+        Assert.Equal("new", protectors[1].Unprotect(protectors[2].Protect("new")));
+
+        Assert.True(((IDeletableKeyManager)keys).DeleteKeys(static key => key.IsRevoked));
+        await Farm.UntilAsync(() => farm.All<IKeyManager>().All(all => all.GetAllKeys().All(key => key.KeyId != first.KeyId)));
+        Assert.NotEmpty(keys.GetAllKeys());
+    }
+
+    [Theory]
+    [InlineData("Mosaik:DataDirectory", "Key=a key that only these tests have")]
+    [InlineData("Mosaik:Key", "Collections:data-protection:Stored=false")]
+    public async Task Keys_are_not_left_where_they_get_lost_or_anybody_reads_them(string missing, string setting)
+    {
+        using var host = Hosts.Build(static s => s.AddMosaik("shop", Hosts.Curt).Services.AddDataProtection().PersistKeysToMosaik(), setting);
+        Assert.Equal(missing, (await Assert.ThrowsAsync<MosaikConfigurationException>(() => host.StartAsync())).Property);
+    }
+
+    [Fact]
+    public async Task Both_sides_of_a_cut_go_on_and_agree_afterwards()
+    {
+        await using var farm = await new Farm(static b => b.Services.AddMosaikCache()).StartAsync();
+        var caches = farm.All<IDistributedCache>();
+        await caches[0].SetStringAsync("kept", "1");
+        await caches[0].SetStringAsync("removed", "1");
+        await Farm.UntilAsync(async () => await caches[2].GetStringAsync("removed") == "1");
+
+        farm.Cut(2, true);
+        await caches[0].RemoveAsync("removed");
+        await caches[2].SetStringAsync("alone", "1");
+        Assert.Equal("1", await caches[2].GetStringAsync("removed"));
+        farm.Cut(2, false);
+
+        foreach (var cache in caches)
+        {
+            await Farm.UntilAsync(async () =>
+                (await cache.GetStringAsync("kept"), await cache.GetStringAsync("removed"), await cache.GetStringAsync("alone")) == ("1", null, "1"));
+        }
+    }
+
+    [Fact]
+    public async Task A_cache_of_the_program_is_injected_and_copied_by_a_new_server()
+    {
+        using var first = Hosts.Build(static s => s.AddMosaik("shop", Hosts.Curt).AddCache<int, string>("names"));
+        await first.StartAsync();
+        first.Services.GetRequiredService<Cache<int, string>>().Set(1, "ann");
+        using var second = Hosts.Build(static s => s.AddMosaik("shop", Hosts.Curt).AddCache<int, string>("names"), $"Peers={Hosts.AddressOf(first)}");
+        await second.StartAsync();
+        await Farm.UntilAsync(async () => (await Hosts.CheckAsync(second, "ready")).Status == HealthStatus.Healthy);
+        await Farm.UntilAsync(() => second.Services.GetRequiredService<Cache<int, string>>().TryGet(1, out _));
+    }
+
+    [Fact]
+    public void Without_a_node_the_error_says_what_to_call()
+    {
+        using var host = Hosts.Build(static s => s.AddMosaikCache());
+        var error = Assert.Throws<InvalidOperationException>(host.Services.GetRequiredService<IDistributedCache>);
+        Assert.Contains("AddMosaik(", error.Message, StringComparison.Ordinal);
+    }
+
+    /// <summary>On a busy machine a server may be ready before it has met the others.</summary>
+    internal static async Task MeetAsync(Farm farm)
+    {
+        foreach (var node in farm.All<Network>())
+        {
+            await using var cache = node.Collections.Cache<string, byte[]>("distributed");
+            await Farm.UntilAsync(() => cache.Members.Count == 2);
+        }
+    }
+
+    private static Farm Shop() => new(
+        static builder =>
+        {
+            builder.Services.AddSession().AddMosaikCache(static o => o with { AnswerTimeout = TimeSpan.FromSeconds(30) });
+            builder.Services.AddDataProtection().SetApplicationName("shop").PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Patience });
+            builder.Services.AddAuthentication().AddCookie();
+        },
+        static app =>
+        {
+            app.UseAuthentication().UseSession();
+            app.MapGet("/login/{name}", static (string name, HttpContext context) =>
+                context.SignInAsync(new ClaimsPrincipal(new ClaimsIdentity([new Claim(ClaimTypes.Name, name)], "test"))));
+            app.MapGet("/visit", static async (HttpContext context) =>
+            {
+                var visits = (context.Session.GetInt32("visits") ?? 0) + 1;
+                context.Session.SetInt32("visits", visits);
+                await context.Session.CommitAsync();
+                return $"{context.User.Identity?.Name} {visits}";
+            });
+        })
+    { Settings = Durable };
+}
