@@ -70,6 +70,8 @@ internal static class Rooms
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Diagnostics", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik",
         ],
+        ["Mosaik.ServiceDiscovery"] = ["Mosaik.Waiting", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Protocols", "Mosaik"],
+        ["Mosaik.Aspire"] = ["Mosaik.Primitives", "Mosaik.Networking", "Mosaik"],
         ["Mosaik.Testing"] =
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Networking",
@@ -104,7 +106,7 @@ internal static class Rooms
 
     /// <summary>Whether a file is in the namespace where .NET programs find all extensions of their services or applications.</summary>
     public static bool IsExtensionOfHosts(string declaration) =>
-        declaration is "namespace Microsoft.Extensions.DependencyInjection;" or "namespace Microsoft.AspNetCore.Builder;";
+        declaration is "namespace Aspire.Hosting;" or "namespace Microsoft.Extensions.DependencyInjection;" or "namespace Microsoft.AspNetCore.Builder;";
 
     /// <summary>
     /// Whether a namespace holds protocol logic only: no task, thread, lock, socket, clock or logger. In the runtime these are
@@ -130,6 +132,8 @@ internal static class Rooms
             System.Reflection.Assembly.Load("Mosaik"),
             System.Reflection.Assembly.Load("Mosaik.Hosting"),
             System.Reflection.Assembly.Load("Mosaik.AspNetCore"),
+            System.Reflection.Assembly.Load("Mosaik.ServiceDiscovery"),
+            System.Reflection.Assembly.Load("Mosaik.Aspire"),
             System.Reflection.Assembly.Load("Mosaik.Ui"),
             System.Reflection.Assembly.Load("Mosaik.Tickets"),
             System.Reflection.Assembly.Load("Mosaik.Testing"))

@@ -1,0 +1,41 @@
+using Aspire.Hosting.ApplicationModel;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Mosaik.Primitives;
+
+namespace Mosaik.Aspire.Driver;
+
+/// <summary>Keeps the first contact of a network for as long as the AppHost runs, and shows it in the dashboard.</summary>
+internal sealed partial class ContactService(MosaikResource resource, ResourceNotificationService notifications, ResourceLoggerService loggers)
+    : BackgroundService
+{
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await base.StopAsync(cancellationToken).ConfigureAwait(false);
+        await resource.Contact.DisposeAsync().ConfigureAwait(false);
+    }
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        try
+        {
+            var address = await resource.Contact.AddressAsync(stoppingToken).ConfigureAwait(false);
+            LogStarted(loggers.GetLogger(resource), resource.Key.Name, resource.Name, address);
+            await notifications.PublishUpdateAsync(
+                resource,
+                state => state with { State = KnownResourceStates.Running, Properties = [new(CustomResourceKnownProperties.Source, address)] })
+                .ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is MosaikException or global::Aspire.Hosting.DistributedApplicationException)
+        {
+            LogFailed(loggers.GetLogger(resource), error.Message);
+            await notifications.PublishUpdateAsync(resource, static state => state with { State = KnownResourceStates.FailedToStart }).ConfigureAwait(false);
+        }
+    }
+
+    [LoggerMessage(7701, LogLevel.Information, "To look into the network, with the parameter {Key} in MOSAIK_KEY: mosaik ui -n {Network} -p {Address}")]
+    private static partial void LogStarted(ILogger logger, string key, string network, string address);
+
+    [LoggerMessage(7702, LogLevel.Error, "The first contact cannot start: {Problem}")]
+    private static partial void LogFailed(ILogger logger, string problem);
+}

@@ -1,0 +1,60 @@
+using Microsoft.AspNetCore.Hosting.Server;
+using Microsoft.AspNetCore.Hosting.Server.Features;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Mosaik.Networking;
+using Mosaik.Protocols;
+using Mosaik.ServiceDiscovery.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.ServiceDiscovery.Driver;
+
+/// <summary>Describes the services of this server while it takes requests, and answers clients that ask whether it is alive.</summary>
+internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<ServiceOffer> offers) : IHostedLifecycleService
+{
+    /// <summary>How long the web server goes on after clients were told: they have requests on their way.</summary>
+    private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(500);
+
+    private ProtocolListener? _listener;
+
+    private Network Network => provider.GetService<Network>() ?? throw ServiceDirectory.NoNode();
+
+    /// <summary>Only now does the web server know its ports.</summary>
+    public Task StartedAsync(CancellationToken cancellationToken)
+    {
+        var text = ServiceOffer.Write(offers.Select(offer => offer.Urls.Count > 0 ? offer : offer with { Urls = ListeningFor(offer) }));
+        _listener = Network.Protocols.Listen(ServerWatch.Pulse, static async (link, stop) =>
+        {
+            await foreach (var question in link.ReadAllAsync(stop).ConfigureAwait(false))
+                await link.SendAsync(question, stop).ConfigureAwait(false);
+        });
+        Network.Discovery.Describe(ServiceOffer.Description, text);
+        return Task.CompletedTask;
+    }
+
+    public async Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        if (Interlocked.Exchange(ref _listener, null) is not { } listener)
+            return;
+        var hasClients = listener.LinkCount > 0;
+        Network.Discovery.Describe(ServiceOffer.Description, null);
+        await listener.DisposeAsync().ConfigureAwait(false);
+        if (hasClients)
+            await new Signal().WaitAsync(Grace, CancellationToken.None).ConfigureAwait(false);
+    }
+
+    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    private Uri[] ListeningFor(ServiceOffer offer)
+    {
+        var addresses = provider.GetService<IServer>()?.Features.Get<IServerAddressesFeature>()?.Addresses ?? [];
+        return addresses.Select(ServiceOffer.ReadUrl).OfType<Uri>().ToArray() is { Length: > 0 } urls ? urls : throw new MosaikConfigurationException(
+            $"The service \"{offer.Name}\"", "has no address: no web server of this host listens on a port. Give its URL to AddMosaikServiceAnnouncement");
+    }
+}

@@ -1,0 +1,185 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Net;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Primitives;
+using Microsoft.Extensions.ServiceDiscovery;
+using Mosaik.Discovery;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+using Mosaik.ServiceDiscovery.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.ServiceDiscovery.Driver;
+
+/// <summary>
+/// The servers that the catalog describes. Each is watched from the first question for one of its services until it is described no more,
+/// whether a provider is left or not: YARP keeps nothing but the token of changes. Thread-safe.
+/// </summary>
+internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsyncDisposable, IDisposable
+{
+    /// <summary>How long the first questions wait for a node that knows nobody yet.</summary>
+    private static readonly TimeSpan FirstContact = TimeSpan.FromSeconds(3);
+
+    private readonly Lock _lock = new();
+    private readonly SortedDictionary<PeerId, Server> _servers = [];
+    private readonly List<Task> _tasks = [];
+    private readonly CancellationTokenSource _end = new();
+    private readonly Network _network;
+    private readonly ILogger _logger;
+    private readonly long _startedAt = TimeProvider.System.GetTimestamp();
+    private CancellationTokenSource _change = new();
+    private bool _isStarting = true;
+
+    public ServiceDirectory(IServiceProvider provider, ILoggerFactory loggers)
+    {
+        _network = provider.GetService<Network>() ?? throw NoNode();
+        _logger = loggers.CreateLogger("Mosaik.ServiceDiscovery");
+        var following = FollowAsync();
+        lock (_lock)
+            _tasks.Add(following);
+    }
+
+    public static InvalidOperationException NoNode() => new("Service discovery over Mosaik needs a node: call AddMosaik(\"name\"), before or after.");
+
+    public bool TryCreateProvider(ServiceEndpointQuery query, [NotNullWhen(true)] out IServiceEndpointProvider? provider)
+    {
+        provider = new Provider(this, query); // for every name: its first server may come later
+        return true;
+    }
+
+    public void Dispose() => _end.Cancel();
+
+    public async ValueTask DisposeAsync()
+    {
+        Dispose();
+        Task[] tasks;
+        lock (_lock)
+            tasks = [.. _tasks];
+        await Task.WhenAll(tasks).ConfigureAwait(false);
+    }
+
+    private async Task FollowAsync()
+    {
+        try
+        {
+            await foreach (var update in _network.Discovery.WatchCatalogAsync(_end.Token).ConfigureAwait(false))
+                Apply(update);
+        }
+        catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)
+        {
+            // The host stops, as it does when its node fails.
+        }
+    }
+
+    private void Apply(CatalogUpdate update)
+    {
+        var ended = new List<Server>();
+        bool hasChanged;
+        lock (_lock)
+        {
+            hasChanged = _isStarting && update.Catalog.PeersCount > 0;
+            _isStarting &= !hasChanged;
+            foreach (var id in update.Added.Concat(update.Updated).Concat(update.Removed).Append(update.Catalog.LocalId))
+            {
+                var peer = update.Catalog.Get(id);
+                var text = peer?.Description(ServiceOffer.Description);
+                if (_servers.TryGetValue(id, out var known) ? known.Is(peer, text) : text is null)
+                    continue;
+                hasChanged = true;
+                if (_servers.Remove(id, out var before))
+                    ended.Add(before);
+                if (peer is not null && text is not null)
+                    _servers[id] = new Server(peer, text, id == _network.Local.Id);
+            }
+        }
+
+        foreach (var server in ended)
+            server.Dispose();
+        if (hasChanged)
+            OnChanged();
+    }
+
+    private void OnChanged()
+    {
+        CancellationTokenSource change;
+        lock (_lock)
+            (change, _change) = (_change, new CancellationTokenSource());
+        change.Cancel();
+    }
+
+    private async ValueTask PopulateAsync(ServiceEndpointQuery query, IServiceEndpointBuilder builder, CancellationToken cancellationToken)
+    {
+        var name = query.EndpointName is { } endpoint ? $"_{endpoint}.{query.ServiceName}" : query.ServiceName;
+        while (true)
+        {
+            var (servers, isStarting, change) = Find(name);
+            var alive = Array.FindAll(servers, static s => s.IsAlive == true);
+            var patience = isStarting && servers.Length == 0 ? FirstContact - TimeProvider.System.GetElapsedTime(_startedAt)
+                : alive.Length == 0 && servers.Any(static s => s.IsAlive is null) ? ServerWatch.Patience
+                : TimeSpan.Zero;
+            if (patience <= TimeSpan.Zero)
+            {
+                // Where none answers, it may be this process that stalls: a server that is perhaps dead is better than none.
+                foreach (var url in UrlsOf(alive.Length > 0 ? alive : servers, name, query.IncludedSchemes))
+                    builder.Endpoints.Add(ServiceEndpoint.Create(new UriEndPoint(url)));
+                builder.AddChangeToken(new CancellationChangeToken(change));
+                return;
+            }
+
+            var wake = new Signal();
+            await using (change.Register(wake.Set).ConfigureAwait(false))
+                await wake.WaitAsync(patience, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>The servers of a service, which are watched from now on.</summary>
+    private (Server[] Servers, bool IsStarting, CancellationToken Change) Find(string name)
+    {
+        lock (_lock)
+        {
+            _end.Token.ThrowIfCancellationRequested();
+            Server[] servers = [.. _servers.Values.Where(server => server.UrlsOf(name).Any())];
+            foreach (var server in servers.Where(static server => server.IsAlive is null && !server.IsWatched))
+            {
+                _tasks.RemoveAll(static task => task.IsCompletedSuccessfully);
+                _tasks.Add(server.WatchAsync(new ServerWatch(_network, server.Peer.Id, OnChanged, _logger), _end.Token));
+            }
+
+            return (servers, _isStarting, _change.Token);
+        }
+    }
+
+    /// <summary>One for each server, so that all get the same share; of the first scheme that any has.</summary>
+    private Uri[] UrlsOf(Server[] servers, string name, IReadOnlyList<string> schemes)
+    {
+        var offered = servers.Select(server => server.UrlsOf(name).Select(PlaceOf(server.Peer).Locate).OfType<Uri>().ToArray()).ToArray();
+        return (schemes.Count > 0 ? schemes : ["https", "http"])
+            .Select(scheme => offered.Select(urls => Array.Find(urls, url => url.Scheme == scheme)).OfType<Uri>().ToArray())
+            .FirstOrDefault(static urls => urls.Length > 0) ?? [];
+    }
+
+    private ServerPlace PlaceOf(PeerInfo peer)
+    {
+        var addresses = peer.Address.EndPoints.Select(static at => at.Address).ToList();
+        var reached = (_network.Local.PathTo(peer.Id) as TransportAddress.Ip)?.Address;
+
+        // Bridges of containers have the same address on many machines, so only the address that works, or all of them, say that it is this one.
+        var own = _network.Local.Address.EndPoints.Select(static at => at.Address).ToHashSet();
+        var isHere = reached is null ? addresses.Count > 0 && addresses.TrueForAll(IsOwn) : IsOwn(reached);
+        return new ServerPlace(reached is null ? addresses : [reached, .. addresses], isHere || peer.Id == _network.Local.Id);
+
+        bool IsOwn(IPAddress address) => IPAddress.IsLoopback(address) || own.Contains(address);
+    }
+
+    private sealed class Provider(ServiceDirectory directory, ServiceEndpointQuery query) : IServiceEndpointProvider
+    {
+        // As all providers, it leaves a name to an earlier one that knows it: the configuration has the last word.
+        public ValueTask PopulateAsync(IServiceEndpointBuilder endpoints, CancellationToken cancellationToken) =>
+            endpoints.Endpoints.Count > 0 ? default : directory.PopulateAsync(query, endpoints, cancellationToken);
+
+        public ValueTask DisposeAsync() => default;
+
+        public override string ToString() => "Mosaik";
+    }
+}
