@@ -92,7 +92,8 @@ internal sealed class Comparison(CollectionCore rules, Replay replay, MergeScope
         if (StoredItem.AreSame(now, own) || !rules.CanReplace(now))
             return false;
         _decided.Add(KeyVersions.NameOf(rules, key));
-        Writes.Add(new TreeChange<StoredItem>(now, own));
+        if (!replay.Earlier.Have(now, own))
+            Writes.Add(new TreeChange<StoredItem>(now, own));
         report.Merged++;
         return true;
     }

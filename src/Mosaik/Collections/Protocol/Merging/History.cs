@@ -176,6 +176,7 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
         var steps = replay.Run(Checkpoints.From(parting.Value, host.Log, _state), founding)
             .Concat(unfinished?.HandOver(replay) ?? [])
             .Concat(hasMerges && past is not null && scope.HasNames ? replay.Follow(past, lineage, known) : [])
+            .Concat(core is not VecCore && !scope.HasNames && offer.Past is { } entries ? replay.Earlier.Read(entries) : [])
             .Concat(core is VecCore && told?.LastMarker > parting.Value && past is not null ? merge.FindWriter(past, rules()) : [])
             .Concat(Compare(merge, replay, items, unfinished));
         return new Installation(items, steps) { Ancestry = theirs, Shared = shared, Certain = certain, Past = past, Merge = merge };

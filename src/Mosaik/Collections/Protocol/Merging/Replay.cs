@@ -42,6 +42,9 @@ internal sealed class Replay(CollectionCore rules, ulong shared, ulong merged, T
     /// <summary>Keys that may have been changed back here, and for which the other history may have an earlier value.</summary>
     public Dictionary<ulong, StoredItem> Outdated { get; } = [];
 
+    /// <summary>What others have merged already; empty where versions tell that.</summary>
+    public EarlierMerges Earlier { get; } = new(rules);
+
     /// <summary>Names what a key has: an item, or nothing.</summary>
     public static UInt128 HashOf(CollectionCore rules, StoredItem key, StoredItem? item) =>
         item is null ? XxHash128.HashToUInt128(rules.IsKeyed ? key.KeyBytes : default, seed: 1) : XxHash128.HashToUInt128(item.Bytes);
