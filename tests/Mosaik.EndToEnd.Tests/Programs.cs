@@ -9,12 +9,16 @@ internal static class Programs
 
     public static readonly string Tool = PathOf("Mosaik.Cli");
 
-    /// <summary>In that folder, or in the one of its own project next to it.</summary>
-    public static string PathOf(string assembly)
+    /// <summary>In that folder, or in the one of its own project next to it; where it was not precompiled, as it was built.</summary>
+    public static string PathOf(string assembly) => Find(Folder, assembly) is var path && File.Exists(path)
+        ? path
+        : Find(Path.TrimEndingDirectorySeparator(AppContext.BaseDirectory), assembly);
+
+    private static string Find(string folder, string assembly)
     {
-        var beside = Path.Combine(Folder, assembly + ".dll");
+        var beside = Path.Combine(folder, assembly + ".dll");
         return File.Exists(beside)
             ? beside
-            : Path.GetFullPath(Path.Combine(Folder, "..", "..", assembly, Path.GetFileName(Folder), assembly + ".dll"));
+            : Path.GetFullPath(Path.Combine(folder, "..", "..", assembly, Path.GetFileName(folder), assembly + ".dll"));
     }
 }

@@ -1,0 +1,120 @@
+using System.Net;
+using System.Net.WebSockets;
+using System.Text;
+
+namespace Mosaik.EndToEnd.Tests;
+
+/// <summary>The sample Shop: three processes with the same key, peers and count.</summary>
+public sealed class ShopSampleTests : IAsyncDisposable
+{
+    private const string Job = "takes the nightly delivery";
+
+    private readonly HttpClient _client = new() { Timeout = BusyMachine.Patience };
+    private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory();
+    private readonly Dictionary<int, ToolProcess> _replicas = [];
+    private readonly int _http = FreePorts.Tcp(3), _udp = FreePorts.Udp(3);
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var replica in _replicas.Values)
+            await replica.DisposeAsync();
+        _client.Dispose();
+        _data.Delete(recursive: true);
+    }
+
+    [Fact]
+    public async Task Page_cache_limit_and_job_are_one_while_a_replica_is_killed_and_all_are_restarted()
+    {
+        await Task.WhenAll(StartAsync(1), StartAsync(2), StartAsync(3));
+        await NewsPassAsync(from: 1, to: 2, apples: 10);
+
+        var price = await AskAsync(HttpMethod.Get, 1, "prices/apple");
+        Assert.Equal(price, await AskAsync(HttpMethod.Get, 1, "prices/apple"));
+        await AskAsync(HttpMethod.Delete, 3, "prices/apple");
+        await UntilAsync(async () => await AskAsync(HttpMethod.Get, 1, "prices/apple") != price);
+
+        // Three limiters of their own would let all 15 pass.
+        await UntilAsync(async () => (await AskAsync(HttpMethod.Get, 3, "stock/apple")).Text == "10");
+        var orders = await Task.WhenAll(Enumerable.Range(0, 15).Select(i => AskAsync(HttpMethod.Post, (i % 3) + 1, "orders/apple")));
+        Assert.Contains(orders, static order => order.Status == HttpStatusCode.TooManyRequests);
+        Assert.Contains(orders, static order => order.Status == HttpStatusCode.OK);
+        await UntilAsync(async () => (await AskAsync(HttpMethod.Put, 2, "stock/pear?count=7")).Status == HttpStatusCode.NoContent);
+
+        await UntilAsync(() => Task.FromResult(_replicas.Values.Any(HasJob)));
+        var killed = _replicas.First(static replica => HasJob(replica.Value)).Key;
+        _replicas[killed].Kill();
+        await _replicas[killed].DisposeAsync();
+        _replicas.Remove(killed);
+        await UntilAsync(() => Task.FromResult(_replicas.Values.Any(HasJob)));
+        await StartAsync(killed);
+
+        foreach (var replica in Enumerable.Range(1, 3).Where(replica => replica != killed))
+        {
+            _replicas[replica].Interrupt();
+            Assert.Equal(0, await _replicas[replica].ExitAsync());
+            await _replicas[replica].DisposeAsync();
+            await StartAsync(replica);
+            Assert.Equal("7", (await AskAsync(HttpMethod.Get, replica, "stock/pear")).Text);
+        }
+
+        await NewsPassAsync(from: 3, to: 1, apples: 20);
+    }
+
+    private static bool HasJob(ToolProcess replica) => replica.Output.Contains(Job, StringComparison.Ordinal);
+
+    private async Task UntilAsync(Func<Task<bool>> condition)
+    {
+        for (var end = DateTime.UtcNow + BusyMachine.Patience; !await condition(); await Task.Delay(200))
+            Assert.True(DateTime.UtcNow < end, string.Join('\n', _replicas.Values.Select(static replica => replica.Output + replica.Errors)));
+    }
+
+    /// <summary>Starts a replica, and waits until it is ready.</summary>
+    private Task StartAsync(int replica)
+    {
+        var variables = new Dictionary<string, string>
+        {
+            ["ASPNETCORE_URLS"] = $"http://127.0.0.1:{_http + replica}",
+            ["Logging__LogLevel__Default"] = "Warning",
+            ["Mosaik__Key"] = "a key that only tests have",
+            ["Mosaik__Replicas"] = "3",
+            ["Mosaik__Listen"] = $"127.0.0.1:{_udp + replica}",
+            ["Mosaik__Peers"] = string.Join(',', Enumerable.Range(1, 3).Select(other => $"dns:127.0.0.1:{_udp + other}")),
+        };
+        _replicas[replica] = ToolProcess.Sample(variables, "Shop", "--data", Path.Combine(_data.FullName, $"{replica}"));
+        return UntilAsync(async () => (await AskAsync(HttpMethod.Get, replica, "ready")).Status == HttpStatusCode.OK);
+    }
+
+    /// <summary>Listens as the page does, and stocks apples elsewhere until it is heard.</summary>
+    private async Task NewsPassAsync(int from, int to, int apples)
+    {
+        using var patience = new CancellationTokenSource(BusyMachine.Patience);
+        using var socket = new ClientWebSocket();
+        await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{_http + to}/hub"), patience.Token);
+        await socket.SendAsync("{\"protocol\":\"json\",\"version\":1}\x1e"u8.ToArray(), WebSocketMessageType.Text, endOfMessage: true, patience.Token);
+        var hearing = HearAsync();
+        await UntilAsync(async () => hearing.IsCompleted || (await AskAsync(HttpMethod.Put, from, $"stock/apple?count={apples}")).Status is null);
+        await hearing;
+
+        async Task HearAsync()
+        {
+            var (buffer, heard) = (new byte[4096], "");
+            while (!heard.Contains($"apple: {apples} in stock", StringComparison.Ordinal))
+                heard += Encoding.UTF8.GetString(buffer, 0, (await socket.ReceiveAsync(buffer, patience.Token)).Count);
+        }
+    }
+
+    /// <summary>No status: nobody listens.</summary>
+    private async Task<(HttpStatusCode? Status, string Text)> AskAsync(HttpMethod method, int replica, string path)
+    {
+        try
+        {
+            using var request = new HttpRequestMessage(method, $"http://127.0.0.1:{_http + replica}/{path}");
+            using var response = await _client.SendAsync(request);
+            return (response.StatusCode, await response.Content.ReadAsStringAsync());
+        }
+        catch (HttpRequestException)
+        {
+            return (null, "");
+        }
+    }
+}
