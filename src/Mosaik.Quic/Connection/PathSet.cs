@@ -253,11 +253,11 @@ internal sealed class PathSet(
             packet = Challenge(left, ids.Remote.UsedFor(left.Remote), data);
             return true;
         }
-        // With an id that no other address has seen (§9.5).
+        // With an id that no other address has seen. A server that has moved cannot be asked for one, and may get the one in use (§9.5).
         if (_trial is { } trial && trial.TryTakeChallenge(now, random, out data, out var size) && size >= SmallestUsefulDatagram
-            && ids.Remote.TryUse(trial.Address.Remote, out var unseen))
+            && (ids.Remote.TryUse(trial.Address.Remote, out var unseen) || !trial.IsChosen))
         {
-            packet = Challenge(trial.Address, unseen, data) with { Size = size };
+            packet = Challenge(trial.Address, unseen.IsEmpty ? ids.Remote.Current : unseen, data) with { Size = size };
             return true;
         }
         packet = default;
@@ -281,7 +281,7 @@ internal sealed class PathSet(
             return false;
         var left = Current.Address.Remote;
         // The peer may have taken the id back meanwhile: the next challenge has another one.
-        if (!ids.TryMove(left, trial.Address.Remote))
+        if (!ids.TryMove(left, trial.Address.Remote) && trial.IsChosen)
             return false;
         ids.Remote.LeaveAllBut(left);
         migration.MoveTo(now, trial.Address, roundTrip);

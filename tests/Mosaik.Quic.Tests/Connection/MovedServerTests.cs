@@ -42,6 +42,20 @@ public sealed class MovedServerTests
         Assert.Equal((null, null, 5), (client.CloseInfo, peer.CloseInfo, client.Core.RemoteIds.Count));
     }
 
+    /// <summary>The server replaces ids when it hears that they are retired, which it cannot at its old address.</summary>
+    [Fact]
+    public void A_client_that_has_no_spare_connection_id_follows()
+    {
+        (var world, _, var server, var client, var peer) = Scenarios.Connected();
+        world.RunFor(1);
+        server.Address = There;
+        while (client.Core.RemoteIds.Count > 1)
+            client.Core.OnNetworkChanged(world.Now);
+        world.RunUntil(() => client.Core.Path.Remote.Equals(There), 10, "the move");
+        world.RunFor(40);
+        Assert.Equal((null, null, 5), (client.CloseInfo, peer.CloseInfo, client.Core.RemoteIds.Count));
+    }
+
     [Fact]
     public void An_address_that_does_not_answer_is_sent_at_most_three_times_what_came_from_there()
     {
