@@ -37,36 +37,47 @@ internal abstract partial class TlsHandshakeCore
     }
 
     /// <summary>
-    /// Appends the own Certificate, CertificateVerify and Finished to a flight and to the transcript.
+    /// Appends the own Certificate, CertificateVerify and Finished to a flight and to the transcript: with the raw public key, or with
+    /// X.509 certificates if there is a <paramref name="certified"/> one.
     /// </summary>
-    private protected void WriteAuthentication(TlsWriter writer, bool asServer, ReadOnlySpan<byte> trafficSecret)
+    private protected void WriteAuthentication(TlsWriter writer, bool asServer, ReadOnlySpan<byte> trafficSecret, CertifiedKey? certified = null)
     {
-        Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];
-
         var start = writer.Length;
         var message = writer.BeginMessage(HandshakeType.Certificate);
         writer.Byte(0);
         var list = writer.Begin(3);
-        var entry = writer.Begin(3);
-        RawPublicKey.Write(writer, _settings.Identity.PublicKey.Span);
-        writer.End(entry);
-        writer.UInt16(0);
+        for (var i = 0; i < (certified?.Chain.Count ?? 1); i++)
+        {
+            var entry = writer.Begin(3);
+            if (certified is null)
+                RawPublicKey.Write(writer, _settings.Identity.PublicKey.Span);
+            else
+                writer.Bytes(certified.Chain[i]);
+            writer.End(entry);
+            writer.UInt16(0);
+        }
         writer.End(list);
         writer.End(message);
         Transcript.Append(writer.WrittenFrom(start));
 
         start = writer.Length;
-        Span<byte> input = stackalloc byte[MaxSignatureInputLength];
-        var signed = BuildSignatureInput(asServer, Transcript.Current(hash), input);
+        var signed = ToSign(asServer, stackalloc byte[MaxSignatureInputLength]);
         message = writer.BeginMessage(HandshakeType.CertificateVerify);
-        writer.UInt16(TlsConstants.Ed25519Scheme);
+        writer.UInt16(certified?.Scheme ?? TlsConstants.Ed25519Scheme);
         var signature = writer.Begin(2);
-        _settings.Identity.Sign(signed, writer.Take(Ed25519Strict.SignatureLength));
+        if (certified is null)
+            _settings.Identity.Sign(signed, writer.Take(Ed25519Strict.SignatureLength));
+        else
+            writer.Bytes(certified.Sign(signed));
         writer.End(signature);
         writer.End(message);
         Transcript.Append(writer.WrittenFrom(start));
         WriteFinished(writer, trafficSecret);
     }
+
+    /// <summary>What CertificateVerify signs at this point of the transcript.</summary>
+    private ReadOnlySpan<byte> ToSign(bool byServer, Span<byte> destination) =>
+        destination[..BuildSignatureInput(byServer, Transcript.Current(stackalloc byte[TlsKeySchedule.MaxHashLength]), destination).Length];
 
     /// <summary>Appends Finished to a flight and to the transcript.</summary>
     private protected void WriteFinished(TlsWriter writer, ReadOnlySpan<byte> trafficSecret)
@@ -124,9 +135,7 @@ internal abstract partial class TlsHandshakeCore
             return Fail(TlsAlert.DecodeError, "malformed CertificateVerify");
         if (scheme != TlsConstants.Ed25519Scheme)
             return Fail(TlsAlert.IllegalParameter, "CertificateVerify with another scheme than Ed25519");
-        Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];
-        Span<byte> input = stackalloc byte[MaxSignatureInputLength];
-        var signed = BuildSignatureInput(ofServer, Transcript.Current(hash), input);
+        var signed = ToSign(ofServer, stackalloc byte[MaxSignatureInputLength]);
         if (!Ed25519Strict.Verify(_peerKey, signed, signature))
             return Fail(TlsAlert.DecryptError, "the signature of CertificateVerify is wrong");
         Transcript.Append(message);

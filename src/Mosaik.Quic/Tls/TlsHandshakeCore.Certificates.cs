@@ -1,36 +1,8 @@
 namespace Mosaik.Quic.Tls;
 
-/// <content>Certificate and CertificateVerify of a server with X.509 certificates (RFC 8446 §4.4.2, §4.4.3).</content>
+/// <content>Reads Certificate and CertificateVerify of a server with X.509 certificates (RFC 8446 §4.4.2, §4.4.3).</content>
 internal abstract partial class TlsHandshakeCore
 {
-    /// <summary>Appends both to a flight and to the transcript.</summary>
-    private protected void WriteCertificates(TlsWriter writer, CertifiedKey key)
-    {
-        var start = writer.Length;
-        var message = writer.BeginMessage(HandshakeType.Certificate);
-        writer.Byte(0);
-        var list = writer.Begin(3);
-        foreach (var certificate in key.Chain)
-        {
-            var entry = writer.Begin(3);
-            writer.Bytes(certificate);
-            writer.End(entry);
-            writer.UInt16(0);
-        }
-        writer.End(list);
-        writer.End(message);
-        Transcript.Append(writer.WrittenFrom(start));
-
-        start = writer.Length;
-        var signature = key.Sign(SignedByServer());
-        message = writer.BeginMessage(HandshakeType.CertificateVerify);
-        writer.UInt16(key.Scheme);
-        writer.UInt16((ushort)signature.Length);
-        writer.Bytes(signature);
-        writer.End(message);
-        Transcript.Append(writer.WrittenFrom(start));
-    }
-
     /// <summary>Keeps the certificates of the server; the length of a message bounds their number.</summary>
     private protected bool HandleCertificates(ReadOnlySpan<byte> message)
     {
@@ -61,12 +33,9 @@ internal abstract partial class TlsHandshakeCore
             return Fail(TlsAlert.DecodeError, "malformed CertificateVerify");
         if (!CertifiedKey.Schemes.Contains(scheme))
             return Fail(TlsAlert.IllegalParameter, "CertificateVerify with a scheme that was not offered");
-        if (!CertifiedKey.Verify(PeerCertificates[0], scheme, SignedByServer(), signature))
+        if (!CertifiedKey.Verify(PeerCertificates[0], scheme, ToSign(byServer: true, stackalloc byte[MaxSignatureInputLength]), signature))
             return Fail(TlsAlert.DecryptError, "the signature of CertificateVerify is not that of the certificate");
         Transcript.Append(message);
         return true;
     }
-
-    private byte[] SignedByServer() => BuildSignatureInput(
-        ofServer: true, Transcript.Current(stackalloc byte[TlsKeySchedule.MaxHashLength]), stackalloc byte[MaxSignatureInputLength]).ToArray();
 }

@@ -118,16 +118,9 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
 
         var writer = new TlsWriter(512);
         WriteEncryptedExtensions(writer, alpn);
-        if (_settings.Certificate is { } certified)
-        {
-            WriteCertificates(writer, certified);
-            WriteFinished(writer, schedule.ServerHandshakeTraffic);
-        }
-        else
-        {
+        if (_settings.Certificate is null)
             WriteCertificateRequest(writer);
-            WriteAuthentication(writer, asServer: true, schedule.ServerHandshakeTraffic);
-        }
+        WriteAuthentication(writer, asServer: true, schedule.ServerHandshakeTraffic, _settings.Certificate);
         EnterApplication(schedule);
         SendCrypto(EncryptionLevel.Handshake, writer.Memory);
         // The server may send at once; it reads 1-RTT only when the client is authenticated (RFC 9001 §5.7).
