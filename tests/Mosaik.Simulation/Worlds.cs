@@ -17,11 +17,11 @@ internal static class Worlds
     /// <summary>The worlds, in the order in which they are listed.</summary>
     public static IReadOnlyList<IWorld> All { get; } =
         [new QuicWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
-        new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind()];
+        new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(),
+        new QuicWorldKind(hasRelay: true)];
 
     private static readonly IWorld[] Variants =
     [
-        new QuicWorldKind(hasRelay: true),
         new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true), new CollectionsWorldKind(CollectionsVariant.Founding),
         new CollectionsWorldKind(CollectionsVariant.Plain),
         new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks),

@@ -13,7 +13,9 @@ internal sealed class QuicWorldKind(bool hasRelay = false) : IWorld
 
     public int Plan => 4;
 
-    public string Summary => "QUIC endpoints, 1-6 connections, streams of all kinds";
+    public string Summary => hasRelay ? "QUIC connections that begin at a relay, and routers" : "QUIC endpoints, 1-6 connections, streams of all kinds";
+
+    public int SeedsAmongAll(int seeds) => hasRelay ? (seeds + 4) / 5 : seeds;
 
     public RunResult Run(ulong seed, RunOptions options)
     {
