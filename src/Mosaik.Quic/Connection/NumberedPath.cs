@@ -46,7 +46,10 @@ internal sealed class NumberedPath(
     /// <summary>Whether data can be trusted to it.</summary>
     public bool IsHealthy => IsProved && DoubtedSince is null;
 
-    /// <summary>When it last had a packet of the peer, or was due for a PING.</summary>
+    /// <summary>When it last had a packet of the peer.</summary>
+    public TimeSpan HeardAt { get; set; }
+
+    /// <summary>The same, or when it was last due for a PING.</summary>
     public TimeSpan QuietSince { get; set; }
 
     /// <summary>Whether it has been quiet for so long that the peer is to be made to answer on it.</summary>

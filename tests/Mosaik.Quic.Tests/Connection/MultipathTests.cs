@@ -131,6 +131,21 @@ public sealed class MultipathTests
     }
 
     [Fact]
+    public void A_server_gives_up_a_direct_path_that_works_only_towards_a_client_which_sticks_to_it()
+    {
+        var pair = new RelayedPair().Direct();
+        var routers = pair.World.Filter!;   // the pair has set it
+        pair.World.Filter = datagram => !datagram.To.Equals(pair.ServerNode.Address) && routers(datagram);
+        for (var second = 0; second < PathManager.LongestSilence.TotalSeconds + 2; second++)
+        {
+            pair.World.RunFor(1);
+            pair.Client.Core.PathOf(1)?.OnAcknowledged(ulong.MaxValue, pair.Client.Core.OneRttKeys);  // as iroh, it never doubts for long
+        }
+        Assert.Equal([0u], RelayedPair.OpenPaths(pair.Client));
+        pair.Transfer(pair.Client, 10_000);
+    }
+
+    [Fact]
     public void A_relay_that_fails_is_given_up_and_the_direct_path_goes_on()
     {
         var pair = new RelayedPair().Direct();

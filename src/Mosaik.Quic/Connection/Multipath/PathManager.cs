@@ -15,8 +15,9 @@ namespace Mosaik.Quic.Connection.Multipath;
 /// PATH_STATUS what it knows itself, never what it was told, so that the two cannot chase each other.
 /// </para>
 /// <para>
-/// Only a client opens paths, to addresses that have answered a probe, and only a client gives one up of its own accord: two ends
-/// that both did could each give up the one that the other has kept. It keeps one direct path, and the relayed one in reserve.
+/// Only a client opens paths, to addresses that have answered a probe, and it chooses which to keep: two ends that both did could each
+/// give up the one that the other has kept. It keeps one direct path, and the relayed one in reserve. A server gives up only a direct
+/// path that has long been silent: iroh stays on one as long as anything arrives there, though nothing of its own gets through.
 /// </para>
 /// <para>Frames and timers only take notes. <see cref="Settle"/> draws the conclusions, before anything is sent.</para>
 /// </remarks>
@@ -35,6 +36,9 @@ internal sealed class PathManager(
 
     /// <summary>A path that has been doubted for so long is given up, if another one works.</summary>
     public static readonly TimeSpan LongestDoubt = TimeSpan.FromSeconds(15);
+
+    /// <summary>A server gives up a direct path that it doubts, and on which nothing has come for so long.</summary>
+    public static readonly TimeSpan LongestSilence = TimeSpan.FromSeconds(10);
 
     private PathAddress? _answered;     // where a path is to be opened
 
@@ -81,7 +85,7 @@ internal sealed class PathManager(
     /// <summary>An authentic packet has come on a path.</summary>
     public void OnPacket(TimeSpan now, NumberedPath path)
     {
-        path.QuietSince = now;
+        path.QuietSince = path.HeardAt = now;
         if (!path.IsProved && table.Find(path.Id) is { IsUnused: true } slot)
             Open(slot, path);
     }
@@ -261,6 +265,16 @@ internal sealed class PathManager(
             OnProved(slot, path);
         else if (isClient && (path.IsProved ? now - path.DoubtedSince >= LongestDoubt && HasHealthy() : address.ValidationFailed && HasOther(slot)))
             slot.Abandon(PathSlot.Unstable);
+        else if (!isClient && path is { IsProved: true, IsHealthy: false } && now - path.HeardAt >= LongestSilence && !IsRelayed(path) && HasOther(slot))
+            AbandonSilent(now, slot);
+    }
+
+    /// <summary>The others may be doubted as well, for their acknowledgements went that way: PATH_ABANDON must not wait for their timers.</summary>
+    private void AbandonSilent(TimeSpan now, PathSlot silent)
+    {
+        silent.Abandon(PathSlot.Unstable);
+        foreach (var slot in table.Slots)
+            slot.Path?.Loss.ProbeNow(now);
     }
 
     private void OnProved(PathSlot slot, NumberedPath path)
