@@ -72,6 +72,8 @@ internal sealed class Node
                 Relay = settings.Relay,
                 RelayToken = settings.RelayToken,
                 RelayOnly = settings.RelayOnly,
+                PortMapping = settings.PortMapping,
+                PortGuessing = settings.PortGuessing,
                 AllowKeyLogFromEnvironment = true,
                 LoggerFactory = logging,
             };

@@ -53,6 +53,12 @@ internal sealed record NodeSettings
     /// <summary>Whether everything goes through them.</summary>
     public bool RelayOnly { get; init; }
 
+    /// <summary>Whether its router is asked to forward a port.</summary>
+    public bool PortMapping { get; init; } = true;
+
+    /// <summary>Whether it guesses ports with its peers.</summary>
+    public bool PortGuessing { get; init; } = true;
+
     /// <summary>How it finds its peers otherwise.</summary>
     public DiscoveryOptions Discovery { get; init; } = new();
 
@@ -88,6 +94,8 @@ internal sealed record NodeSettings
         Relay = RelayMode.FromSetting(parsed.GetValue(NodeOptions.Relays) ?? []),
         RelayToken = NodeOptions.RelayTokenOf(parsed),
         RelayOnly = parsed.GetValue(NodeOptions.RelayOnly),
+        PortMapping = !parsed.GetValue(NodeOptions.NoPortMapping),
+        PortGuessing = !parsed.GetValue(NodeOptions.NoPortGuessing),
         LogLevel = parsed.GetValue(NodeOptions.Verbose) ? LogLevel.Debug : LogLevel.Warning,
     };
 

@@ -156,6 +156,15 @@ public sealed class QuicEndpoint : IAsyncDisposable
     }
 
     /// <summary>
+    /// All datagrams for one remote address leave from another port from now on, until nothing has come there for a while: a router lets
+    /// that address in at this port alone.
+    /// </summary>
+    internal void OpenSideSocket(IPEndPoint local, IPEndPoint remote) => _driver.OpenSideSocket(local, remote);
+
+    /// <summary>All leave from the endpoint's own again.</summary>
+    internal void CloseSideSockets() => _driver.CloseSideSockets();
+
+    /// <summary>
     /// Ends everything at once: connections are forgotten without a word to their peers, pending operations fail. For
     /// crash simulations and emergencies; <see cref="DisposeAsync"/> is the polite way.
     /// </summary>

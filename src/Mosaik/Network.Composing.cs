@@ -47,6 +47,8 @@ public sealed partial class Network
             Relay = options.Relay,
             RelayToken = options.RelayToken,
             RelayOnly = options.RelayOnly,
+            PortMapping = options.PortMapping,
+            PortGuessing = options.PortGuessing,
             RelayNetwork = options.RelayNetwork,
             AllowKeyLogFromEnvironment = options.AllowKeyLogFromEnvironment,
             BusyPolling = options.BusyPolling,

@@ -232,8 +232,6 @@ public sealed partial class Network : IAsyncDisposable
                 Local.WaitForRelay();
             Local.Router.Register(WireProtocol.Address, new AddressTeller());
             Local.Router.Start();
-            if (hasRelays && !_options.RelayOnly)
-                Local.FindOutsideAddress();
             Local.OnInstalled();
             await WaitUntilOnlineAsync(start.Token).ConfigureAwait(false);
         }

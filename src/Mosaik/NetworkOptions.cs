@@ -66,6 +66,18 @@ public sealed record NetworkOptions
     /// </summary>
     public bool RelayOnly { get; init; }
 
+    /// <summary>
+    /// Whether the node asks its router to forward a port to it, by PCP, NAT-PMP or UPnP. Only a node with <see cref="Relay"/> does, and only
+    /// once others have seen it at an address that is not its own. The port is given back at the end.
+    /// </summary>
+    public bool PortMapping { get; init; } = true;
+
+    /// <summary>
+    /// Whether the node and a relayed peer guess a port, if the router of one gives each destination another one. That takes up to 2,048
+    /// small datagrams to the peer's router, which a firewall may report as a scan.
+    /// </summary>
+    public bool PortGuessing { get; init; } = true;
+
     /// <summary>Addresses to bind, each of them; empty = all interfaces and a port chosen by the system.</summary>
     public IReadOnlyList<IPEndPoint> BindAddresses { get; init; } = [];
 

@@ -37,10 +37,13 @@ internal sealed class RelayedPeer(PeerOptions options)
             transport.SetAcceptedAlpn(options.Alpn);
             while (transport.HomeRelay is null)
                 await Task.Delay(Tick, deadline.Token);
-            transport.SetOutsideAddresses(await transport.AskRelaysAsync(deadline.Token));
             JsonLine.Event("listening").With("address", transport.LocalEndPoints[0].ToString()).Print();
             if (options.IsServer)
-                return await EchoAsync(await transport.AcceptAsync(deadline.Token), deadline.Token);
+            {
+                var accepted = await transport.AcceptAsync(deadline.Token);
+                _ = transport.AcceptAsync(deadline.Token).AsTask();     // who accepts takes part in the guessing of ports
+                return await EchoAsync(accepted, deadline.Token);
+            }
             var connection = await transport.ConnectAsync(PeerId.FromRaw(options.Peer), [TransportAddress.Parse(relay)], options.Alpn[0], deadline.Token);
             return await ExchangeAsync(connection, deadline.Token);
         }

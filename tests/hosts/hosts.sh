@@ -100,6 +100,25 @@ table ip filter {
 END
 }
 
+# maps_ports NAME PROGRAM: the router of this host runs miniupnpd.
+maps_ports() {
+    on "r$1" nft -f - <<END || return
+table inet upnp {
+    chain miniupnpd {}
+    chain prerouting_miniupnpd {}
+    chain postrouting_miniupnpd {}
+    chain in {
+        type nat hook prerouting priority dstnat - 1
+        jump prerouting_miniupnpd
+    }
+}
+END
+    printf '%s\n' ext_ifname=eth0 listening_ip=inside enable_natpmp=yes enable_upnp=yes secure_mode=yes upnp_table_name=upnp upnp_nat_table_name=upnp \
+        uuid=00000000-0000-4000-8000-000000000001 'allow 1024-65535 192.168.1.0/24 1024-65535' >"$dir/miniupnpd.conf"
+    start "r$1" "$2" -d -f "$dir/miniupnpd.conf" -P "$dir/miniupnpd.pid" >"$dir/router.log" 2>&1
+    until_ grep -q 'Listening for NAT-PMP' "$dir/router.log"
+}
+
 # relay ADDRESS [OPTION...]: starts a relay on the host "relay", which has the address.
 relay() {
     url=http://$1:3340/

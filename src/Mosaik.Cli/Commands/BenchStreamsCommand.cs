@@ -44,7 +44,7 @@ internal static class BenchStreamsCommand
             "streams", "Measures a stream from this process to another one, which it starts unless --peer names one.")
         {
             Size, Rate, Duration, Receive, Network, NodeOptions.Peers, NodeOptions.Listen, NodeOptions.Json,
-            NodeOptions.Relays, NodeOptions.RelayOnly,
+            NodeOptions.Relays, NodeOptions.RelayOnly, NodeOptions.NoPortMapping, NodeOptions.NoPortGuessing,
         };
         NodeOptions.RelayToken.AddTo(command);
         command.Validators.Add(static result =>
@@ -70,6 +70,8 @@ internal static class BenchStreamsCommand
         Relay = RelayMode.FromSetting(parsed.GetValue(NodeOptions.Relays) ?? []),
         RelayToken = NodeOptions.RelayTokenOf(parsed),
         RelayOnly = parsed.GetValue(NodeOptions.RelayOnly),
+        PortMapping = !parsed.GetValue(NodeOptions.NoPortMapping),
+        PortGuessing = !parsed.GetValue(NodeOptions.NoPortGuessing),
         ShowsAddress = showsAddress,
         Goal = "the run was over",
     };

@@ -81,6 +81,8 @@ internal static class BootstrapCommand
         Relay = parsed.GetValue(NoRelay) ? RelayMode.Disabled : RelayMode.FromSetting(parsed.GetValue(NodeOptions.Relays) ?? []),
         RelayToken = NodeOptions.RelayTokenOf(parsed),
         RelayOnly = parsed.GetValue(NodeOptions.RelayOnly) && !parsed.GetValue(NoRelay),
+        PortMapping = !parsed.GetValue(NodeOptions.NoPortMapping),
+        PortGuessing = !parsed.GetValue(NodeOptions.NoPortGuessing),
         Discovery = NodeSettings.DiscoveryOf(parsed) with
         {
             Tags = [.. (parsed.GetValue(Tags) ?? []).Select(Tag.From)],

@@ -113,6 +113,16 @@ internal static class NodeOptions
         Description = "Everything goes through relays: peers get no address of this node, and it uses none of theirs.",
     };
 
+    public static readonly Option<bool> NoPortMapping = new("--no-port-mapping")
+    {
+        Description = "With --relay: a router in front of this node is not asked to forward a port (PCP, NAT-PMP, UPnP).",
+    };
+
+    public static readonly Option<bool> NoPortGuessing = new("--no-port-guessing")
+    {
+        Description = "With --relay: no ports are guessed where a router gives each destination another one.",
+    };
+
     public static readonly Option<bool> Json = new("--json")
     {
         Description = "Writes results as one JSON object per line.",
@@ -170,6 +180,8 @@ internal static class NodeOptions
         command.Options.Add(Relays);
         RelayToken.AddTo(command);
         command.Options.Add(RelayOnly);
+        command.Options.Add(NoPortMapping);
+        command.Options.Add(NoPortGuessing);
         command.Options.Add(PurgeAfter);
         command.Options.Add(AnnounceInterval);
         command.Validators.Add(static result =>

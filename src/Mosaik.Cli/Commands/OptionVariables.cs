@@ -34,6 +34,8 @@ internal static partial class OptionVariables
         OfValue("RELAY", NodeOptions.Relays),
         .. OfSecret(Prefix + "RELAY_TOKEN", NodeOptions.RelayToken),
         OfSwitch("RELAY_ONLY", NodeOptions.RelayOnly),
+        OfSwitch("NO_PORT_MAPPING", NodeOptions.NoPortMapping),
+        OfSwitch("NO_PORT_GUESSING", NodeOptions.NoPortGuessing),
         OfSwitch("NO_RELAY", BootstrapCommand.NoRelay),
         OfSwitch("QUIET", Verbosity.Quiet) with { Rival = Verbosity.Verbose },
         new(Prefix + "LOGGING", Verbosity.Verbose, Level) { Rival = Verbosity.Quiet },

@@ -97,6 +97,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             Relay = RelayMode.FromSetting(settings.Relays),
             RelayToken = settings.RelayToken,
             RelayOnly = settings.RelayOnly,
+            PortMapping = settings.PortMapping,
+            PortGuessing = settings.PortGuessing,
             LoggerFactory = provider.GetService<ILoggerFactory>(),
             MeterFactory = provider.GetService<IMeterFactory>(),
         };

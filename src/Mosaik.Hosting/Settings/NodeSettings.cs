@@ -10,7 +10,7 @@ namespace Mosaik.Hosting.Settings;
 /// <summary>What the configuration says about a node.</summary>
 internal sealed record NodeSettings
 {
-    private const string Names = "Network, Secret, Listen, Peers, Key, PreviousKey, Replicas, Mdns, DhtNodes, Relays, RelayToken, RelayOnly, Tags, ShutdownTimeout, MaxDatagramSize, CongestionControl, DataDirectory, Name, Groups, Collections, Networks";
+    private const string Names = "Network, Secret, Listen, Peers, Key, PreviousKey, Replicas, Mdns, DhtNodes, Relays, RelayToken, RelayOnly, PortMapping, PortGuessing, Tags, ShutdownTimeout, MaxDatagramSize, CongestionControl, DataDirectory, Name, Groups, Collections, Networks";
 
     /// <summary>The network's name; null = not set.</summary>
     public string? Network { get; init; }
@@ -51,6 +51,12 @@ internal sealed record NodeSettings
     /// <summary>Whether everything goes through relays.</summary>
     public bool RelayOnly { get; init; }
 
+    /// <summary>Whether its router is asked to forward a port.</summary>
+    public bool PortMapping { get; init; } = true;
+
+    /// <summary>Whether it guesses ports with its peers.</summary>
+    public bool PortGuessing { get; init; } = true;
+
     /// <summary>The node's roles.</summary>
     public IReadOnlyList<Tag> Tags { get; init; } = [];
 
@@ -87,6 +93,8 @@ internal sealed record NodeSettings
             Relays = section.List(nameof(Relays), static text => text),
             RelayToken = section.Value<string?>(nameof(RelayToken), TokenText.Read, null),
             RelayOnly = section.Value(nameof(RelayOnly), SwitchText.Parse, false),
+            PortMapping = section.Value(nameof(PortMapping), SwitchText.Parse, true),
+            PortGuessing = section.Value(nameof(PortGuessing), SwitchText.Parse, true),
             Tags = section.List(nameof(Tags), static text => Tag.From(SettingText.Read(text))),
             ShutdownTimeout = section.Value(nameof(ShutdownTimeout), static text => (TimeSpan?)DurationText.Parse(text), null),
             DataDirectory = section.Value<string?>(nameof(DataDirectory), PathText.Read, null),

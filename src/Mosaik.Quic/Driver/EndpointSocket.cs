@@ -20,6 +20,12 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
     /// <summary>0, or the number of the one connection it serves.</summary>
     public int DialSocket => dialSocket;
 
+    /// <summary>Whether it is one of <see cref="SideSockets"/>, with the number of the socket that it stands in for.</summary>
+    public bool IsSide { get; init; }
+
+    /// <summary>When it last received something.</summary>
+    public TimeSpan HeardAt { get; set; }
+
     /// <summary>Why it has ended; null while it works.</summary>
     public Exception? Failure { get; set; }
 

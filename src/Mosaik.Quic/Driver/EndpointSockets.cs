@@ -7,7 +7,7 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Driver;
 
-/// <summary>The sockets of an endpoint: its own, and those of single connections. Belongs to the owner of the turn.</summary>
+/// <summary>The sockets of an endpoint: its own, and those of single connections and addresses. Belongs to the owner of the turn.</summary>
 /// <remarks>
 /// <para>
 /// A socket may end while the program runs: systems end those of an interface that goes, and some end all of them at each change
@@ -68,6 +68,9 @@ internal sealed class EndpointSockets
     /// <summary>Where the endpoint listens.</summary>
     public IPEndPoint[] LocalEndPoints => [.. _shared.Select(static entry => entry.Local)];
 
+    /// <summary>Those for single remote addresses.</summary>
+    public SideSockets Side { get; } = new();
+
     /// <summary>When <see cref="Reopen"/> is due; null if no socket is missing.</summary>
     public TimeSpan? ReopenAt => _reopenAt;
 
@@ -81,6 +84,8 @@ internal sealed class EndpointSockets
     /// <summary>The socket of a path; null if there is none at the moment.</summary>
     public IDatagramSocket? For(in PathAddress path)
     {
+        if (path.DialSocket == 0 && Side.For(path.Remote) is { } side)
+            return side;
         var entry = path.DialSocket == 0 ? _shared[path.SharedSocket - 1] : _dialled.GetValueOrDefault(path.DialSocket);
         return entry?.Failure is null ? entry?.Socket : null;
     }
@@ -114,6 +119,29 @@ internal sealed class EndpointSockets
         _dialled.Add(_lastDialSocket, entry);
         entry.Socket.Start(entry);
         return new PathAddress(remote, null, _lastDialSocket);
+    }
+
+    /// <summary>Opens one of <see cref="Side"/>, or logs why not.</summary>
+    public void OpenSide(TimeSpan now, IPEndPoint local, IPEndPoint remote)
+    {
+        if (!Side.HasRoomFor(remote))
+        {
+            Log.NoSideSocket(_logger, remote, $"{SideSockets.MaxCount} peers have one, which is the limit");
+            return;
+        }
+
+        IDatagramSocket socket;
+        try
+        {
+            socket = Open(local, NullLogger.Instance);
+        }
+        catch (Exception e) // a factory may throw anything, and this peer alone is concerned
+        {
+            Log.NoSideSocket(_logger, remote, e.Message);
+            return;
+        }
+
+        Side.Add(now, remote, new EndpointSocket(_driver, socket, PathTo(remote).SharedSocket) { IsSide = true });
     }
 
     /// <summary>Closes the socket of a single connection; nothing if it has none.</summary>
@@ -199,6 +227,7 @@ internal sealed class EndpointSockets
         foreach (var entry in _dialled.Values)
             entry.Socket.Dispose();
         _dialled.Clear();
+        Side.Close(static _ => true);
     }
 
     private EndpointSocket Choose(IPEndPoint remote)

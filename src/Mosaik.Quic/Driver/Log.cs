@@ -63,4 +63,7 @@ internal static partial class Log
 
     [LoggerMessage(1917, LogLevel.Warning, "{Count} connections were traced, which is the limit; further ones are not")]
     public static partial void QlogIsFull(ILogger logger, int count);
+
+    [LoggerMessage(1918, LogLevel.Information, "No socket is opened for the direct way to {Remote}, which stays relayed: {Reason}")]
+    public static partial void NoSideSocket(ILogger logger, IPEndPoint remote, string reason);
 }

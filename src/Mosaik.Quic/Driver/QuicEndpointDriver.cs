@@ -91,6 +91,8 @@ internal sealed class QuicEndpointDriver : ITurnWork
             var next = _core.NextTimeout ?? TimeSpan.MaxValue;
             if (_sender.RetryAt < next)
                 next = _sender.RetryAt;
+            if (_sockets.Side.NextTimeout < next)
+                next = _sockets.Side.NextTimeout;
             return _sockets.ReopenAt < next ? _sockets.ReopenAt.Value : next;
         }
     }
@@ -146,6 +148,20 @@ internal sealed class QuicEndpointDriver : ITurnWork
         },
         (Driver: this, Remote: remote, Datagram: datagram));
 
+    /// <summary>See <see cref="QuicEndpoint.OpenSideSocket"/>.</summary>
+    public void OpenSideSocket(IPEndPoint local, IPEndPoint remote) => Turns.Run(
+        static state =>
+        {
+            if (state.Driver._isGone)
+                return;
+            state.Driver._sockets.OpenSide(state.Driver.Now, state.Local, state.Remote);
+            state.Driver.Turns.Request();
+        },
+        (Driver: this, Local: local, Remote: remote));
+
+    /// <summary>See <see cref="QuicEndpoint.CloseSideSockets"/>.</summary>
+    public void CloseSideSockets() => Turns.Run(static sockets => sockets.Side.Close(static _ => true), _sockets);
+
     /// <summary>See <see cref="QuicEndpoint.DisposeAsync"/>.</summary>
     public ValueTask CloseAsync() => StartUntyped(new CloseOperation(this), CancellationToken.None);
 
@@ -198,6 +214,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
             return;
         }
 
+        socket.HeardAt = Now;
         var path = new PathAddress(datagrams.Remote, datagrams.LocalAddress, socket.DialSocket) { SharedSocket = socket.Number };
         QuicConnectionCore? connection = null;
         var segment = datagrams.SegmentSize is > 0 and var size && size < datagrams.Length ? size : datagrams.Length;
@@ -229,6 +246,8 @@ internal sealed class QuicEndpointDriver : ITurnWork
     {
         if (_sockets.ReopenAt <= Now)
             ReopenSockets();
+        if (_sockets.Side.NextTimeout <= Now)
+            _sockets.Side.CloseSilent(Now);
         if (_core.NextTimeout <= Now)
             _core.HandleTimeouts(Now);
     }
@@ -272,7 +291,9 @@ internal sealed class QuicEndpointDriver : ITurnWork
     /// <summary>A socket of a connection takes only that along; one of the endpoint is replaced.</summary>
     private void ReplaceSocket(EndpointSocket socket, Exception exception)
     {
-        if (socket.DialSocket != 0)
+        if (socket.IsSide)
+            _sockets.Side.Close(entry => entry == socket);
+        else if (socket.DialSocket != 0)
             AbortDialled(socket.DialSocket);
         else if (_isGone)
             return;

@@ -1,4 +1,3 @@
-using System.Net;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
@@ -9,7 +8,6 @@ namespace Mosaik.Networking;
 public sealed partial class LocalNode
 {
     private bool _awaitsRelay;
-    private TransportAddress.Ip? _outside;
 
     /// <summary>
     /// How this node reaches a peer: the path of a connection that is open, or else of the last one. A
@@ -40,27 +38,6 @@ public sealed partial class LocalNode
         }
     }
 
-    /// <summary>Finds the address at which a router shows this node, and publishes it, until the node stops.</summary>
-    internal void FindOutsideAddress()
-    {
-        var finder = new AddressFinder(Guarded, DirectPeers, AskRelaysAsync, _context.TimeProvider, _context.Scheduler);
-        if (Endpoint is QuicTransport quic)
-            quic.NetworkChanged = finder.OnMoved;
-        _watches.Start(() => finder.RunAsync(
-            found =>
-            {
-                if (found == Volatile.Read(ref _outside))
-                    return;
-                Volatile.Write(ref _outside, found);
-                (Endpoint as QuicTransport)?.SetOutsideAddresses(found is null ? [] : [found.ToEndPoint()]);
-                OnLocalAddressesChanged(this, EventArgs.Empty);
-            },
-            _context.Termination));
-    }
-
-    private Task<IReadOnlyList<IPEndPoint>> AskRelaysAsync(CancellationToken stop) =>
-        Endpoint is QuicTransport quic ? quic.AskRelaysAsync(stop) : Task.FromResult<IReadOnlyList<IPEndPoint>>([]);
-
     private void CallBackTo(PeerId peer)
     {
         _watches.Start(() => _callBack.RunAsync(peer, ComesByRelay, () => ResolveKnown(peer), _context.Termination));
@@ -70,6 +47,12 @@ public sealed partial class LocalNode
             lock (_lock)
                 return _live.ComesByRelay(peer);
         }
+    }
+
+    private bool IsConnectedWith(PeerId peer)
+    {
+        lock (_lock)
+            return _live.PathOf(peer) is not null;
     }
 
     private IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)> DirectPeers()
@@ -121,9 +104,8 @@ public sealed partial class LocalNode
 
     private EndpointAddress MakeAddress()
     {
-        IEnumerable<TransportAddress> addresses = Endpoint.LocalAddresses.Select(static e => new TransportAddress.Ip(e));
-        if (Volatile.Read(ref _outside) is { } outside)
-            addresses = addresses.Prepend(outside);
+        var outside = (Endpoint as QuicTransport)?.OutsideAddresses ?? [];
+        IEnumerable<TransportAddress> addresses = outside.Concat(Endpoint.LocalAddresses).Select(static e => new TransportAddress.Ip(e));
         return EndpointAddress.Publishable(Id, Endpoint.HomeRelay is { } relay ? addresses.Prepend(relay) : addresses, _loopbackOnly);
     }
 }

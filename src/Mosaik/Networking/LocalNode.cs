@@ -62,6 +62,9 @@ public sealed partial class LocalNode
         if (transport is QuicTransport quic)
         {
             quic.KnownAddresses = ResolveKnown;
+            quic.DirectPeers = DirectPeers;
+            quic.Guarded = Guarded;
+            quic.IsAdmitted = IsConnectedWith;
             quic.Moved = OnMoved;
             quic.Moved += NotePath;
         }

@@ -1,6 +1,6 @@
 using System.Net;
 using Mosaik.Networking.Driver;
-using Mosaik.Primitives;
+using Mosaik.Networking.Protocol.Routers;
 
 namespace Mosaik.Tests.Networking;
 
@@ -13,14 +13,14 @@ public sealed class AddressFinderTests
         using var world = new LinkWorld();
         IPEndPoint atHome = IPEndPoint.Parse("198.51.100.1:5"), elsewhere = IPEndPoint.Parse("203.0.113.1:6");
         IReadOnlyList<IPEndPoint> answers = [atHome];
-        var found = new List<TransportAddress.Ip?>();
+        var found = new List<IPEndPoint?>();
         var finder = new AddressFinder(
-            world.Client, static () => [], _ => Task.FromResult(answers), world.Scheduler.TimeProvider, world.Scheduler);
+            () => world.Client, static () => [], _ => Task.FromResult(answers), world.Scheduler.TimeProvider, world.Scheduler);
         world.Scheduler.Run(
             async () =>
             {
                 using var stop = new CancellationTokenSource();
-                var running = finder.RunAsync(found.Add, stop.Token);
+                var running = finder.RunAsync(all => found.Add(OutsideView.Of(all, [], null)?.Address), stop.Token);
                 await ExpectAsync([atHome]);
                 answers = [elsewhere];
                 finder.OnMoved();
@@ -36,7 +36,25 @@ public sealed class AddressFinderTests
         async Task ExpectAsync(IPEndPoint?[] expected)
         {
             await Task.Delay(TimeSpan.FromMilliseconds(100), world.Scheduler.TimeProvider);
-            Assert.Equal(expected, found.Select(static f => f?.ToEndPoint()));
+            Assert.Equal(expected, found);
         }
+    }
+
+    /// <summary>An answer is where the node is seen, and after "by" the peer that was asked. It listens at 192.168.1.2:5, and port 9 is mapped.</summary>
+    [Theory]
+    [InlineData("192.168.1.2:5, 127.0.0.1:5", null)]
+    [InlineData("203.0.113.1:5", "203.0.113.1:5 Steady")]
+    [InlineData("203.0.113.1:6, 192.168.1.2:5 by 192.168.1.3", "203.0.113.1:6 Unknown")]
+    [InlineData("203.0.113.1:6, 203.0.113.1:6 by 198.51.100.1", "203.0.113.1:6 Steady")]
+    [InlineData("203.0.113.1:5, 203.0.113.1:7 by 198.51.100.1", "203.0.113.1:5 Varying")]
+    [InlineData("203.0.113.1:5, 203.0.113.1:9 by 198.51.100.1", "203.0.113.1:5 Steady")]
+    [InlineData("203.0.113.1:5, 192.168.1.1:5 by 203.0.113.1", "203.0.113.1:5 Steady")] // by a hairpin
+    public void What_others_see_tells_of_the_router(string answers, string? expected)
+    {
+        var view = OutsideView.Of(
+            [.. answers.Split(", ").Select(static a => a.Split(" by ")).Select(static a => (IPEndPoint.Parse(a[0]), a.Length > 1 ? IPAddress.Parse(a[1]) : null))],
+            [IPEndPoint.Parse("192.168.1.2:5")],
+            IPEndPoint.Parse("203.0.113.1:9"));
+        Assert.Equal(expected, view is null ? null : $"{view.Address} {view.Steadiness}");
     }
 }

@@ -47,6 +47,9 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
         return hasLost;
     }
 
+    /// <summary>Whether an address is another port of the public one, which is our first: then the peer is behind the same router.</summary>
+    public bool IsAtOurRouter(IPEndPoint address) => _own is [var first, _, ..] && first.Address.Equals(address.Address) && first.Port != address.Port;
+
     /// <summary>A client names its addresses anew; what is left of the round before does not matter any more.</summary>
     public void BeginRound()
     {

@@ -33,11 +33,11 @@ internal sealed class PathProbes(RandomSource random)
     /// <summary>Whether an answer from there is waited for.</summary>
     public bool IsAsking(in PathAddress to) => Find(to) is not null;
 
-    /// <summary>Begins to ask at an address, or begins anew.</summary>
-    public void Ask(TimeSpan now, in PathAddress to)
+    /// <summary>Begins to ask at an address at that time, or begins anew.</summary>
+    public void Ask(TimeSpan from, in PathAddress to)
     {
         if ((Find(to) ?? TryAdd(to)) is { } probe)
-            (probe.Tries, probe.Next) = (0, now);
+            (probe.Tries, probe.Next) = (0, from);
     }
 
     /// <summary>

@@ -19,6 +19,9 @@ internal sealed class PathSearch(AddressExchange addresses, PathProbes probes, F
     /// <summary>Between two rounds, whatever the news.</summary>
     private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>The first answer decides, and a way through the local network is better than one that turns round in the router.</summary>
+    private static readonly TimeSpan HairpinDelay = TimeSpan.FromMilliseconds(100);
+
     private TimeSpan? _lastRound;
     private TimeSpan _pause;
     private bool _isLooking;
@@ -58,7 +61,7 @@ internal sealed class PathSearch(AddressExchange addresses, PathProbes probes, F
     }
 
     /// <summary>Asks at an address that the peer has named.</summary>
-    public void Probe(TimeSpan now, IPEndPoint address) => probes.Ask(now, pathTo(address));
+    public void Probe(TimeSpan now, IPEndPoint address) => probes.Ask(addresses.IsAtOurRouter(address) ? now + HairpinDelay : now, pathTo(address));
 
     /// <summary>The application wants the connection at this address.</summary>
     public void BeginMove(TimeSpan now, in PathAddress to)

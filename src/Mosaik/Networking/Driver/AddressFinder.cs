@@ -16,7 +16,7 @@ namespace Mosaik.Networking.Driver;
 /// <param name="timeProvider">The clock.</param>
 /// <param name="scheduler">Where it continues.</param>
 internal sealed class AddressFinder(
-    ITransport transport,
+    Func<ITransport> transport,
     Func<IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)>> peers,
     Func<CancellationToken, Task<IReadOnlyList<IPEndPoint>>> relays,
     TimeProvider timeProvider,
@@ -42,10 +42,13 @@ internal sealed class AddressFinder(
         _wake.Set();
     }
 
+    /// <summary>The next round comes at once. On any thread.</summary>
+    public void AskSoon() => _wake.Set();
+
     /// <summary>Asks until it is stopped.</summary>
-    /// <param name="found">Gets the address after each round; null if there is none that holds for everybody.</param>
+    /// <param name="found">Gets the answers of each round, those of relays first: where the node is seen, and where a peer was asked.</param>
     /// <param name="stop">Ends it.</param>
-    public async Task RunAsync(Action<TransportAddress.Ip?> found, CancellationToken stop)
+    public async Task RunAsync(Action<IReadOnlyList<(IPEndPoint Seen, IPAddress? Asked)>> found, CancellationToken stop)
     {
         var pause = FirstPause;
         try
@@ -58,9 +61,13 @@ internal sealed class AddressFinder(
                 var asked = Choose(peers());
                 var ofRelays = relays(stop);
                 var ofPeers = await Task.WhenAll(asked.Select(p => AskAsync(p.Peer, p.At, stop))).ConfigureAwait(false);
-                IPEndPoint[] answers = [.. await ofRelays.ConfigureAwait(false), .. ofPeers.OfType<IPEndPoint>()];
+                (IPEndPoint, IPAddress?)[] answers =
+                [
+                    .. (await ofRelays.ConfigureAwait(false)).Select(static seen => (seen, (IPAddress?)null)),
+                    .. ofPeers.Zip(asked).Where(static a => a.First is not null).Select(static a => (a.First!, (IPAddress?)a.Second.At.Address)), // looked at
+                ];
                 if (answers.Length > 0 || hasMoved)
-                    found(Judge(answers));
+                    found(answers);
                 // Nobody may be there yet, or nobody who knows the question.
                 pause = answers.Length > 0 || pause * 2 > Interval ? Interval : asked.Count > 0 ? pause * 2 : pause;
                 await _wake.WaitAsync(pause, stop).ConfigureAwait(false);
@@ -76,22 +83,13 @@ internal sealed class AddressFinder(
     private static List<(PeerId Peer, TransportAddress.Ip At)> Choose(IEnumerable<(PeerId Peer, TransportAddress.Ip At)> peers) =>
         [.. peers.DistinctBy(static p => p.At.Address).OrderBy(static p => DialOrder.IsPrivate(p.At.Address)).Take(MaxAsked)];
 
-    /// <summary>
-    /// What is no address of this machine. A router that shows another one to each peer lets nobody else in: then there is none.
-    /// </summary>
-    private TransportAddress.Ip? Judge(IEnumerable<IPEndPoint> answers)
-    {
-        IPEndPoint[] outside = [.. answers.Where(static a => !IPAddress.IsLoopback(a.Address)).Except(transport.LocalAddresses).Distinct()];
-        return outside is [var single] ? new TransportAddress.Ip(single) : null;
-    }
-
     private async Task<IPEndPoint?> AskAsync(PeerId peer, TransportAddress.Ip at, CancellationToken stop)
     {
         using var time = new CancellationTokenSource(Patience, timeProvider);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, stop);
         try
         {
-            var connection = await transport.ConnectAsync(peer, [at], WireProtocol.Address.Alpn, either.Token).ConfigureAwait(false);
+            var connection = await transport().ConnectAsync(peer, [at], WireProtocol.Address.Alpn, either.Token).ConfigureAwait(false);
             try
             {
                 var end = await connection.WaitClosedAsync(either.Token).ConfigureAwait(false);

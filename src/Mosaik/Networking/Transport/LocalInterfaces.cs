@@ -1,5 +1,7 @@
 using System.Net;
 using System.Net.NetworkInformation;
+using System.Net.Sockets;
+using Mosaik.Quic.Driver.Sockets;
 
 namespace Mosaik.Networking.Transport;
 
@@ -54,6 +56,28 @@ internal static class LocalInterfaces
         catch (NetworkInformationException)
         {
             return [];
+        }
+    }
+
+    /// <summary>
+    /// The address of this machine from which it would write to one of IPv4, and the gateway of that interface; null if it has none, as a
+    /// tunnel has not. Nothing is sent.
+    /// </summary>
+    public static (IPAddress Own, IPAddress Gateway)? WayOutTo(IPAddress remote)
+    {
+        if (UdpSocketDriver.FindSource(new IPEndPoint(remote, IPEndPoint.MaxPort)) is not { } own)
+            return null;
+        try
+        {
+            var gateway = NetworkInterface.GetAllNetworkInterfaces().Select(static nic => nic.GetIPProperties())
+                .Where(properties => properties.UnicastAddresses.Any(unicast => unicast.Address.Equals(own)))
+                .SelectMany(static properties => properties.GatewayAddresses).Select(static g => g.Address)
+                .FirstOrDefault(static a => a.AddressFamily == AddressFamily.InterNetwork && !a.Equals(IPAddress.Any));
+            return gateway is null ? null : (own, gateway);
+        }
+        catch (Exception e) when (e is NetworkInformationException or PlatformNotSupportedException)
+        {
+            return null; // a sandbox hides it
         }
     }
 

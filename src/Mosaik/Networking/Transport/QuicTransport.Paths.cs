@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Transport.Relay;
+using Mosaik.Networking.Transport.Routers;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 
@@ -17,7 +18,8 @@ public sealed partial class QuicTransport
     private readonly TaskSet _keeping;
     private readonly AddressProbe _addressProbe;
     private readonly Lock _telling = new();
-    private IReadOnlyList<IPEndPoint> _outside = [];
+    private readonly Traversal? _traversal;     // of a node with relays and a port
+    private IReadOnlyList<IPEndPoint>? _told;
 
     /// <summary>Where a peer may be by now, for connections that look for a better path.</summary>
     internal Func<PeerId, IReadOnlyList<TransportAddress>> KnownAddresses { get; set; } = static _ => [];
@@ -25,12 +27,25 @@ public sealed partial class QuicTransport
     /// <summary>Called when a connection with a peer goes on at another address. On any thread; quick, must not throw.</summary>
     internal Action<PeerId, TransportAddress>? Moved { get; set; }
 
-    /// <summary>Called when this machine may be on another network. On any thread; quick, must not throw.</summary>
-    internal Action? NetworkChanged { get; set; }
+    /// <summary>Peers with a direct connection, and where they are: they can tell where they see this node.</summary>
+    internal Func<IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)>> DirectPeers { get; set; } = static () => [];
+
+    /// <summary>By which these are dialled: this transport, or what the node has put around it.</summary>
+    internal ITransport Guarded
+    {
+        get => field ?? this;
+        set;
+    }
+
+    /// <summary>Whether the node has let a connection of this peer in. With no other one it guesses ports.</summary>
+    internal Func<PeerId, bool> IsAdmitted { get; set; } = static _ => true;
+
+    /// <summary>Where others may reach this node through its router; <see cref="LocalAddressesChanged"/> tells of a change.</summary>
+    internal IReadOnlyList<IPEndPoint> OutsideAddresses => _traversal?.Addresses ?? [];
 
     /// <summary>Asks relays where they see this node.</summary>
     /// <param name="stop">Ends the wait.</param>
-    /// <returns>The answers: usually one address, and several where a router shows another one to each.</returns>
+    /// <returns>The answer of each that has given one.</returns>
     internal async Task<IReadOnlyList<IPEndPoint>> AskRelaysAsync(CancellationToken stop)
     {
         if (_relays is null || _options.RelayOnly)
@@ -39,14 +54,19 @@ public sealed partial class QuicTransport
             _relays.AddressServers.Select(s => s.IsQuic
                 ? _addressProbe.AskByQuicAsync(_endpoint, s.Host, s.Port, Logger, stop)
                 : _addressProbe.AskAsync(_endpoint, s.Host, s.Port, stop))).ConfigureAwait(false);
-        return [.. answers.OfType<IPEndPoint>().Distinct()];
+        return [.. answers.OfType<IPEndPoint>()];
     }
 
-    /// <summary>Routers show this node at these addresses, which peers behind a relay are told first.</summary>
-    internal void SetOutsideAddresses(IReadOnlyList<IPEndPoint> outside)
+    private void OnOutsideChanged()
     {
-        Volatile.Write(ref _outside, outside);
         TellAddresses();
+        LocalAddressesChanged?.Invoke(this, EventArgs.Empty);
+    }
+
+    private void OnForeignDatagram(IPEndPoint from, ReadOnlyMemory<byte> datagram)
+    {
+        _addressProbe.OnReceived(from, datagram);
+        _traversal?.Guesser?.OnReceived(from, datagram.Span);
     }
 
     /// <summary>One at a time, so that the newest list is told last.</summary>
@@ -58,12 +78,15 @@ public sealed partial class QuicTransport
         {
             var own = LocalAddresses;
             var isLoopbackOnly = own.All(static e => IPAddress.IsLoopback(e.Address));
-            _endpoint.SetDirectAddresses(
+            IPEndPoint[] all =
             [
-                .. Volatile.Read(ref _outside),
+                .. OutsideAddresses,
                 .. own.Where(e => !e.Address.IsIPv6LinkLocal && (isLoopbackOnly || !IPAddress.IsLoopback(e.Address)))
                     .OrderBy(static e => DialOrder.IsPrivate(e.Address)),
-            ]);
+            ];
+            // Relayed connections would take the same list for news, and probe again.
+            if (_told is null || !all.SequenceEqual(_told))
+                _endpoint.SetDirectAddresses(_told = all);
         }
     }
 
@@ -87,7 +110,7 @@ public sealed partial class QuicTransport
             hasIpv4,
             hasIpv6);
         var relayed = _relays?.PathsTo(peer, addresses.OfType<TransportAddress.Relay>().Select(static a => a.Url)) ?? [];
-        return (direct, relayed);
+        return (_traversal?.Guesser?.WayTo(peer) is { } guessed ? [guessed, .. direct.Except([guessed])] : direct, relayed);
     }
 
     /// <summary>Has a connection follow the best path from now on.</summary>
@@ -100,6 +123,7 @@ public sealed partial class QuicTransport
             connection, peer, () => WaysTo(peer, [.. KnownAddresses(peer).Union(addresses)]), _options, Logger)
         {
             Moved = () => Moved?.Invoke(peer, QuicTransportConnection.AddressOf(connection.RemoteEndPoint)),
+            StillRelayed = _traversal?.Guesser is { } guesser ? guesser.OnStillRelayed : null,
         };
         lock (_lock)
             _keepers.Add(keeper);
@@ -111,12 +135,12 @@ public sealed partial class QuicTransport
         });
     }
 
-    /// <summary>What was out of reach before may be near by now.</summary>
-    private void RestartKeepers()
+    /// <summary>What was out of reach before may be near by now: one peer, or (null) all.</summary>
+    private void RestartKeepers(PeerId? peer)
     {
         PathKeeper[] keepers;
         lock (_lock)
-            keepers = [.. _keepers];
+            keepers = [.. _keepers.Where(keeper => peer is null || keeper.Peer == peer)];
         foreach (var keeper in keepers)
             keeper.Restart();
     }

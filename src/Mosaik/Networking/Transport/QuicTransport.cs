@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Transport.Relay;
+using Mosaik.Networking.Transport.Routers;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 
@@ -22,21 +23,28 @@ public sealed partial class QuicTransport : ITransport
     private IReadOnlyList<(IPAddress Address, int PrefixLength)> _networks = [];
     private IReadOnlyList<IPEndPoint> _addresses = [];
 
-    private QuicTransport(TransportOptions options, QuicEndpoint endpoint, RelayPaths? relays, AddressProbe addressProbe)
+    private QuicTransport(TransportOptions options, QuicEndpoint endpoint, RelayPaths? relays)
     {
         _options = options;
-        _addressProbe = addressProbe;
+        _addressProbe = new AddressProbe(options);
         _endpoint = endpoint;
         _keeping = new TaskSet(options.Scheduler);
         _relays = relays;
         LocalEndPoints = [.. endpoint.LocalEndPoints.Where(static e => e is not RelayEndPoint)];
         _hasInterfaces = options.SocketFactory is null && !options.RelayOnly;
+        if (relays is not null && !options.RelayOnly)
+            _traversal = new Traversal(this, endpoint, options, OnOutsideChanged, peer => RestartKeepers(peer), Logger);
         ReadAddresses();
         if (relays is not null)
         {
-            relays.HomeChanged = () => LocalAddressesChanged?.Invoke(this, EventArgs.Empty);
+            relays.HomeChanged = () =>
+            {
+                _traversal?.OnRelayFound();
+                LocalAddressesChanged?.Invoke(this, EventArgs.Empty);
+            };
             relays.Connected = endpoint.NotifyNetworkChanged; // what was lost meanwhile is sent again at once
             relays.Start();
+            _traversal?.Start();
         }
 
         if (options.SocketFactory is null) // relays alone are on a network, too
@@ -85,7 +93,8 @@ public sealed partial class QuicTransport : ITransport
     }
 
     /// <inheritdoc/>
-    public void SetAcceptedAlpn(IReadOnlyList<string> protocols) => _endpoint.SetAcceptedAlpn(protocols);
+    public void SetAcceptedAlpn(IReadOnlyList<string> protocols) =>
+        _endpoint.SetAcceptedAlpn(protocols is { Count: > 0 } && _traversal?.Guesser is not null ? [.. protocols, PortGuesser.Alpn] : protocols);
 
     /// <inheritdoc/>
     public ValueTask<ITransportConnection> ConnectAsync(
@@ -145,7 +154,13 @@ public sealed partial class QuicTransport : ITransport
     {
         try
         {
-            return new QuicTransportConnection(await _endpoint.AcceptAsync(cancellationToken).ConfigureAwait(false));
+            while (true)
+            {
+                var connection = await _endpoint.AcceptAsync(cancellationToken).ConfigureAwait(false);
+                if (connection.Alpn != PortGuesser.Alpn || _traversal?.Guesser is not { } guesser)
+                    return new QuicTransportConnection(connection);
+                guesser.Serve(connection, IsAdmitted);
+            }
         }
         catch (QuicException e)
         {
@@ -158,6 +173,7 @@ public sealed partial class QuicTransport : ITransport
     {
         _watch?.Dispose();
         _stop.Cancel();
+        _traversal?.Abort();
         _endpoint.Abort();
         _relays?.Abort();
     }
@@ -167,20 +183,23 @@ public sealed partial class QuicTransport : ITransport
     {
         _watch?.Dispose();
         _stop.Cancel();
+        _traversal?.Stop();
         await _keeping.WhenEmptyAsync().ConfigureAwait(false);
         await _endpoint.DisposeAsync().ConfigureAwait(false);
         if (_relays is not null)
             await _relays.DisposeAsync().ConfigureAwait(false); // after the last words of connections
+        if (_traversal is not null)
+            await _traversal.DisposeAsync().ConfigureAwait(false); // last: a router may be slow
     }
 
     private static QuicTransport Bind(TransportOptions options, IReadOnlyList<IPEndPoint> endPoints)
     {
         var relays = RelaysFor(options);
-        var addressProbe = new AddressProbe(options);
-        var quic = OptionsFor(options, endPoints, relays) with { ForeignDatagramReceived = addressProbe.OnReceived };
+        QuicTransport? transport = null; // what comes before it is made answers nothing
+        var quic = OptionsFor(options, endPoints, relays) with { ForeignDatagramReceived = (from, datagram) => transport?.OnForeignDatagram(from, datagram) };
         try
         {
-            return new QuicTransport(options, QuicEndpoint.Bind(quic), relays, addressProbe);
+            return transport = new QuicTransport(options, QuicEndpoint.Bind(quic), relays);
         }
         catch (SocketException e)
         {
@@ -232,11 +251,13 @@ public sealed partial class QuicTransport : ITransport
 
     private void OnNetworkChanged()
     {
+        lock (_telling)
+            _told = null; // the same addresses may lead elsewhere now
         ReadAddresses();
         _endpoint.NotifyNetworkChanged();
         _relays?.OnNetworkChanged();
-        RestartKeepers();
-        NetworkChanged?.Invoke();
+        RestartKeepers(peer: null);
+        _traversal?.OnNetworkChanged();
         LocalAddressesChanged?.Invoke(this, EventArgs.Empty);
     }
 

@@ -48,6 +48,12 @@ public sealed record TransportOptions
     /// <summary>Whether relays are the only way, and no UDP socket is opened.</summary>
     public bool RelayOnly { get; init; }
 
+    /// <summary>Whether a router in front of a node with relays is asked to forward a port.</summary>
+    public bool PortMapping { get; init; } = true;
+
+    /// <summary>Whether a node with relays and its peers guess ports, where a router gives each destination another one.</summary>
+    public bool PortGuessing { get; init; } = true;
+
     /// <summary>How relays are reached; null = as the product does.</summary>
     internal IRelayNetwork? RelayNetwork { get; init; }
 

@@ -19,6 +19,9 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
     /// <summary>How long a connection takes to close.</summary>
     public TimeSpan Farewell { get; set; }
 
+    /// <summary>The port of STUN that relays name; null = none.</summary>
+    public int? AddressPort { get; init; }
+
     /// <summary>Ids that were ever connected to a relay.</summary>
     public IEnumerable<PeerId> VisitorsOf(string url) => _relays[url].Visitors;
 
@@ -65,7 +68,7 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
         var relay = _relays.GetValueOrDefault(url);
         await new Signal(scheduler, scheduler.TimeProvider)
             .WaitAsync(relay is { IsUp: true } ? 2 * relay.Latency : Timeout.InfiniteTimeSpan, cancellationToken);
-        return new RelayPing { Latency = 2 * relay!.Latency }; // only one that is up answers
+        return new RelayPing { Latency = 2 * relay!.Latency, AddressPort = AddressPort }; // only one that is up answers
     }
 
     private void After(TimeSpan delay, Action action)

@@ -30,18 +30,30 @@ internal sealed class PathKeeper(
     /// <summary>How often a relayed connection looks whether there is something new.</summary>
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
 
+    /// <summary>Probes through two routers have had their chance after this and three round trips, or after three times this.</summary>
+    private static readonly TimeSpan ProbingTime = TimeSpan.FromMilliseconds(200);
+
     private readonly MovePlan _plan = new();
     private readonly Signal _wake = new(options.Scheduler, options.TimeProvider);
     private readonly long _epoch = options.TimeProvider.GetTimestamp();
+    private CancellationTokenSource _restart = new();    // has no timer, and need not be disposed
     private int _mustRestart;
+    private TimeSpan _arrivedAt;    // on the path in use
+
+    /// <summary>Whose connection it is.</summary>
+    public PeerId Peer => peer;
 
     /// <summary>Called when the connection has moved. On any thread; quick, must not throw.</summary>
     public Action? Moved { get; init; }
 
-    /// <summary>This machine has other addresses than before. On any thread.</summary>
+    /// <summary>Called again and again while probes find no direct path. Likewise.</summary>
+    public Action<RelayEndPoint>? StillRelayed { get; init; }
+
+    /// <summary>There may be ways that were not there before. On any thread.</summary>
     public void Restart()
     {
         Volatile.Write(ref _mustRestart, 1);
+        Interlocked.Exchange(ref _restart, new()).Cancel();
         _wake.Set();
     }
 
@@ -57,7 +69,7 @@ internal sealed class PathKeeper(
                 {
                     RelayLog.Moved(logger, peer, last, at);
                     Moved?.Invoke();
-                    last = at;
+                    (last, _arrivedAt) = (at, options.TimeProvider.GetElapsedTime(_epoch));
                 }
 
                 var isSilent = connection.UnansweredProbes >= SilentProbes;
@@ -73,30 +85,36 @@ internal sealed class PathKeeper(
         }
     }
 
+    private static TimeSpan Min(TimeSpan x, TimeSpan y) => x < y ? x : y;
+
     private async ValueTask LookAsync(bool isSilent, CancellationToken stop)
     {
         var now = options.TimeProvider.GetElapsedTime(_epoch);
+        var restart = Volatile.Read(ref _restart).Token;
         if (Interlocked.Exchange(ref _mustRestart, 0) != 0)
             _plan.Restart(now);
         var (direct, relayed) = ways();
         var left = connection.RemoteEndPoint;
+        var probing = _arrivedAt + ProbingTime + Min(3 * connection.SmoothedRtt, 2 * ProbingTime) - now;
+        if (!isSilent && left is RelayEndPoint at && probing <= TimeSpan.Zero)
+            StillRelayed?.Invoke(at);
         // A silent path has nothing to lose: a relay is what most likely works, and another one if it was a relay.
         _plan.Update(now, [.. (isSilent ? relayed.Concat(direct) : direct).Where(e => !e.Equals(left))], isSilent);
         if (!_plan.TryNext(now, out var to, out var patience))
         {
-            await _wake.WaitAsync(LookInterval, stop).ConfigureAwait(false);
+            await _wake.WaitAsync(StillRelayed is not null && probing > TimeSpan.Zero ? probing : LookInterval, stop).ConfigureAwait(false);
             return;
         }
 
         using var time = new CancellationTokenSource(patience, options.TimeProvider);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, stop);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, restart, stop);
         try
         {
             await connection.TryMoveAsync(to!, either.Token).ConfigureAwait(false); // there is one
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested)
         {
-            // Nobody has answered there in time.
+            // Nobody has answered there in time, or there is a better address.
         }
     }
 }

@@ -1,0 +1,160 @@
+using System.Globalization;
+using System.Net;
+using System.Text;
+using Mosaik.Quic;
+
+namespace Mosaik.Networking.Protocol.Routers;
+
+/// <summary>
+/// The Internet Gateway Device of UPnP: a search by SSDP, the device's description, and calls of SOAP to the service that has the
+/// public address.
+/// </summary>
+/// <remarks>
+/// Whatever an answer names, requests go to the router alone. A router that takes only mappings without an end gets none: that of a
+/// killed process would stay open for ever.
+/// </remarks>
+internal sealed class Upnp(RandomSource random) : MappingProtocol
+{
+    /// <summary>Bytes of the longest answer that is read.</summary>
+    public const int MaxAnswerLength = 64 * 1024;
+
+    private const int SearchPort = 1900, Ok = 200, PortIsTaken = 718;
+    private const int MaxServices = 4, MaxPorts = 4, FirstFreePort = 1024;
+    private const string Gateway = "urn:schemas-upnp-org:device:InternetGatewayDevice:";
+
+    private static readonly IPEndPoint Everybody = new(new IPAddress([239, 255, 255, 250]), SearchPort);
+
+    private static readonly string[] ServiceTypes =
+    [
+        "urn:schemas-upnp-org:service:WANIPConnection:2", "urn:schemas-upnp-org:service:WANIPConnection:1",
+        "urn:schemas-upnp-org:service:WANPPPConnection:1",
+    ];
+
+    private MappingPlace _place = null!;    // from BeginAsking on
+    private Uri _description = null!;       // from Stage.Describing on
+    private Queue<Service> _services = [];  // the first one is called
+    private (Service By, int Port)? _granted;
+    private Stage _stage;
+    private uint _seconds;
+    private int _port;
+    private int _portsTried;
+
+    private enum Stage
+    {
+        Searching,
+        Describing,
+        AskingAddress,
+        Adding,
+        Deleting,
+    }
+
+    public override string Name => "UPnP";
+
+    public override RouterQuestion Question => _stage switch
+    {
+        // Some routers hear only the one, some only the other.
+        Stage.Searching => new RouterQuestion.Datagram(
+            Encoding.ASCII.GetBytes($"M-SEARCH * HTTP/1.1\r\nHOST: {Everybody}\r\nMAN: \"ssdp:discover\"\r\nMX: 1\r\nST: {Gateway}1\r\n\r\n"),
+            new IPEndPoint(_place.Router, SearchPort),
+            Everybody),
+        Stage.Describing => new RouterQuestion.Web(_description),
+        Stage.AskingAddress => Call(_services.Peek(), "GetExternalIPAddress", ""),
+        Stage.Adding => Call(
+            _services.Peek(),
+            "AddPortMapping",
+            $"{NameOf(_port)}<NewInternalPort>{_place.Inside.Port}</NewInternalPort><NewInternalClient>{_place.Inside.Address}</NewInternalClient>"
+            + $"<NewEnabled>1</NewEnabled><NewPortMappingDescription>Mosaik</NewPortMappingDescription><NewLeaseDuration>{_seconds}</NewLeaseDuration>"),
+        _ => Call(_granted!.Value.By, "DeletePortMapping", NameOf(_granted.Value.Port)), // only what was granted is given back
+    };
+
+    /// <summary>Also a renewal begins with the search: a router that has restarted may serve at another port.</summary>
+    public override void BeginAsking(MappingPlace place, uint seconds) =>
+        (_place, _seconds, _stage, _port, _portsTried) = (place, seconds, Stage.Searching, _granted?.Port ?? place.Inside.Port, 0);
+
+    public override void BeginGivingBack() => _stage = Stage.Deleting;
+
+    public override MappingStep? Read(int port, ReadOnlySpan<byte> datagram)
+    {
+        if (_stage != Stage.Searching || !datagram.StartsWith("HTTP/1.1 200"u8))
+            return null;
+        var head = Encoding.Latin1.GetString(datagram);
+        if (UpnpText.Header(head, "ST")?.StartsWith(Gateway, StringComparison.Ordinal) != true || OfRouter(null, UpnpText.Header(head, "LOCATION")) is not { } url)
+            return null;
+        _description = url;
+        return GoTo(Stage.Describing);
+    }
+
+    public override MappingStep? Read(int status, string body) => _stage switch
+    {
+        Stage.Searching => null,
+        Stage.Describing => OnDescription(status == Ok ? body : ""),
+        Stage.AskingAddress => OnAddress(status == Ok ? body : ""),
+        Stage.Adding when status == Ok => OnAdded(),
+        Stage.Adding => OnNotAdded(status, body),
+        _ => new MappingStep.Refused("given back"),
+    };
+
+    private static string NameOf(int port) => $"<NewRemoteHost></NewRemoteHost><NewExternalPort>{port}</NewExternalPort><NewProtocol>UDP</NewProtocol>";
+
+    private static RouterQuestion.Web Call(Service service, string action, string arguments) => new(
+        service.Control,
+        $"\"{service.Type}#{action}\"",
+        "<?xml version=\"1.0\"?><s:Envelope xmlns:s=\"http://schemas.xmlsoap.org/soap/envelope/\" s:encodingStyle=\"http://schemas.xmlsoap.org/soap/encoding/\">"
+        + $"<s:Body><u:{action} xmlns:u=\"{service.Type}\">{arguments}</u:{action}></s:Body></s:Envelope>");
+
+    private MappingStep OnDescription(string xml)
+    {
+        var root = OfRouter(null, UpnpText.Value(xml, "URLBase")) ?? _description;
+        _services = [];
+        foreach (var service in UpnpText.Elements(xml, "service"))
+        {
+            if (_services.Count < MaxServices && UpnpText.Value(service, "serviceType") is { } type && ServiceTypes.Contains(type)
+                && OfRouter(root, UpnpText.Value(service, "controlURL")) is { } control)
+            {
+                _services.Enqueue(new Service(type, control));
+            }
+        }
+
+        return _services.Count > 0 ? GoTo(Stage.AskingAddress) : new MappingStep.Refused("the router describes no service for it");
+    }
+
+    /// <summary>A router lists a service for each kind of line that it could have.</summary>
+    private MappingStep OnAddress(string xml)
+    {
+        if (IPAddress.TryParse(UpnpText.Value(xml, "NewExternalIPAddress"), out var address) && address.Equals(_place.SeenAt))
+            return GoTo(Stage.Adding);
+        _services.Dequeue();
+        return _services.Count > 0 ? new MappingStep.Next() : new MappingStep.Refused($"the router does not have {_place.SeenAt}, where others see this node");
+    }
+
+    private MappingStep.Granted OnAdded()
+    {
+        _granted = (_services.Peek(), _port);
+        return new MappingStep.Granted(new IPEndPoint(_place.SeenAt, _port), TimeSpan.FromSeconds(_seconds));
+    }
+
+    private MappingStep OnNotAdded(int status, string xml)
+    {
+        if (!int.TryParse(UpnpText.Value(xml, "errorCode"), NumberStyles.None, CultureInfo.InvariantCulture, out var error))
+            return new MappingStep.Refused($"status {status}");
+        if (error != PortIsTaken || ++_portsTried == MaxPorts)
+            return new MappingStep.Refused($"error {error}");
+        _port = FirstFreePort + random.NextBelow(IPEndPoint.MaxPort + 1 - FirstFreePort);
+        return new MappingStep.Next();
+    }
+
+    private MappingStep.Next GoTo(Stage stage)
+    {
+        _stage = stage;
+        return new MappingStep.Next();
+    }
+
+    /// <summary>The URL, if it is one of plain HTTP at the router.</summary>
+    private Uri? OfRouter(Uri? root, string? text) =>
+        text is { Length: > 0 } && (root is null ? Uri.TryCreate(text, UriKind.Absolute, out var url) : Uri.TryCreate(root, text, out url))
+        && url.Scheme == Uri.UriSchemeHttp && url.Host == _place.Router.ToString() && url is { UserInfo: "", Port: > 0 }
+            ? url
+            : null;
+
+    private sealed record Service(string Type, Uri Control);
+}

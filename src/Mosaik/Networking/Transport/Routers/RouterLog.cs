@@ -1,0 +1,19 @@
+using System.Net;
+using Microsoft.Extensions.Logging;
+using Mosaik.Networking.Protocol.Routers;
+using Mosaik.Primitives;
+
+namespace Mosaik.Networking.Transport.Routers;
+
+/// <summary>What a node tells about its router. Event ids 1400 to 1499.</summary>
+internal static partial class RouterLog
+{
+    [LoggerMessage(1401, LogLevel.Information, "Router {Router} forwards {Outside} to this node ({Protocol})")]
+    public static partial void Mapped(ILogger logger, IPAddress router, IPEndPoint outside, string protocol);
+
+    [LoggerMessage(1402, LogLevel.Debug, "Router {Router} forwards no port to this node. {Reasons}")]
+    public static partial void NotMapped(ILogger logger, IPAddress router, string reasons);
+
+    [LoggerMessage(1403, LogLevel.Debug, "Guessing a port with {Peer:N}: {Outcome}, after {Count} datagrams")]
+    public static partial void Guessed(ILogger logger, PeerId peer, GuessOutcome outcome, int count);
+}

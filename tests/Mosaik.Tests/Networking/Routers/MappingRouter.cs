@@ -1,0 +1,137 @@
+using System.Buffers.Binary;
+using System.Net;
+using System.Text;
+using System.Xml.Linq;
+using Mosaik.Networking.Protocol.Routers;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Networking.Routers;
+
+/// <summary>A router without sockets that speaks one protocol, or none, and the core that asks it.</summary>
+internal sealed class MappingRouter(string? protocol)
+{
+    public static MappingPlace Place { get; } = new(IPAddress.Parse("192.168.1.1"), IPEndPoint.Parse("192.168.1.2:4433"), IPAddress.Parse("203.0.113.7"));
+
+    public PortMappingCore Core { get; } = new(Place, new SimulationRandom(1));
+
+    public string? Protocol { get; set; } = protocol;
+
+    public IPAddress Address { get; set; } = Place.SeenAt;
+
+    /// <summary>What it grants at most, in seconds.</summary>
+    public uint Lifetime { get; set; } = 7200;
+
+    /// <summary>A port that is somebody else's.</summary>
+    public int Taken { get; set; }
+
+    /// <summary>The ports that it forwards.</summary>
+    public HashSet<int> Ports { get; } = [];
+
+    public List<RouterQuestion> Asked { get; } = [];
+
+    /// <summary>What happens to its answers on their way.</summary>
+    public Func<byte[], byte[]> Change { get; set; } = static bytes => bytes;
+
+    public TimeSpan Now { get; private set; }
+
+    /// <summary>Answers until the core has no question.</summary>
+    public void Exchange()
+    {
+        for (var count = 0; Core.Ask(Now) is { } question; count++)
+        {
+            Assert.True(count < 30, "it asks without end");
+            Asked.Add(question);
+            if (question is RouterQuestion.Web web && Answer(web) is var (status, body))
+            {
+                Core.OnWebAnswer(Now, status, Encoding.UTF8.GetString(Change(Encoding.UTF8.GetBytes(body))));
+            }
+            else if (question is not RouterQuestion.Datagram datagram || Answer(datagram) is not { } answer || !Core.OnDatagram(Now, datagram.To[0], Change(answer)))
+            {
+                Now += Core.Patience;
+                Core.OnSilence(Now);
+            }
+        }
+    }
+
+    /// <summary>Goes on to the next attempt, and returns the pause before it.</summary>
+    public TimeSpan Next()
+    {
+        var pause = Core.NextAttempt - Now;
+        Assert.Null(Core.Ask(Core.NextAttempt - TimeSpan.FromTicks(1)));
+        Now += pause;
+        Exchange();
+        return pause;
+    }
+
+    private byte[]? Answer(RouterQuestion.Datagram question)
+    {
+        switch (Protocol, question.To[0].Port, question.Bytes)
+        {
+            case ("PCP", 5351, [2, 1, ..] request):
+                byte[] answer = [2, 0x81, 0, 0, .. new byte[20], .. request[24..44], .. Address.MapToIPv6().GetAddressBytes()];
+                Grant(request.AsSpan(42), request.AsSpan(4), answer.AsSpan(42), answer.AsSpan(4));
+                return answer;
+            case ("NAT-PMP", 5351, [not 0, var opcode, ..]):
+                return [0, (byte)(opcode | 0x80), 0, 1, 0, 0, 0, 9];
+            case ("NAT-PMP", 5351, [0, 0]):
+                return [0, 0x80, 0, 0, 0, 0, 0, 9, .. Address.GetAddressBytes()];
+            case ("NAT-PMP", 5351, [0, 1, ..] request):
+                answer = [0, 0x81, 0, 0, 0, 0, 0, 9, .. request[4..]];
+                Grant(request.AsSpan(6), request.AsSpan(8), answer.AsSpan(10), answer.AsSpan(12));
+                return answer;
+            case ("UPnP", 1900, _):
+                return [.. "HTTP/1.1 200 OK\r\nST: urn:schemas-upnp-org:device:InternetGatewayDevice:1\r\nLocation: http://192.168.1.1:5000/root.xml\r\n\r\n"u8];
+            default:
+                return null;
+        }
+    }
+
+    private void Grant(ReadOnlySpan<byte> wishedPort, ReadOnlySpan<byte> wishedTime, Span<byte> grantedPort, Span<byte> grantedTime)
+    {
+        var (port, seconds) = (BinaryPrimitives.ReadUInt16BigEndian(wishedPort), Math.Min(Lifetime, BinaryPrimitives.ReadUInt32BigEndian(wishedTime)));
+        port = (ushort)(port == Taken ? port + 1 : port);
+        if (seconds == 0)
+            Ports.Clear();
+        else
+            Ports.Add(port);
+        BinaryPrimitives.WriteUInt16BigEndian(grantedPort, port);
+        BinaryPrimitives.WriteUInt32BigEndian(grantedTime, seconds);
+    }
+
+    private (int Status, string Body)? Answer(RouterQuestion.Web question)
+    {
+        Assert.Equal(("http", "192.168.1.1"), (question.Url.Scheme, question.Url.Host));
+        if (Protocol != "UPnP")
+            return null;
+        if (question.Action is null)
+        {
+            return (200, """
+                <root xmlns="urn:schemas-upnp-org:device-1-0"><serviceList>
+                <service><serviceType>urn:schemas-upnp-org:service:Layer3Forwarding:1</serviceType><controlURL>/l3</controlURL></service>
+                <service><serviceType>urn:schemas-upnp-org:service:WANPPPConnection:1</serviceType><controlURL>/ppp</controlURL></service>
+                <service> <controlURL> ip?a=1&amp;b=2 </controlURL> <serviceType>urn:schemas-upnp-org:service:WANIPConnection:1</serviceType></service>
+                </serviceList></root>
+                """);
+        }
+
+        if (question.Url.PathAndQuery != "/ip?a=1&b=2")
+            return (200, "<NewExternalIPAddress>0.0.0.0</NewExternalIPAddress>");
+        var call = XDocument.Parse(question.Body).Root!.Elements().Elements().Single(); // parsed, so it has one
+        Assert.Equal($"\"{call.Name.NamespaceName}#{call.Name.LocalName}\"", question.Action);
+        var port = (int?)call.Element("NewExternalPort") ?? -1;
+        switch (call.Name.LocalName)
+        {
+            case "GetExternalIPAddress":
+                return (200, $"<s:Body><NewExternalIPAddress xmlns:dt=\"x\" dt:dt=\"string\">{Address}</NewExternalIPAddress></s:Body>");
+            case "AddPortMapping" when port == Taken || Lifetime == 0:
+                return (500, $"<u:errorCode>{(Lifetime == 0 ? 725 : 718)}</u:errorCode>");
+            case "AddPortMapping":
+                Assert.Equal(("192.168.1.2", 4433, 600), ((string?)call.Element("NewInternalClient"), (int?)call.Element("NewInternalPort"), (int?)call.Element("NewLeaseDuration")));
+                Ports.Add(port);
+                return (200, "");
+            default:
+                Ports.Remove(port);
+                return (200, "");
+        }
+    }
+}

@@ -1,0 +1,148 @@
+using System.Net;
+using Mosaik.Quic;
+using Mosaik.Relay.Protocol;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Networking.Routers;
+
+/// <summary>How a router chooses the port at which it shows a socket.</summary>
+public enum Ports
+{
+    /// <summary>That of the socket, to everybody.</summary>
+    Kept,
+
+    /// <summary>Another one, the same to everybody.</summary>
+    Changed,
+
+    /// <summary>One for each destination, by chance.</summary>
+    Drawn,
+
+    /// <summary>One for each destination, the next that is free.</summary>
+    Counted,
+}
+
+/// <summary>Hosts behind routers that let in whom a port has written to, and a server of STUN outside. Under virtual time.</summary>
+internal sealed class RoutedHosts(SimulationScheduler scheduler, RandomSource random)
+{
+    private static readonly TimeSpan Local = TimeSpan.FromMilliseconds(1), Far = TimeSpan.FromMilliseconds(10);
+
+    private readonly List<Router> _routers = [];
+    private readonly Dictionary<IPEndPoint, Socket> _sockets = [];
+    private int _lastHost;
+    private int _lastPort = 40_000;
+
+    public static IPEndPoint Stun { get; } = IPEndPoint.Parse("198.51.100.9:3478");
+
+    public int OpenSockets => _sockets.Count;
+
+    public Router AddRouter(Ports ports)
+    {
+        _routers.Add(new Router(IPAddress.Parse($"203.0.113.{_routers.Count + 1}"), ports));
+        return _routers[^1];
+    }
+
+    /// <summary>The socket factory of a new host.</summary>
+    public Func<IPEndPoint, IDatagramSocket> AddHost(Router router)
+    {
+        var address = IPAddress.Parse($"192.168.1.{++_lastHost}");
+        return at =>
+        {
+            var socket = new Socket(this, router, new IPEndPoint(address, at.Port == 0 ? ++_lastPort : at.Port));
+            _sockets.Add(socket.LocalEndPoint, socket);
+            return socket;
+        };
+    }
+
+    private void Send(Socket from, IPEndPoint to, byte[] bytes)
+    {
+        var router = from.Router;
+        if (to.Address.GetAddressBytes()[0] == 192)
+        {
+            if (!router.KeepsHostsApart && _sockets.GetValueOrDefault(to)?.Router == router)
+                After(Local, () => Deliver(from.LocalEndPoint, to, bytes));
+            return;
+        }
+
+        var outside = router.Translate(from.LocalEndPoint, to, random);
+        if (to.Equals(Stun))
+        {
+            var answer = new byte[StunBinding.MaxResponseLength];
+            After(2 * Far, () => LetIn(Stun, outside, answer[..StunBinding.Answer(answer, bytes, outside)]));
+        }
+        else if (!to.Address.Equals(router.Address) || router.Hairpins)
+        {
+            After(to.Address.Equals(router.Address) ? Local : Far, () => LetIn(outside, to, bytes));
+        }
+    }
+
+    private void LetIn(IPEndPoint from, IPEndPoint to, byte[] bytes)
+    {
+        if (_routers.Find(router => router.Address.Equals(to.Address))?.Ways.GetValueOrDefault((to.Port, from)) is { } inside)
+            Deliver(from, inside, bytes);
+    }
+
+    private void Deliver(IPEndPoint from, IPEndPoint to, byte[] bytes)
+    {
+        var receiver = _sockets.GetValueOrDefault(to)?.Receiver;
+        receiver?.OnReceived(new ReceivedDatagrams(bytes) { Length = bytes.Length, Remote = from });
+        receiver?.OnDrained();
+    }
+
+    private void After(TimeSpan delay, Action action) => scheduler.TimeProvider.CreateTimer(_ => action(), null, delay, Timeout.InfiniteTimeSpan);
+
+    internal sealed class Router(IPAddress address, Ports ports)
+    {
+        private readonly Dictionary<(IPEndPoint Inside, IPEndPoint? To), int> _ports = [];
+        private readonly HashSet<int> _taken = [];
+
+        public IPAddress Address => address;
+
+        /// <summary>Whether what is sent to its own address from inside comes back in.</summary>
+        public bool Hairpins { get; set; }
+
+        public bool KeepsHostsApart { get; set; }
+
+        /// <summary>Its table: who may come in at a port, and where that leads.</summary>
+        public Dictionary<(int Port, IPEndPoint Remote), IPEndPoint> Ways { get; } = [];
+
+        public IPEndPoint Translate(IPEndPoint inside, IPEndPoint to, RandomSource random)
+        {
+            var key = (inside, ports is Ports.Drawn or Ports.Counted ? to : null);
+            while (!_ports.ContainsKey(key))
+            {
+                var port = ports switch { Ports.Kept => inside.Port, Ports.Counted => 65_400 + _taken.Count, _ => 1024 + random.NextBelow(64_512) };
+                port = port > IPEndPoint.MaxPort ? port - 64_512 : port;
+                if (_taken.Add(port))
+                    _ports.Add(key, port);
+            }
+
+            Ways[(_ports[key], to)] = inside;
+            return new IPEndPoint(address, _ports[key]);
+        }
+    }
+
+    private sealed class Socket(RoutedHosts hosts, Router router, IPEndPoint local) : IDatagramSocket
+    {
+        public IPEndPoint LocalEndPoint => local;
+
+        public int MaxSegments => 1;
+
+        public Router Router => router;
+
+        public IDatagramReceiver? Receiver { get; private set; }
+
+        public void Start(IDatagramReceiver receiver) => Receiver = receiver;
+
+        public DatagramSendResult Send(in OutgoingDatagrams datagrams)
+        {
+            hosts.Send(this, datagrams.Remote, datagrams.Payload.ToArray());
+            return DatagramSendResult.Sent;
+        }
+
+        public void Dispose()
+        {
+            if (hosts._sockets.GetValueOrDefault(local) == this)
+                hosts._sockets.Remove(local);
+        }
+    }
+}
