@@ -82,17 +82,17 @@ public sealed partial class MosaikRateLimits
     }
 
     private static int Positive(int value, [CallerArgumentExpression(nameof(value))] string name = "") =>
-        value > 0 ? value : throw new ArgumentException($"{name} is {value}; it must be at least 1.");
+        value > 0 ? value : throw new ArgumentException($"{name} is {value}; it must be at least 1.", name);
 
     private static long Period(TimeSpan value, [CallerArgumentExpression(nameof(value))] string name = "") =>
         value.Ticks is >= TimeSpan.TicksPerMillisecond and <= Limit.MaxPeriod
             ? value.Ticks
-            : throw new ArgumentException($"{name} is {value}; it must be from a millisecond to ten years.");
+            : throw new ArgumentException($"{name} is {value}; it must be from a millisecond to ten years.", name);
 
     private static int Queue(int limit, QueueProcessingOrder order) =>
-        limit < 0 ? throw new ArgumentException($"options.QueueLimit is {limit}; it must not be negative.")
+        limit < 0 ? throw new ArgumentException($"options.QueueLimit is {limit}; it must not be negative.", nameof(limit))
         : limit > 0 && order != QueueProcessingOrder.OldestFirst
-            ? throw new ArgumentException("options.QueueProcessingOrder must be OldestFirst for a limit that servers share.")
+            ? throw new ArgumentException("options.QueueProcessingOrder must be OldestFirst for a limit that servers share.", nameof(order))
         : limit;
 
     [LoggerMessage(7552, LogLevel.Warning,

@@ -75,18 +75,13 @@ internal sealed class SharedLimiter : RateLimiter
         return AcquireOrRefuseAsync(permitCount, cancellationToken);
     }
 
-    /// <summary>Those in the queue are refused, one after the other.</summary>
+    /// <summary>Those in the queue are refused, one after the other. <see cref="RateLimiter.DisposeAsync"/> ends here too.</summary>
     protected override void Dispose(bool disposing)
     {
         _isDisposed = true;
         lock (_lock)
             _queue.First?.Value.Set();
-    }
-
-    protected override ValueTask DisposeAsyncCore()
-    {
-        Dispose(disposing: true);
-        return default;
+        base.Dispose(disposing);
     }
 
     private void Check(int permits)

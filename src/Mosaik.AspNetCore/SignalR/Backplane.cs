@@ -36,7 +36,7 @@ internal sealed class Backplane : IAsyncDisposable
     public ValueTask WaitForServersAsync(int count) => _talk.WaitForListenersAsync(count);
 
     /// <summary>An id for an invocation that no client of any server has been given.</summary>
-    public string InvocationIdOf(ulong call) => FormattableString.Invariant($"m{_self.ToString()[..16]}.{call:x}");
+    public string InvocationIdOf(ulong call) => FormattableString.Invariant($"m{Convert.ToHexStringLower(_self.AsSpan()[..8])}.{call:x}");
 
     public async Task TellAsync(HubDatum datum, CancellationToken cancellationToken)
     {

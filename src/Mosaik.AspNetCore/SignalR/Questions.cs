@@ -11,10 +11,11 @@ internal sealed class Questions(ulong lastCall)
 
     private readonly Lock _lock = new();
     private readonly Dictionary<ulong, Question> _open = [];
+    private ulong _lastCall = lastCall;
     private bool _isClosed;
 
     /// <summary>A number that no question and no invocation of this node has had.</summary>
-    public ulong NextCall() => Interlocked.Increment(ref lastCall);
+    public ulong NextCall() => Interlocked.Increment(ref _lastCall);
 
     /// <summary>A question to some servers. Its asker has to <see cref="Remove"/> it.</summary>
     public Question Add(IEnumerable<PeerId> servers)
