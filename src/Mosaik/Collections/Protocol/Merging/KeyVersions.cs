@@ -22,6 +22,9 @@ internal sealed class KeyVersions(VersionVector history)
     // The keys that the last marker of versions has named: the commands behind it bring these versions, and are no new writes.
     private readonly HashSet<ulong> _announced = [];
 
+    // Those of them whose versions the keys had had before.
+    private readonly Dictionary<ulong, EntryName[]> _repeated = [];
+
     /// <summary>The names of the keys, in the order in which they came.</summary>
     public IEnumerable<ulong> Names => _keys.Keys;
 
@@ -48,9 +51,12 @@ internal sealed class KeyVersions(VersionVector history)
     public void OnAnnounced(IEnumerable<KeyVersion> versions)
     {
         _announced.Clear();
+        _repeated.Clear();
         foreach (var (name, writes) in versions)
         {
             _announced.Add(name);
+            if (writes.Length > 0 && Array.TrueForAll(writes, write => write.IsIn(this[name])))
+                _repeated[name] = writes;
             Add(name, null, writes);
         }
     }
@@ -58,6 +64,16 @@ internal sealed class KeyVersions(VersionVector history)
     /// <summary>An entry of the log has changed a key.</summary>
     public void OnChanged(ulong name, StoredItem key, EntryName entry, bool isOfMerge) =>
         Add(name, key, isOfMerge && IsAnnounced(name) ? [] : [entry]);
+
+    /// <summary>
+    /// A command of a merge has changed a key. If it brings a version for the second time it has undone a later write, which its sender makes
+    /// once more; until then the value must not pass for that write's.
+    /// </summary>
+    public void OnMergedAgain(ulong name)
+    {
+        if (_repeated.Remove(name, out var writes))
+            _keys[name] = (KeyOf(name), writes);
+    }
 
     /// <summary>A key has come from some writes, too.</summary>
     public void Add(ulong name, StoredItem? key, ReadOnlySpan<EntryName> writes)
@@ -78,6 +94,7 @@ internal sealed class KeyVersions(VersionVector history)
     {
         _keys.Clear();
         _announced.Clear();
+        _repeated.Clear();
     }
 }
 

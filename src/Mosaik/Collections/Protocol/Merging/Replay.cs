@@ -69,7 +69,10 @@ internal sealed class Replay(CollectionCore rules, ulong shared, ulong merged, T
                     own.OnAnnounced(marker.Versions);
                 foreach (var change in changes)
                 {
-                    own.OnChanged(KeyVersions.NameOf(rules, change.Either), change.Either, name, isOfMerge);
+                    var key = KeyVersions.NameOf(rules, change.Either);
+                    own.OnChanged(key, change.Either, name, isOfMerge);
+                    if (isOfMerge)
+                        own.OnMergedAgain(key);
                     if (_base is not null)
                         Note(change);
                     yield return 1;
