@@ -17,7 +17,9 @@ namespace Mosaik.Networking.Transport.Relay;
 /// <param name="ways">The direct addresses of the peer, and its relays, as they are known at the moment.</param>
 /// <param name="options">Clock and scheduler.</param>
 /// <param name="logger">Where moves are told.</param>
+#pragma warning disable CA1001 // its source of cancellation has no timer
 internal sealed class PathKeeper(
+#pragma warning restore CA1001
     QuicConnection connection,
     PeerId peer,
     Func<(IReadOnlyList<IPEndPoint> Direct, IReadOnlyList<IPEndPoint> Relayed)> ways,
@@ -36,7 +38,7 @@ internal sealed class PathKeeper(
     private readonly MovePlan _plan = new();
     private readonly Signal _wake = new(options.Scheduler, options.TimeProvider);
     private readonly long _epoch = options.TimeProvider.GetTimestamp();
-    private CancellationTokenSource _restart = new();    // has no timer, and need not be disposed
+    private CancellationTokenSource _restart = new();
     private int _mustRestart;
     private TimeSpan _arrivedAt;    // on the path in use
 
