@@ -85,7 +85,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         lock (_sendLock)
         {
             while (sending.IsCompleted && HasUnsentWrites())
-                sending = SendNextAsync() ?? Task.CompletedTask;
+                TrySendNext(out sending);
             Close();
         }
 
@@ -143,18 +143,18 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     {
         while (!_isClosed)
         {
-            Task? sending;
+            Task sending;
+            bool hasSent;
             lock (_sendLock)
-                sending = SendNextAsync();
-            if (sending is null)
+                hasSent = TrySendNext(out sending);
+            await sending.ConfigureAwait(false);
+            if (!hasSent)
                 await _toSend.WaitAsync().ConfigureAwait(false);
-            else
-                await sending.ConfigureAwait(false);
         }
     }
 
-    /// <summary>Under the lock of sending, so that messages keep their order; null = there is none.</summary>
-    private Task? SendNextAsync()
+    /// <summary>Under the lock of sending, so that messages keep their order; false = there is none.</summary>
+    private bool TrySendNext(out Task sending)
     {
         CacheMessage? message;
         lock (_lock)
@@ -163,7 +163,8 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             _isSenderAwake = message is not null;
         }
 
-        return message is null ? null : SendAsync(message);
+        sending = message is null ? Task.CompletedTask : SendAsync(message);
+        return message is not null;
     }
 
     private async Task SendAsync(CacheMessage message)

@@ -43,7 +43,7 @@ internal sealed record CacheSettings
     public int LoggedWrites { get; init; } = 65_536;
 
     /// <summary>Where a message ends, if its last entry does not take it further.</summary>
-    public int MessageBytes { get; init; } = 64 * 1024;
+    public int MessageBytes { get; init; } = 32 * 1024;
 
     /// <summary>How long a node may say nothing, or missed writes stay away.</summary>
     public int SilenceBeats => AnswerBeats + (2 * HeartbeatBeats);

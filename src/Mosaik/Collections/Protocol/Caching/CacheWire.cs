@@ -20,6 +20,7 @@ internal static class CacheWire
         var output = new Output(message.Clock);
         try
         {
+            output.Reserve(message.Writes.Sum(static record => record.Bytes));
             output.Id(message.From);
             output.Number(message.Clock);
             output.Number(message.Values);
@@ -121,6 +122,8 @@ internal static class CacheWire
         public readonly ReadOnlySpan<byte> Written => _writer.Written;
 
         public void Dispose() => _writer.Dispose();
+
+        public void Reserve(int bytes) => _writer.Reserve(bytes);
 
         public void Id(ulong id) => BinaryPrimitives.WriteUInt64LittleEndian(_writer.Take(sizeof(ulong)), id);
 

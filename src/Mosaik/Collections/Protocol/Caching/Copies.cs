@@ -6,7 +6,7 @@ internal sealed class Copies(CacheSettings settings, CacheTable table)
     /// <summary>Further nodes ask again.</summary>
     private const int MaxCopies = 16;
 
-    private const int MessagesPerPage = 4;
+    private const int MessagesPerPage = 8;
 
     private readonly List<Copy> _copies = [];
 
