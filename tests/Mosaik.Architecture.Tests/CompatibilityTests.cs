@@ -7,7 +7,7 @@ public sealed class CompatibilityTests
 {
     public static TheoryData<string> Assemblies =>
         ["Mosaik", "Mosaik.Quic", "Mosaik.Postcard", "Mosaik.Waiting", "Mosaik.Testing", "Mosaik.Hosting", "Mosaik.Relay", "Mosaik.Tickets",
-        "Mosaik.ServiceDiscovery", "Mosaik.Aspire",
+        "Mosaik.FusionCache", "Mosaik.ServiceDiscovery", "Mosaik.Aspire",
         "Mosaik.AspNetCore", "Mosaik.Ui"];
 
     [Theory, MemberData(nameof(Assemblies))]

@@ -54,7 +54,7 @@ public sealed class NamingTests
 
     [Theory]
     [InlineData("Mosaik.Waiting"), InlineData("Mosaik.Postcard"), InlineData("Mosaik.Quic")]
-    [InlineData("Mosaik.ServiceDiscovery"), InlineData("Mosaik.Aspire")]
+    [InlineData("Mosaik.FusionCache"), InlineData("Mosaik.ServiceDiscovery"), InlineData("Mosaik.Aspire")]
     [InlineData("Mosaik"), InlineData("Mosaik.Testing"), InlineData("Mosaik.Hosting"), InlineData("Mosaik.Relay")]
     [InlineData("Mosaik.Tickets"), InlineData("Mosaik.AspNetCore"), InlineData("Mosaik.Ui")]
     public void A_public_type_has_a_file_of_its_name(string project)

@@ -65,6 +65,7 @@ internal static class Rooms
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Streams", "Mosaik.Groups", "Mosaik.Collections",
             "Mosaik", "Mosaik.Hosting",
         ],
+        ["Mosaik.FusionCache"] = ["Mosaik.Waiting", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Streams", "Mosaik"],
         ["Mosaik.Ui"] = ["Mosaik.Networking", "Mosaik.Monitoring", "Mosaik"],
         ["Mosaik.Tickets"] =
         [
@@ -134,6 +135,7 @@ internal static class Rooms
             System.Reflection.Assembly.Load("Mosaik.AspNetCore"),
             System.Reflection.Assembly.Load("Mosaik.ServiceDiscovery"),
             System.Reflection.Assembly.Load("Mosaik.Aspire"),
+            System.Reflection.Assembly.Load("Mosaik.FusionCache"),
             System.Reflection.Assembly.Load("Mosaik.Ui"),
             System.Reflection.Assembly.Load("Mosaik.Tickets"),
             System.Reflection.Assembly.Load("Mosaik.Testing"))

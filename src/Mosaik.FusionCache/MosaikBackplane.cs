@@ -1,0 +1,156 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Threading.Channels;
+using Microsoft.Extensions.Logging;
+using Mosaik.Primitives;
+using Mosaik.Streams;
+using Mosaik.Waiting;
+using ZiggyCreatures.Caching.Fusion;
+using ZiggyCreatures.Caching.Fusion.Backplane;
+
+namespace Mosaik.FusionCache;
+
+/// <summary>The messages of one FusionCache, in its own format, on a broadcast.</summary>
+internal sealed partial class MosaikBackplane(Network network, TimeProvider time, ILogger logger) : IFusionCacheBackplane, IAsyncDisposable
+{
+    private static readonly TimeSpan ForgetWithin = TimeSpan.FromSeconds(5);
+
+    private readonly Lock _lock = new();
+    private Subscription? _subscription;
+    private Task _ended = Task.CompletedTask;
+
+    /// <summary>The cache, once it is built; before that it has nothing to forget.</summary>
+    public IFusionCache? Cache { get; set; }
+
+    public void Subscribe(BackplaneSubscriptionOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        lock (_lock)
+        {
+            Unsubscribe();
+            var subscription = new Subscription(network.Streams.Broadcast<byte[]>($"fusion-cache/1/{options.ChannelName}"), options);
+            _ended = Task.WhenAll(
+                _ended, TaskScheduler.Default.Start(() => ListenAsync(subscription)), TaskScheduler.Default.Start(() => ForgetAsync(subscription)));
+            _subscription = subscription;
+        }
+
+        options.ConnectHandler?.Invoke(new BackplaneConnectionInfo(isReconnection: false));
+    }
+
+    public ValueTask SubscribeAsync(BackplaneSubscriptionOptions options)
+    {
+        Subscribe(options);
+        return default;
+    }
+
+    /// <summary>The broadcast is given up at once, and sends what it has accepted by itself.</summary>
+    public void Unsubscribe()
+    {
+        lock (_lock)
+        {
+            if (_subscription is not { } subscription)
+                return;
+            _subscription = null;
+            subscription.End.Cancel();
+            _ended = Task.WhenAll(_ended, subscription.Others.DisposeAsync().AsTask());
+        }
+    }
+
+    public ValueTask UnsubscribeAsync()
+    {
+        lock (_lock)
+        {
+            Unsubscribe();
+            return new ValueTask(_ended);
+        }
+    }
+
+    public ValueTask PublishAsync(BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
+        (Volatile.Read(ref _subscription) ?? throw new InvalidOperationException("The cache is not subscribed to its backplane."))
+        .Others.SendAsync(BackplaneMessage.ToByteArray(message), token);
+
+    [SuppressMessage("Usage", "VSTHRD002", Justification = "the interface has it, and the node needs no synchronization context")]
+    public void Publish(BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
+        PublishAsync(message, options, token).AsTask().GetAwaiter().GetResult();
+
+    public ValueTask DisposeAsync() => UnsubscribeAsync();
+
+    private async Task ListenAsync(Subscription subscription)
+    {
+        try
+        {
+            await foreach (var message in subscription.Others.WithCancellation(CancellationToken.None).ConfigureAwait(false))
+            {
+                if (message.IsGap || !await TryHandleAsync(subscription, message.Datum).ConfigureAwait(false))
+                {
+                    subscription.MissedOf = message.From;
+                    subscription.Gap.Set();
+                }
+            }
+        }
+        catch (ChannelClosedException)
+        {
+            // The node has failed, and ends the host.
+        }
+    }
+
+    /// <summary>FusionCache's reader throws whatever bad bytes make it throw.</summary>
+    private async ValueTask<bool> TryHandleAsync(Subscription subscription, byte[] bytes)
+    {
+        try
+        {
+            if (subscription.Options.IncomingMessageHandlerAsync is { } handle)
+                await handle(BackplaneMessage.FromByteArray(bytes)).ConfigureAwait(false);
+            return true;
+        }
+        catch (Exception e)
+        {
+            if (!subscription.End.IsCancellationRequested)
+                Unhandled(logger, e, subscription.Options.CacheName);
+            return false;
+        }
+    }
+
+    /// <summary>FusionCache can only expire all entries at once, so the servers take turns: each has its own moment, which follows from its id.</summary>
+    private async Task ForgetAsync(Subscription subscription)
+    {
+        var (delay, pause, end) = (ForgetWithin * (network.Local.Id.AsSpan()[0] / 256.0), new Signal(timeProvider: time), subscription.End.Token);
+        var hereOnly = new FusionCacheEntryOptions(TimeSpan.FromDays(10)) { SkipBackplaneNotifications = true, SkipDistributedCacheWrite = true };
+        while (!end.IsCancellationRequested)
+        {
+            try
+            {
+                await subscription.Gap.WaitAsync(end).ConfigureAwait(false);
+                Forgets(logger, subscription.Options.CacheName, subscription.MissedOf, delay);
+                await pause.WaitAsync(delay, end).ConfigureAwait(false);
+                await subscription.Gap.WaitAsync(TimeSpan.Zero, end).ConfigureAwait(false); // gaps up to now are made up for as well
+                subscription.Options.ConnectHandler?.Invoke(new BackplaneConnectionInfo(isReconnection: true));
+                if (Cache is { } cache)
+                    await cache.ClearAsync(allowFailSafe: true, hereOnly, end).ConfigureAwait(false);
+            }
+            catch (Exception e)
+            {
+                if (!end.IsCancellationRequested)
+                    CannotForget(logger, e, subscription.Options.CacheName);
+            }
+        }
+    }
+
+    [LoggerMessage(7221, LogLevel.Warning, "The FusionCache {Cache} may have missed messages of {Peer:N}, and expires all its entries in {Delay}.")]
+    private static partial void Forgets(ILogger logger, string cache, PeerId peer, TimeSpan delay);
+
+    [LoggerMessage(7222, LogLevel.Warning, "The FusionCache {Cache} cannot take a message of another server, which counts as missed.")]
+    private static partial void Unhandled(ILogger logger, Exception error, string cache);
+
+    [LoggerMessage(7223, LogLevel.Error,
+        "The FusionCache {Cache} cannot expire its entries, which may be old until they end by themselves. Is DisableTagging set?")]
+    private static partial void CannotForget(ILogger logger, Exception error, string cache);
+
+    private sealed record Subscription(Broadcast<byte[]> Others, BackplaneSubscriptionOptions Options)
+    {
+        public CancellationTokenSource End { get; } = new();
+
+        public Signal Gap { get; } = new();
+
+        public PeerId MissedOf { get; set; }
+    }
+}

@@ -1,0 +1,171 @@
+using System.Diagnostics;
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.Caching.Memory;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using ZiggyCreatures.Caching.Fusion;
+using ZiggyCreatures.Caching.Fusion.Serialization.SystemTextJson;
+
+namespace Mosaik.Integrations.Tests.Fusion;
+
+/// <summary>What FusionCache expects of a backplane, with and without a second level, on three servers on loopback.</summary>
+public sealed class BackplaneTests : IAsyncDisposable
+{
+    private static readonly FusionCacheEntryOptions Quiet = new(TimeSpan.FromHours(1)) { SkipBackplaneNotifications = true, SkipDistributedCacheWrite = true };
+
+    private readonly List<IHost> _hosts = [];
+    private readonly MemoryDistributedCache _secondLevel = new(Options.Create(new MemoryDistributedCacheOptions()));
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Setting_removing_and_expiring_reach_all_servers(bool hasSecondLevel)
+    {
+        var caches = await StartAsync(hasSecondLevel);
+        var failSafe = new FusionCacheEntryOptions(TimeSpan.FromHours(1)) { IsFailSafeEnabled = true, AllowStaleOnReadOnly = true };
+        await FillAsync(caches, "set", "removed", "unheard");
+        foreach (var cache in caches)
+            await cache.SetAsync("expired", 1, failSafe.Duplicate().SetSkipBackplaneNotifications(true));
+
+        caches[0].Set("set", 2); // the blocking methods take another way
+        await caches[1].RemoveAsync("removed");
+        await caches[2].ExpireAsync("expired", failSafe);
+        await caches[0].SetAsync("unheard", 2, Quiet);
+        await HearAsync(caches);
+
+        Assert.Equal(hasSecondLevel ? [2, 2, 2] : [2, 0, 0], Read(caches, "set"));
+        Assert.Equal([0, 0, 0], Read(caches, "removed"));
+        Assert.Equal([2, 1, 1], Read(caches, "unheard"));
+        Assert.Equal([0, 0, 0], Read(caches, "expired"));
+        Assert.All(caches, cache => Assert.Equal(1, cache.GetOrDefault<int>("expired", options: failSafe)));
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Tags_and_clearing_reach_all_servers(bool hasSecondLevel)
+    {
+        var caches = await StartAsync(hasSecondLevel);
+        await FillAsync(caches, "a", "b", "c");
+        await caches[1].RemoveByTagAsync(["of a", "of b"]);
+        await HearAsync(caches);
+        Assert.Equal([0, 0, 0, 0, 0, 0, 1, 1, 1], [.. Read(caches, "a"), .. Read(caches, "b"), .. Read(caches, "c")]);
+
+        foreach (var allowFailSafe in new[] { true, false })
+        {
+            await FillAsync(caches, "c");
+            await caches[2].ClearAsync(allowFailSafe);
+            await UntilAsync(() => Read(caches, "c") is [0, 0, 0]);
+        }
+    }
+
+    [Fact]
+    public async Task A_factory_that_ends_in_the_background_tells_the_others()
+    {
+        var caches = await StartAsync(hasSecondLevel: true);
+        var impatient = new FusionCacheEntryOptions(TimeSpan.FromHours(1)) { IsFailSafeEnabled = true, FactoryHardTimeout = TimeSpan.FromMilliseconds(1) };
+        var slow = new TaskCompletionSource<int>();
+        await FillAsync(caches[1..], "k");
+        Assert.Equal(-1, await caches[0].GetOrSetAsync<int>("k", (_, _) => slow.Task, failSafeDefaultValue: -1, impatient));
+        slow.SetResult(2);
+        await UntilAsync(() => Read(caches, "k") is [2, 2, 2]);
+    }
+
+    [Fact]
+    public async Task Caches_of_other_names_do_not_hear_each_other()
+    {
+        var caches = await StartAsync(hasSecondLevel: false);
+        var others = _hosts.Select(static host => host.Services.GetRequiredService<IFusionCacheProvider>().GetCache("other")).ToArray();
+        await FillAsync([.. caches, .. others], "k");
+        await others[0].RemoveAsync("k");
+        await HearAsync(others);
+        await HearAsync(caches);
+        Assert.Equal([1, 1, 1, 0, 0, 0], Read([.. caches, .. others], "k"));
+    }
+
+    [Fact]
+    public async Task A_server_that_is_replaced_costs_nothing_and_one_that_is_killed_everything()
+    {
+        var caches = await StartAsync(hasSecondLevel: false);
+        await FillAsync(caches, "k");
+        await _hosts[1].StopAsync();
+        caches[1] = await AddAsync(hasSecondLevel: false);
+        await HearAsync(caches);
+        Assert.Equal([1, 0, 1], Read(caches, "k"));
+
+        _hosts[2].Services.GetRequiredService<Network>().Abort();
+        await UntilAsync(() => Read(caches[..1], "k") is [0]);
+    }
+
+    [Fact]
+    public async Task Bytes_that_are_no_message_count_as_one_that_was_missed()
+    {
+        var caches = await StartAsync(hasSecondLevel: false);
+        await FillAsync(caches, "k");
+        caches[0].RemoveBackplane();
+        var node = _hosts[0].Services.GetRequiredService<Network>();
+        await using var stranger = node.Streams.Broadcast<byte[]>($"fusion-cache/1/FusionCache.Backplane:{FusionCacheOptions.BackplaneWireFormatVersion}");
+        await stranger.SendAsync([0, 255, 255]);
+        await UntilAsync(() => Read(caches, "k") is [1, 0, 0]);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var host in _hosts)
+        {
+            host.Services.GetRequiredService<Network>().Abort();
+            await host.StopAsync();
+            host.Dispose();
+        }
+    }
+
+    private static int[] Read(IFusionCache[] caches, string key) => Array.ConvertAll(caches, cache => cache.GetOrDefault<int>(key));
+
+    private static async Task FillAsync(IFusionCache[] caches, params string[] keys)
+    {
+        foreach (var (cache, key) in caches.SelectMany(cache => keys.Select(key => (cache, key))))
+            await cache.SetAsync(key, 1, Quiet, [$"of {key}"]);
+    }
+
+    /// <summary>Each has heard what the others have said so far: it forgets a mark that they remove now.</summary>
+    private static async Task HearAsync(IFusionCache[] caches)
+    {
+        foreach (var speaker in caches)
+        {
+            var mark = Guid.NewGuid().ToString();
+            await FillAsync(caches, mark);
+            await speaker.RemoveAsync(mark);
+            await UntilAsync(() => Read(caches, mark).Sum() == 0);
+        }
+    }
+
+    private static async Task UntilAsync(Func<bool> condition)
+    {
+        for (var watch = Stopwatch.StartNew(); !condition(); await Task.Delay(20))
+            Assert.True(watch.Elapsed < BusyMachine.Patience, "it does not happen");
+    }
+
+    private async Task<IFusionCache[]> StartAsync(bool hasSecondLevel)
+    {
+        IFusionCache[] caches = [await AddAsync(hasSecondLevel), await AddAsync(hasSecondLevel), await AddAsync(hasSecondLevel)];
+        await HearAsync(caches);
+        return caches;
+    }
+
+    private async Task<IFusionCache> AddAsync(bool hasSecondLevel)
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+        builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0")]);
+        if (_hosts.FirstOrDefault()?.Services.GetRequiredService<Network>().Local is { } first)
+            builder.Configuration["Mosaik:Peers"] = $"{first.Id}@{first.Address.EndPoints.First()}";
+        var cache = builder.Services.AddFusionCache().WithMosaikBackplane()
+            .WithDefaultEntryOptions(static o => (o.Duration, o.AllowBackgroundBackplaneOperations) = (TimeSpan.FromHours(1), false));
+        if (hasSecondLevel)
+            cache.WithDistributedCache(_secondLevel, new FusionCacheSystemTextJsonSerializer());
+        builder.Services.AddFusionCache("other").WithMosaikBackplane()
+            .WithDefaultEntryOptions(static o => o.AllowBackgroundBackplaneOperations = false);
+        builder.Services.AddMosaik("fusion", static o => o with { Discovery = o.Discovery with { GracefulDepartureWindow = TimeSpan.Zero } });
+        var host = builder.Build();
+        _hosts.Add(host);
+        await host.StartAsync();
+        return host.Services.GetRequiredService<IFusionCache>();
+    }
+}
