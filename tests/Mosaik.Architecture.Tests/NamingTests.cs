@@ -57,6 +57,7 @@ public sealed class NamingTests
     [InlineData("Mosaik.FusionCache"), InlineData("Mosaik.ServiceDiscovery"), InlineData("Mosaik.Aspire")]
     [InlineData("Mosaik"), InlineData("Mosaik.Testing"), InlineData("Mosaik.Hosting"), InlineData("Mosaik.Relay")]
     [InlineData("Mosaik.Tickets"), InlineData("Mosaik.AspNetCore"), InlineData("Mosaik.Ui")]
+    [InlineData("Mosaik.DistributedLock"), InlineData("Mosaik.Orleans")]
     public void A_public_type_has_a_file_of_its_name(string project)
     {
         var files = Directory.EnumerateFiles(Path.Combine(Root, "src", project), "*.cs", SearchOption.AllDirectories)

@@ -73,6 +73,11 @@ internal static class Rooms
         ],
         ["Mosaik.ServiceDiscovery"] = ["Mosaik.Waiting", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Protocols", "Mosaik"],
         ["Mosaik.Aspire"] = ["Mosaik.Primitives", "Mosaik.Networking", "Mosaik"],
+        ["Mosaik.DistributedLock"] =
+        [
+            "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Groups", "Mosaik",
+        ],
+        ["Mosaik.Orleans"] = ["Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Groups", "Mosaik"],
         ["Mosaik.Testing"] =
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Networking",
@@ -107,7 +112,8 @@ internal static class Rooms
 
     /// <summary>Whether a file is in the namespace where .NET programs find all extensions of their services or applications.</summary>
     public static bool IsExtensionOfHosts(string declaration) =>
-        declaration is "namespace Aspire.Hosting;" or "namespace Microsoft.Extensions.DependencyInjection;" or "namespace Microsoft.AspNetCore.Builder;";
+        declaration is "namespace Aspire.Hosting;" or "namespace Orleans.Hosting;"
+            or "namespace Microsoft.Extensions.DependencyInjection;" or "namespace Microsoft.AspNetCore.Builder;";
 
     /// <summary>
     /// Whether a namespace holds protocol logic only: no task, thread, lock, socket, clock or logger. In the runtime these are
@@ -138,6 +144,8 @@ internal static class Rooms
             System.Reflection.Assembly.Load("Mosaik.FusionCache"),
             System.Reflection.Assembly.Load("Mosaik.Ui"),
             System.Reflection.Assembly.Load("Mosaik.Tickets"),
+            System.Reflection.Assembly.Load("Mosaik.DistributedLock"),
+            System.Reflection.Assembly.Load("Mosaik.Orleans"),
             System.Reflection.Assembly.Load("Mosaik.Testing"))
         .Build());
 

@@ -1,0 +1,241 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.DistributedLock.Protocol;
+using Mosaik.Groups;
+using Mosaik.Groups.Driver;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.DistributedLock.Driver;
+
+/// <summary>Owns the session of this process and its copy of the table: sends what the session wants, and tells callers.</summary>
+/// <remarks>Callers, the group's loop and this one's take turns under one lock. This loop waits for no call, so that a holder is told in time.</remarks>
+internal sealed class LockDriver : IAsyncDisposable
+{
+    private static readonly TimeSpan RepeatPause = TimeSpan.FromMilliseconds(50);
+
+    private readonly Lock _lock = new();
+    private readonly GroupsContext _node;
+    private readonly LockSessionCore _session;
+    private readonly Signal _signal;
+    private readonly CancellationTokenSource _stop = new();
+    private readonly Task _loop;
+    private readonly Task _watch;
+    private Task _sending = Task.CompletedTask;
+    private bool _isSending;
+    private Exception? _end;
+
+    public LockDriver(Network network, GroupKey key, GroupOptions options, TimeSpan lease, ILogger logger)
+    {
+        (_node, Lease, Logger) = (network.Groups.Context, lease, logger);
+        _session = new LockSessionCore(_node.Random.NextUInt64(), lease);
+        _signal = new Signal(_node.Scheduler, _node.TimeProvider);
+        Group = network.Groups.Join(key, new Machine(this), options);
+        _loop = _node.Scheduler.Start(RunAsync);
+        _watch = _node.Scheduler.Start(WatchAsync);
+    }
+
+    public Group<LockCommand, Unit, int> Group { get; }
+
+    public TimeSpan Lease { get; }
+
+    public ILogger Logger { get; }
+
+    public TimeProvider Time => _node.TimeProvider;
+
+    /// <summary>Asks for a lock. Whoever gets a claim has to <see cref="Close"/> it.</summary>
+    public (Claim Claim, LockCaller Caller) Open(string name, bool waits)
+    {
+        var caller = new LockCaller(_node.Scheduler);
+        Claim claim;
+        lock (_lock)
+        {
+            if (_end is not null)
+                throw Ended();
+            if (_session.Count >= LockTableCore.Capacity)
+                throw Full();
+            claim = _session.Open(name, waits, caller);
+        }
+
+        _signal.Set();
+        return (claim, caller);
+    }
+
+    public void Close(Claim claim)
+    {
+        lock (_lock)
+            _session.Close(claim);
+        _signal.Set();
+    }
+
+    public static InvalidOperationException Full() =>
+        new($"{LockTableCore.Capacity} locks are held or waited for already. Is every handle disposed?");
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await Group.DisposeAsync().ConfigureAwait(false);
+        await _watch.ConfigureAwait(false);
+        await _loop.ConfigureAwait(false);
+        _stop.Dispose();
+    }
+
+    private InvalidOperationException Ended() =>
+        new("This server has no locks any more: it has left their group, or that has failed here.", _end);
+
+    private async Task WatchAsync()
+    {
+        Exception end = new ObjectDisposedException(nameof(MosaikLockProvider));
+        try
+        {
+            await Group.Completion.ConfigureAwait(false);
+        }
+        catch (MosaikException error)
+        {
+            end = error;
+        }
+
+        lock (_lock)
+            _end = end;
+        _stop.Cancel();
+        _signal.Set();
+    }
+
+    private async Task RunAsync()
+    {
+        while (true)
+        {
+            TimeSpan next;
+            bool sends;
+            lock (_lock)
+            {
+                if (_end is not null)
+                    break;
+                _session.Now = _node.Now;
+                _session.Advance();
+                Tell();
+                sends = !_isSending && _session.NextCommand <= _session.Now;
+                _isSending |= sends;
+                next = _isSending || _session.NextLoss < _session.NextCommand ? _session.NextLoss : _session.NextCommand;
+            }
+
+            if (sends)
+                _sending = SendAsync();
+            await _signal.WaitAsync(next == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : Max(next - _node.Now, TimeSpan.Zero)).ConfigureAwait(false);
+        }
+
+        lock (_lock)
+        {
+            var open = _session.End();
+            Tell();
+            foreach (var caller in open.Select(static claim => claim.Caller).OfType<LockCaller>())
+            {
+                caller.Answer.TrySetException(Ended());
+                caller.Gone.TrySetResult();
+            }
+        }
+
+        await _sending.ConfigureAwait(false);
+
+        static TimeSpan Max(TimeSpan a, TimeSpan b) => a > b ? a : b;
+    }
+
+    private async Task SendAsync()
+    {
+        var isApplied = false;
+        try
+        {
+            await Group.When.Online().WaitAsync(_stop.Token).ConfigureAwait(false);
+            List<LockCommand> commands;
+            lock (_lock)
+            {
+                _session.Now = _node.Now;
+                commands = _session.TakeCommands();
+            }
+
+            if (commands.Count > 0)
+                await Group.ExecuteManyAsync(commands, _stop.Token).ConfigureAwait(false);
+            isApplied = true;
+        }
+        catch (Exception error) when (error is MosaikException or OperationCanceledException or ObjectDisposedException)
+        {
+            LocksLog.Repeated(Logger, error.Message);
+            await new Signal(_node.Scheduler, _node.TimeProvider).WaitAsync(RepeatPause).ConfigureAwait(false);
+        }
+
+        lock (_lock)
+        {
+            _session.OnSent(isApplied);
+            _isSending = false;
+        }
+
+        _signal.Set();
+    }
+
+    /// <summary>Under the lock: nothing of the application runs here.</summary>
+    private void Tell()
+    {
+        while (_session.News.TryDequeue(out var item))
+        {
+            if (item.Claim.Caller is not LockCaller caller)
+                continue;
+            if (item.News == ClaimNews.Lost)
+                _node.Scheduler.Post(() => TellLostAsync(caller, item.Claim.Name));
+            else if (item.News != ClaimNews.Released)
+                caller.Answer.TrySetResult(item.News);
+            if (item.Claim.Phase == ClaimPhase.Gone)
+                caller.Gone.TrySetResult();
+        }
+    }
+
+    private Task TellLostAsync(LockCaller caller, string name)
+    {
+        try
+        {
+            caller.Lost.Cancel();
+        }
+        catch (AggregateException error)
+        {
+            LocksLog.CallbackFailed(Logger, error, name);
+        }
+
+        LocksLog.Lost(Logger, name, Lease);
+        return Task.CompletedTask;
+    }
+
+    /// <summary>The table as the group sees it. A query tells the number of requests.</summary>
+    [WireName("mosaik::locks")]
+    private sealed class Machine(LockDriver driver) : IStateMachine<LockCommand, Unit, int>, ISnapshotable
+    {
+        private readonly LockTableCore _table = new(driver._session);
+
+        public UniqueId Signature { get; } = UniqueId.From("mosaik.net/locks/1");
+
+        public IStateSync StateSync { get; } = new SnapshotSync(typeof(Machine)) { RetainedCommands = 10_000 };
+
+        public void Apply(LockCommand command, in ApplyContext context)
+        {
+            lock (driver._lock)
+            {
+                driver._session.Now = driver._node.Now;
+                _table.Apply(command, context.Time.ToUnixTimeMilliseconds() * 1000);
+            }
+
+            driver._signal.Set();
+        }
+
+        public int Query(Unit query) => _table.Count;
+
+        public IEnumerable<ReadOnlyMemory<byte>> Save() => _table.Save();
+
+        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+        {
+            lock (driver._lock)
+            {
+                driver._session.Now = driver._node.Now;
+                _table.Load(pieces);
+            }
+
+            driver._signal.Set();
+        }
+    }
+}

@@ -1,0 +1,72 @@
+using System.Runtime.InteropServices;
+using Medallion.Threading;
+using Mosaik.DistributedLock.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.DistributedLock.Driver;
+
+/// <summary>A lock by its name. It is not reentrant: a second request of the holder waits like any other.</summary>
+internal sealed class SharedLock(LockDriver driver, string name) : IDistributedLock
+{
+    // What is too long for the table, or may be no Unicode, goes by its hash.
+    private readonly string _key = name.Length <= LockTableCore.MaxNameLength && !name.Any(char.IsSurrogate)
+        ? name
+        : UniqueId.Hash(MemoryMarshal.AsBytes(name.AsSpan())).ToString(null, null);
+
+    public string Name => name;
+
+#pragma warning disable VSTHRD002 // the interface asks for calls that block; nothing that they wait for needs the caller's thread
+    public IDistributedSynchronizationHandle? TryAcquire(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
+        TryAcquireAsync(timeout, cancellationToken).AsTask().GetAwaiter().GetResult();
+
+    public IDistributedSynchronizationHandle Acquire(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
+        AcquireAsync(timeout, cancellationToken).AsTask().GetAwaiter().GetResult();
+#pragma warning restore VSTHRD002
+
+    public async ValueTask<IDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
+        await TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false)
+        ?? throw new TimeoutException($"The lock \"{name}\" was not taken within {timeout}: "
+            + (driver.Group.IsOnline ? "another holds it." : "this server reaches no majority of the others."));
+
+    public async ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default)
+    {
+        if (timeout == Timeout.InfiniteTimeSpan)
+            return (await RequestAsync(waits: true, timeout, cancellationToken).ConfigureAwait(false)).Handle;
+        ArgumentOutOfRangeException.ThrowIfLessThan(timeout, TimeSpan.Zero);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(timeout, TimeSpan.FromMilliseconds(int.MaxValue));
+
+        // However short the time-out is, a lock that is free is taken.
+        var (start, patience) = (driver.Time.GetTimestamp(), timeout > driver.Lease ? timeout : driver.Lease);
+        var (handle, isAnswered) = await RequestAsync(waits: false, patience, cancellationToken).ConfigureAwait(false);
+        if (!isAnswered)
+            LocksLog.NoAnswer(driver.Logger, name, patience);
+        var left = timeout - driver.Time.GetElapsedTime(start);
+        return handle is not null || left <= TimeSpan.Zero
+            ? handle
+            : (await RequestAsync(waits: true, left, cancellationToken).ConfigureAwait(false)).Handle;
+    }
+
+    private async Task<(MosaikLockHandle? Handle, bool IsAnswered)> RequestAsync(bool waits, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        var (claim, caller) = driver.Open(_key, waits);
+        MosaikLockHandle? handle = null;
+        try
+        {
+            var answer = await caller.Answer.WaitAsync(CancellationToken.None).AsTask().WaitAsync(timeout, driver.Time, cancellationToken).ConfigureAwait(false);
+            if (answer == ClaimNews.Full)
+                throw LockDriver.Full();
+            handle = answer == ClaimNews.Held ? new MosaikLockHandle(driver, claim, caller) : null;
+            return (handle, true);
+        }
+        catch (TimeoutException)
+        {
+            return (null, false);
+        }
+        finally
+        {
+            if (handle is null)
+                driver.Close(claim);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+namespace Mosaik.DistributedLock.Protocol;
+
+/// <summary>Where a claim stands.</summary>
+internal enum ClaimPhase
+{
+    /// <summary>It is asked for, or waits in the table.</summary>
+    Wanted,
+
+    /// <summary>The table has given it the lock; its caller is told when the lease is known to last.</summary>
+    Granted,
+
+    /// <summary>Its caller has the lock.</summary>
+    Held,
+
+    /// <summary>Its caller was told not to count on the lock, and has not let go of it yet.</summary>
+    Lost,
+
+    /// <summary>It has to leave the table.</summary>
+    Leaving,
+
+    /// <summary>It is forgotten.</summary>
+    Gone,
+}
+
+/// <summary>What a caller of this process is told about its claim.</summary>
+internal enum ClaimNews
+{
+    Held,
+    Taken,
+    Full,
+
+    /// <summary>It must not count on the lock any more.</summary>
+    Lost,
+
+    /// <summary>It has left the table.</summary>
+    Released,
+}
+
+/// <summary>A request of this process for a lock.</summary>
+/// <param name="number">Among those of the session.</param>
+/// <param name="name">Of the lock.</param>
+/// <param name="waits">Whether it takes a place in the queue.</param>
+/// <param name="caller">Whom to tell; null for one that this process has found in the table, and does not want.</param>
+internal sealed class Claim(ulong number, string name, bool waits, object? caller)
+{
+    public ulong Number => number;
+
+    public string Name => name;
+
+    public bool Waits => waits;
+
+    public object? Caller => caller;
+
+    public ClaimPhase Phase { get; set; }
+
+    public long FencingToken { get; set; }
+
+    /// <summary>Whether it was ever sent, and so may be in the table.</summary>
+    public bool WasSent { get; set; }
+}

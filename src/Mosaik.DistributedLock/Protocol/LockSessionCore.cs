@@ -1,0 +1,238 @@
+namespace Mosaik.DistributedLock.Protocol;
+
+/// <summary>
+/// One process among the locks: brings the table into line with what its callers want, keeps its lease, and ends those of silent processes.
+/// </summary>
+/// <remarks>
+/// <para>No two clocks are compared. A holder counts on its locks for four fifths of its lease from the moment it <i>sent</i> the last sign of
+/// life that it has seen in the table. Others end that lease when the whole of it has passed since they <i>saw</i> that sign, and the table
+/// obeys only if no later one has come.</para>
+/// <para>Set <see cref="Now"/> before every input. One batch of commands is under way at a time: <see cref="TakeCommands"/>, then
+/// <see cref="OnSent"/>.</para>
+/// </remarks>
+/// <param name="self">The session.</param>
+/// <param name="lease">Its lease.</param>
+internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserver
+{
+    private const int MaxBatch = 1024;
+
+    private readonly SortedDictionary<ulong, Claim> _claims = [];
+    private readonly SortedSet<ulong> _unsent = [];
+    private readonly List<ulong> _underWay = [];
+    private readonly List<Claim> _granted = [];
+    private readonly SortedDictionary<ulong, (TimeSpan Sign, TimeSpan EndsAt)> _leases = [];
+    private readonly TimeSpan _lease = lease;
+    private ulong _lastNumber;
+    private int _held;
+    private TimeSpan _confirmed = TimeSpan.MinValue;
+
+    /// <summary>Monotonic time, from zero on.</summary>
+    public TimeSpan Now { get; set; }
+
+    /// <summary>What callers have to be told, in order.</summary>
+    public Queue<(Claim Claim, ClaimNews News)> News { get; } = new();
+
+    /// <summary>How many claims it keeps.</summary>
+    public int Count => _claims.Count;
+
+    /// <summary>When <see cref="Advance"/> has something to do.</summary>
+    public TimeSpan NextLoss => _held > 0 ? TrustedUntil : TimeSpan.MaxValue;
+
+    /// <summary>When <see cref="TakeCommands"/> has any.</summary>
+    public TimeSpan NextCommand
+    {
+        get
+        {
+            var next = _unsent.Count > 0 ? TimeSpan.Zero : RenewalAt;
+            foreach (var (_, endsAt) in _leases.Values)
+                next = endsAt < next ? endsAt : next;
+            return next;
+        }
+    }
+
+    private TimeSpan TrustedUntil => _confirmed + (_lease * 0.8);
+
+    private TimeSpan RenewalAt => _claims.Count > 0 ? _confirmed + (_lease / 10) : TimeSpan.MaxValue;
+
+    /// <summary>A caller wants a lock.</summary>
+    public Claim Open(string name, bool waits, object caller)
+    {
+        var claim = new Claim(++_lastNumber, name, waits, caller);
+        _claims.Add(claim.Number, claim);
+        _unsent.Add(claim.Number);
+        return claim;
+    }
+
+    /// <summary>And does not any more, whether it has it or not.</summary>
+    public void Close(Claim claim)
+    {
+        if (claim.Phase is ClaimPhase.Leaving or ClaimPhase.Gone)
+            return;
+        if (!claim.WasSent)
+        {
+            Forget(claim, ClaimNews.Released);
+            return;
+        }
+
+        Move(claim, ClaimPhase.Leaving);
+        _unsent.Add(claim.Number);
+    }
+
+    /// <summary>Tells holders when the lease cannot be counted on any more, and callers of their locks when it can.</summary>
+    public void Advance()
+    {
+        if (Now >= NextLoss)
+            LoseAll();
+
+        // Who gets a lock has time to use it.
+        if (Now >= _confirmed + (_lease / 2))
+            return;
+        foreach (var claim in _granted.Where(static claim => claim.Phase == ClaimPhase.Granted))
+        {
+            Move(claim, ClaimPhase.Held);
+            News.Enqueue((claim, ClaimNews.Held));
+        }
+
+        _granted.Clear();
+    }
+
+    /// <summary>The group has ended on this node.</summary>
+    /// <returns>The claims that were not over.</returns>
+    public Claim[] End()
+    {
+        LoseAll();
+        Claim[] open = [.. _claims.Values];
+        foreach (var claim in open)
+            Move(claim, ClaimPhase.Gone);
+        _claims.Clear();
+        _unsent.Clear();
+        return open;
+    }
+
+    /// <summary>What has to be sent now.</summary>
+    public List<LockCommand> TakeCommands()
+    {
+        List<LockCommand> commands = [];
+        _underWay.AddRange(_unsent.Take(MaxBatch));
+        foreach (var number in _underWay)
+        {
+            var claim = _claims[number];
+            var verb = claim.Phase == ClaimPhase.Leaving ? LockVerb.Release : claim.Waits ? LockVerb.Acquire : LockVerb.TryAcquire;
+            commands.Add(new LockCommand(verb, self, Now, _lease, number, verb == LockVerb.Release ? "" : claim.Name));
+            claim.WasSent = true;
+            _unsent.Remove(number);
+        }
+
+        if (commands.Count == 0 && Now >= RenewalAt)
+            commands.Add(new LockCommand(LockVerb.Renew, self, Now, _lease));
+        commands.AddRange(_leases.Where(other => other.Value.EndsAt <= Now).Select(static other => new LockCommand(LockVerb.Expire, other.Key, other.Value.Sign)));
+        return commands;
+    }
+
+    /// <summary>The batch was applied, or perhaps not: then what is still wanted of it is sent again.</summary>
+    public void OnSent(bool isApplied)
+    {
+        if (!isApplied)
+            _unsent.UnionWith(_underWay.Where(_claims.ContainsKey));
+        _underWay.Clear();
+    }
+
+    /// <inheritdoc/>
+    public void OnSign(ulong session, TimeSpan sign, TimeSpan lease)
+    {
+        if (session == self)
+        {
+            if (Now >= NextLoss)
+                LoseAll(); // a process that was held up: what was over stays so
+            _confirmed = sign > _confirmed ? sign : _confirmed;
+        }
+
+        // The own session too, which may have left requests behind that nobody here knows.
+        if (!_leases.TryGetValue(session, out var known) || known.Sign != sign)
+            _leases[session] = (sign, Now + (lease < TimeSpan.FromDays(1) ? lease : TimeSpan.FromDays(1)));
+    }
+
+    /// <inheritdoc/>
+    public void OnIdle(ulong session) => _leases.Remove(session);
+
+    /// <inheritdoc/>
+    public void OnGranted(ulong session, ulong request, string name, long fencingToken)
+    {
+        if (session != self)
+            return;
+        if (!_claims.TryGetValue(request, out var claim))
+        {
+            // An attempt that had seemed to fail has come after its release.
+            _claims.Add(request, claim = new Claim(request, name, waits: false, caller: null) { WasSent = true });
+            Close(claim);
+        }
+        else if (claim.Phase == ClaimPhase.Wanted)
+        {
+            (claim.Phase, claim.FencingToken) = (ClaimPhase.Granted, fencingToken);
+            _granted.Add(claim);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void OnAbsent(ulong session, ulong request, Absence why)
+    {
+        if (session != self || !_claims.TryGetValue(request, out var claim))
+            return;
+        if (claim.Phase is ClaimPhase.Held or ClaimPhase.Lost or ClaimPhase.Leaving)
+        {
+            Forget(claim, claim.Phase == ClaimPhase.Held ? ClaimNews.Lost : ClaimNews.Released);
+        }
+        else if (why is Absence.Taken or Absence.Full)
+        {
+            Forget(claim, why == Absence.Taken ? ClaimNews.Taken : ClaimNews.Full);
+        }
+        else
+        {
+            // It has lost its place with the lease, and takes a new one.
+            claim.Phase = ClaimPhase.Wanted;
+            _unsent.Add(request);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void OnLoaded(LockTableCore table)
+    {
+        _leases.Clear();
+        foreach (var (session, sign, length) in table.Sessions)
+            OnSign(session, sign, length);
+        var requests = table.RequestsOf(self).ToDictionary(static request => request.Number);
+        foreach (var claim in _claims.Values.Where(static claim => claim.WasSent).ToArray())
+        {
+            var token = requests.GetValueOrDefault(claim.Number)?.Token;
+            if (token is null || (claim.Phase is ClaimPhase.Granted or ClaimPhase.Held && token != claim.FencingToken))
+                OnAbsent(self, claim.Number, Absence.Expired);
+        }
+
+        foreach (var request in requests.Values.Where(static request => request.Token > 0).OrderBy(static request => request.Number))
+            OnGranted(self, request.Number, request.Name, request.Token);
+    }
+
+    /// <summary>A lost lock is given back only when its holder has let go of it, or with the lease: its work may take a moment to stop.</summary>
+    private void LoseAll()
+    {
+        foreach (var claim in _claims.Values.Where(static claim => claim.Phase == ClaimPhase.Held).ToArray())
+        {
+            Move(claim, ClaimPhase.Lost);
+            News.Enqueue((claim, ClaimNews.Lost));
+        }
+    }
+
+    private void Move(Claim claim, ClaimPhase phase)
+    {
+        _held += (phase == ClaimPhase.Held ? 1 : 0) - (claim.Phase == ClaimPhase.Held ? 1 : 0);
+        claim.Phase = phase;
+    }
+
+    private void Forget(Claim claim, ClaimNews news)
+    {
+        Move(claim, ClaimPhase.Gone);
+        _claims.Remove(claim.Number);
+        _unsent.Remove(claim.Number);
+        News.Enqueue((claim, news));
+    }
+}

@@ -1,0 +1,30 @@
+using System.Net;
+using Microsoft.Extensions.Options;
+using Mosaik.Groups;
+using Orleans.Configuration;
+using Orleans.Messaging;
+using Orleans.Runtime;
+
+namespace Mosaik.Orleans.Driver;
+
+/// <summary>The gateways for a client, from its own copy of the table: it knows them also while the silos have no leader.</summary>
+internal sealed class GatewayList(TableGroup group, IOptions<GatewayOptions> options) : IGatewayListProvider
+{
+    public TimeSpan MaxStaleness => options.Value.GatewayListRefreshPeriod;
+
+    public bool IsUpdatable => true;
+
+    public Task InitializeGatewayListProvider() => Task.CompletedTask;
+
+    public async Task<IList<Uri>> GetGateways()
+    {
+        var table = await group.ReadAsync(null, Consistency.Weak, CancellationToken.None).ConfigureAwait(false);
+        return
+        [
+            .. from row in table.Rows
+               where row is { Status: (int)SiloStatus.Active, ProxyPort: > 0 }
+               let silo = SiloAddress.FromParsableString(row.Silo)
+               select SiloAddress.New(new IPEndPoint(silo.Endpoint.Address, row.ProxyPort), silo.Generation).ToGatewayUri(),
+        ];
+    }
+}

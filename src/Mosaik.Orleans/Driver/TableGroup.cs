@@ -1,0 +1,127 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Mosaik.Groups;
+using Mosaik.Networking;
+using Mosaik.Orleans.Protocol;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+using Orleans.Configuration;
+using Orleans.Runtime;
+
+namespace Mosaik.Orleans.Driver;
+
+/// <summary>This process in the group that keeps the table of a cluster. Its calls wait through a change of the leader, and no longer.</summary>
+internal sealed class TableGroup : IAsyncDisposable
+{
+    private const int MaxCommandBytes = 32 * 1024;
+
+    private static readonly TimeSpan RepeatPause = TimeSpan.FromMilliseconds(50);
+
+    private readonly Group<TableCommand, TableQuery, Table, TableReply> _group;
+    private readonly TaskScheduler _scheduler;
+    private readonly TimeProvider _time;
+    private readonly TimeSpan _timeout;
+
+    /// <param name="network">The node.</param>
+    /// <param name="cluster">Which cluster.</param>
+    /// <param name="options">Settings.</param>
+    /// <param name="role">A client learns, and never counts.</param>
+    public TableGroup(Network network, ClusterOptions cluster, MosaikClusteringOptions options, GroupRole role)
+    {
+        var node = network.Groups.Context;
+        var safety = options.Safety ?? node.DefaultSafety;
+        if (safety == Safety.Available)
+            throw Invalid(nameof(options.Safety), "has to be a majority, or each side of a split would be a cluster: set Mosaik:Replicas to the number of silos");
+        if (options.Timeout <= TimeSpan.Zero || options.Timeout > TimeSpan.FromDays(1))
+            throw Invalid(nameof(options.Timeout), "must be longer than zero, and at most a day");
+        (_scheduler, _time, _timeout, ClusterId) = (node.Scheduler, node.TimeProvider, options.Timeout, cluster.ClusterId);
+        _group = network.Groups.Join(
+            GroupKey.FromSecret(UniqueId.From("mosaik.net/orleans").Derive(cluster.ServiceId).Derive(cluster.ClusterId)),
+            new TableMachine(),
+            new GroupOptions
+            {
+                Name = "orleans",
+                Safety = safety,
+                Role = role,
+                IsStored = role == GroupRole.Learner ? false : null,
+                RepeatableCalls = true,
+                MaxCommandBytes = MaxCommandBytes,
+            });
+    }
+
+    public string ClusterId { get; }
+
+    public GroupWhen When => _group.When;
+
+    /// <summary>That of a host.</summary>
+    public static TableGroup Of(IServiceProvider services, GroupRole role)
+    {
+        var options = services.GetRequiredService<IOptions<MosaikClusteringOptions>>().Value;
+        var network = (options.NodeKey is { } key ? services.GetKeyedService<Network>(key) : services.GetService<Network>())
+            ?? throw new InvalidOperationException(options.NodeKey is null
+                ? "UseMosaikClustering() needs a node: add builder.Services.AddMosaik(\"name of the network\")."
+                : $"MosaikClusteringOptions.NodeKey names no node: add builder.Services.AddKeyedMosaik(\"{options.NodeKey}\").");
+        return new TableGroup(network, services.GetRequiredService<IOptions<ClusterOptions>>().Value, options, role);
+    }
+
+    /// <summary>Executes a command once, whoever leads meanwhile: a write that was carried out is never told as a conflict.</summary>
+    public Task<TableReply> ExecuteAsync(TableCommand command, CancellationToken cancellationToken) =>
+        WithinTimeAsync(async token => (await _group.ExecuteOnceAsync(command, null, token).ConfigureAwait(false)).Reply, cancellationToken);
+
+    public Task<Table> ReadAsync(string? silo, Consistency consistency, CancellationToken cancellationToken) => WithinTimeAsync(
+        async token =>
+        {
+            while (true)
+            {
+                try
+                {
+                    return (await _group.QueryAsync(new TableQuery(silo), consistency, token).ConfigureAwait(false)).Result;
+                }
+                catch (GroupQueryOfflineException<TableQuery>)
+                {
+                    await new Signal(_scheduler, _time).WaitAsync(RepeatPause, token).ConfigureAwait(false);
+                    await _group.When.Online().WaitAsync(token).ConfigureAwait(false);
+                }
+            }
+        },
+        cancellationToken);
+
+    /// <summary>Waits until all silos are dead, or those that stay are a majority by themselves. Not where there is no majority to keep.</summary>
+    public Task WaitWhileNeededAsync(CancellationToken cancellationToken) => WithinTimeAsync(
+        async token =>
+        {
+            while (_group.IsOnline)
+            {
+                var table = await _group.QueryAsync(new TableQuery(null), Consistency.Weak, token).ConfigureAwait(false);
+                var rows = table.Result.Rows;
+                var staying = rows.Count(static row => (SiloStatus)row.Status is SiloStatus.Joining or SiloStatus.Active);
+                if (staying > _group.Options.Safety.RosterSize / 2 || Array.TrueForAll(rows, static row => row.Status == Row.Dead))
+                    break;
+                await _group.When.Committed().Reaches(table.Position.Next).WaitAsync(token).ConfigureAwait(false);
+            }
+
+            return default(Unit);
+        },
+        cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask DisposeAsync() => _group.DisposeAsync();
+
+    private static MosaikConfigurationException Invalid(string property, string problem) =>
+        new($"{nameof(MosaikClusteringOptions)}.{property}", problem);
+
+    private async Task<T> WithinTimeAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)
+    {
+        using var timeout = new CancellationTokenSource(_timeout, _time);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        try
+        {
+            return await call(end.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException error) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new TimeoutException(
+                $"No majority of the silos that keep the table of members has answered within {_timeout}. Do as many run as Mosaik:Replicas says?", error);
+        }
+    }
+}

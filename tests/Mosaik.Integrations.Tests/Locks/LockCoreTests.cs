@@ -1,0 +1,108 @@
+using Mosaik.DistributedLock.Protocol;
+
+namespace Mosaik.Integrations.Tests.Locks;
+
+/// <summary>The table of locks and one session, command by command: what whole nodes seldom meet.</summary>
+public sealed class LockCoreTests
+{
+    private const ulong Self = 1, Other = 2;
+
+    private static readonly TimeSpan Lease = TimeSpan.FromSeconds(10);
+
+    private readonly LockSessionCore _session = new(Self, Lease);
+    private readonly LockTableCore _table;
+
+    public LockCoreTests() => _table = new LockTableCore(_session, capacity: 3);
+
+    [Fact]
+    public void An_end_of_a_lease_that_a_later_sign_has_overtaken_does_nothing()
+    {
+        _table.Apply(new(LockVerb.Acquire, Other, TimeSpan.FromHours(5), Lease, 1, "job"), 0);
+        Assert.Equal(Lease, _session.NextCommand);
+        _session.Now = Lease;
+        var expire = Assert.Single(_session.TakeCommands());
+        _table.Apply(new(LockVerb.Renew, Other, TimeSpan.FromHours(6), Lease), 0);
+        _table.Apply(expire, 0);
+        Assert.Equal((1, 2 * Lease), (_table.Count, _session.NextCommand));
+        _session.Now = 2 * Lease;
+        Send();
+        Assert.Equal((0, TimeSpan.MaxValue), (_table.Count, _session.NextCommand));
+    }
+
+    [Fact]
+    public void A_request_that_comes_after_its_release_is_released_again()
+    {
+        var claim = _session.Open("job", waits: true, this);
+        var late = Assert.Single(_session.TakeCommands());
+        _session.OnSent(isApplied: false);
+        _session.Close(claim);
+        Send();
+        _table.Apply(late, 0);
+        Assert.Equal(1, _table.Count);
+        Assert.Equal([ClaimNews.Released], Send().Distinct());
+        Assert.Equal((0, 0), (_table.Count, _session.Count));
+    }
+
+    [Fact]
+    public void A_holder_that_stood_still_has_lost_its_lock_although_a_renewal_gets_through_and_keeps_others_out_until_it_lets_go()
+    {
+        var claim = _session.Open("job", waits: true, this);
+        Assert.Equal([ClaimNews.Held], Send());
+        _session.Now = Lease * 0.8;
+        Assert.Equal([ClaimNews.Lost], Send());
+        Assert.Equal(1, _table.Count);
+        _session.Close(claim);
+        Send();
+        Assert.Equal(0, _table.Count);
+    }
+
+    [Fact]
+    public void A_lock_that_is_granted_under_an_old_sign_is_told_after_a_renewal()
+    {
+        _session.Open("job", waits: true, this);
+        var commands = _session.TakeCommands();
+        _session.Now = Lease * 0.7;
+        Assert.Empty(Apply(commands));
+        Assert.Equal([ClaimNews.Held], Send());
+    }
+
+    [Fact]
+    public void A_loaded_table_tells_what_was_lost_and_granted_meanwhile_and_keeps_the_order_of_the_queue()
+    {
+        var lost = _session.Open("lost", waits: true, this);
+        Send();
+        var granted = _session.Open("granted", waits: true, this);
+        var ahead = new LockTableCore(new LockSessionCore(Other, Lease));
+        ahead.Apply(Assert.Single(_session.TakeCommands()), 500);
+        ahead.Apply(new(LockVerb.Acquire, 9, default, Lease, 1, "granted"), 0);
+        ahead.Apply(new(LockVerb.Acquire, 8, default, Lease, 1, "granted"), 0);
+        _session.OnSent(isApplied: true);
+        _table.Load([.. ahead.Save()]);
+        _session.Advance();
+        Assert.Equal([(lost, ClaimNews.Lost), (granted, ClaimNews.Held)], _session.News);
+        Assert.Equal(501, granted.FencingToken);
+        _session.Close(granted);
+        Send();
+        Assert.Equal((502, 0), (_table.RequestsOf(9).Single().Token, _table.RequestsOf(8).Single().Token));
+    }
+
+    [Fact]
+    public void A_full_table_says_so()
+    {
+        for (var i = 0; i < 4; i++)
+            _session.Open($"{i}", waits: true, this);
+        Assert.Equal([ClaimNews.Full, ClaimNews.Held, ClaimNews.Held, ClaimNews.Held], Send());
+    }
+
+    private List<ClaimNews> Send() => Apply(_session.TakeCommands());
+
+    private List<ClaimNews> Apply(List<LockCommand> commands)
+    {
+        commands.ForEach(command => _table.Apply(command, 0));
+        _session.OnSent(isApplied: true);
+        _session.Advance();
+        List<ClaimNews> news = [.. _session.News.Select(static item => item.News)];
+        _session.News.Clear();
+        return news;
+    }
+}

@@ -1,0 +1,202 @@
+using Medallion.Threading;
+using Mosaik.DistributedLock;
+using Mosaik.Networking;
+using Mosaik.Testing;
+
+namespace Mosaik.Integrations.Tests.Locks;
+
+/// <summary>Locks among whole nodes under simulated time, through the interfaces of DistributedLock.</summary>
+public sealed class LockTests : IDisposable
+{
+    private static readonly NetworkOptions Three = new() { Replicas = 3 };
+
+    private SimulatedWorld _world = new();
+
+    public void Dispose() => _world.Dispose();
+
+    [Fact]
+    public void One_holds_it_and_those_who_wait_get_it_in_their_order_at_once_with_growing_tokens() => _world.Run(async () =>
+    {
+        var servers = await StartAsync();
+        var held = await servers[0].Locks.AcquireLockAsync("job");
+        Assert.Null(await servers[0].Locks.TryAcquireLockAsync("job"));
+        Assert.Null(await servers[1].Locks.TryAcquireLockAsync("job"));
+        Assert.NotNull(await servers[1].Locks.TryAcquireLockAsync("Job"));
+        List<Task<IDistributedSynchronizationHandle>> waiting = [];
+        foreach (var i in (int[])[2, 0, 1, 2])
+        {
+            waiting.Add(servers[i].Locks.AcquireLockAsync("job").AsTask());
+            await WaitAsync(1);
+        }
+
+        await WaitAsync(120); // a lock has no time limit
+        Assert.False(held.HandleLostToken.IsCancellationRequested);
+        foreach (var next in waiting)
+        {
+            Assert.False(next.IsCompleted);
+            var (token, start) = (TokenOf(held), _world.Time.GetTimestamp());
+            await held.DisposeAsync();
+            held = await next;
+            Assert.True(TokenOf(held) > token);
+            Assert.InRange(_world.Time.GetElapsedTime(start).TotalMilliseconds, 0, 20);
+        }
+    });
+
+    [Fact]
+    public void Who_gives_up_waiting_leaves_the_queue() => _world.Run(async () =>
+    {
+        var servers = await StartAsync();
+        var held = await servers[0].Locks.AcquireLockAsync("job");
+        var error = await Assert.ThrowsAsync<TimeoutException>(async () => await servers[1].Locks.AcquireLockAsync("job", TimeSpan.FromSeconds(3)));
+        Assert.Contains("another holds it", error.Message);
+        using var cancel = new CancellationTokenSource(TimeSpan.FromSeconds(1), _world.Time);
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await servers[2].Locks.AcquireLockAsync("job", null, cancel.Token));
+        await WaitAsync(1);
+        await held.DisposeAsync();
+        await held.DisposeAsync();
+        Assert.Throws<ObjectDisposedException>(() => held.HandleLostToken);
+        Assert.NotNull(await servers[0].Locks.TryAcquireLockAsync("job", TimeSpan.FromTicks(1)));
+    });
+
+    [Theory]
+    [InlineData(true), InlineData(false)]
+    public void A_holder_that_is_cut_off_is_told_before_another_has_the_lock(bool leads) => _world.Run(async () =>
+    {
+        var servers = await StartAsync();
+        var holder = servers.First(server => server.Locks.When.IsLeader().IsMet == leads);
+        var held = await holder.Locks.AcquireLockAsync("job");
+        var (cutAt, lostAt) = (_world.Time.GetTimestamp(), 0L);
+        held.HandleLostToken.Register(() => lostAt = _world.Time.GetTimestamp());
+        _world.Isolate(holder.Node);
+        var next = await servers.First(server => server != holder).Locks.AcquireLockAsync("job");
+        Assert.InRange(_world.Time.GetElapsedTime(cutAt).TotalSeconds, 9, leads ? 13 : 10.1); // its last sign may be committed by the next leader
+        Assert.InRange(_world.Time.GetElapsedTime(lostAt).TotalSeconds, 2, leads ? 6 : 2.1);
+        Assert.True(TokenOf(next) > TokenOf(held));
+        Assert.Null(await holder.Locks.TryAcquireLockAsync("another"));
+        await held.DisposeAsync();
+
+        _world.Heal();
+        await WaitAsync(40);
+        Assert.False(next.HandleLostToken.IsCancellationRequested);
+        Assert.Null(await holder.Locks.TryAcquireLockAsync("job"));
+        Assert.NotNull(await holder.Locks.TryAcquireLockAsync("another"));
+    });
+
+    [Fact]
+    public void A_lock_outlives_the_death_of_the_leader_and_the_replacement_of_all_other_servers() => _world.Run(async () =>
+    {
+        var servers = await StartAsync();
+        var (leader, holder) = (servers.Single(static s => s.Locks.When.IsLeader().IsMet), servers.First(static s => !s.Locks.When.IsLeader().IsMet));
+        var held = await holder.Locks.AcquireLockAsync(new string('\ud800', 5000));
+        _world.Crash(leader.Node);
+        var fresh = await JoinAsync();
+        await WaitAsync(60);
+        await servers.Single(server => server != leader && server != holder).Node.DisposeAsync();
+        await JoinAsync();
+        await WaitAsync(60);
+        Assert.False(held.HandleLostToken.IsCancellationRequested);
+        Assert.Null(await fresh.Locks.TryAcquireLockAsync(new string('\ud800', 5000)));
+    });
+
+    [Fact]
+    public void When_its_node_leaves_a_holder_is_told_and_those_who_wait_fail() => _world.Run(async () =>
+    {
+        var server = (await StartAsync())[0];
+        var held = await server.Locks.AcquireLockAsync("job");
+        var waiting = server.Locks.AcquireLockAsync("job").AsTask();
+        await server.Node.DisposeAsync();
+        await Assert.ThrowsAsync<InvalidOperationException>(() => waiting);
+        await WaitAsync(0.001);
+        Assert.True(held.HandleLostToken.IsCancellationRequested);
+        await held.DisposeAsync();
+        await server.Locks.DisposeAsync();
+    });
+
+    [Fact]
+    public void Tokens_grow_also_when_all_servers_have_lost_their_memory() => _world.Run(async () =>
+    {
+        var servers = await StartAsync();
+        var before = TokenOf(await servers[0].Locks.AcquireLockAsync("job"));
+        servers.ForEach(server => _world.Crash(server.Node));
+        Assert.True(TokenOf(await (await StartAsync())[0].Locks.AcquireLockAsync("job")) > before);
+    });
+
+    [Fact]
+    public void Locks_are_refused_where_a_split_would_give_them_twice() => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync("shop");
+        Assert.Contains("Mosaik:Replicas", Assert.Throws<MosaikConfigurationException>(() => new MosaikLockProvider(node)).Message);
+    });
+
+    /// <summary><c>MOSAIK_LOCK_SEEDS=500</c> runs many.</summary>
+    [Fact]
+    public void Whatever_is_cut_never_two_count_on_a_lock_and_in_the_end_it_is_free()
+    {
+        var seeds = int.TryParse(Environment.GetEnvironmentVariable("MOSAIK_LOCK_SEEDS"), out var count) ? count : 3;
+        for (var seed = 1; seed <= seeds; seed++)
+        {
+            _world.Dispose();
+            _world = new SimulatedWorld((ulong)seed);
+            _world.Run(() => ContendAsync(seed));
+        }
+    }
+
+    private static long TokenOf(IDistributedSynchronizationHandle handle) => ((MosaikLockHandle)handle).FencingToken;
+
+    private async Task ContendAsync(int seed)
+    {
+        var (random, servers) = (new Random(seed), await StartAsync());
+        var (holders, lastToken, turns, isOver) = (new List<CancellationToken>(), 0L, 0, false);
+        Task[] workers = [.. Enumerable.Range(0, 6).Select(i => WorkAsync(servers[i % 3].Locks))];
+        for (var step = 0; step < 12; step++)
+        {
+            _world.Isolate(servers[random.Next(3)].Node);
+            await WaitAsync(Math.Pow(20, random.NextDouble()));
+            if (random.Next(3) == 0)
+                continue; // perhaps nobody has a majority next
+            _world.Heal();
+            await WaitAsync(random.Next(20));
+        }
+
+        _world.Heal();
+        await WaitAsync(60);
+        isOver = true;
+        await Task.WhenAll(workers);
+        await WaitAsync(1);
+        Assert.True(turns >= 5 && await servers[0].Locks.TryAcquireLockAsync("job") is not null, $"seed {seed}: it is not free after {turns} turns");
+
+        async Task WorkAsync(IDistributedLockProvider locks)
+        {
+            while (!isOver)
+            {
+                await WaitAsync(random.NextDouble());
+                await using var handle = await locks.TryAcquireLockAsync("job", TimeSpan.FromSeconds(random.Next(3) * random.Next(15)));
+                if (handle is null)
+                    continue;
+                Assert.True(holders.TrueForAll(static lost => lost.IsCancellationRequested) && TokenOf(handle) > lastToken, $"seed {seed}: two hold it");
+                (lastToken, turns) = (TokenOf(handle), turns + 1);
+                holders.Add(handle.HandleLostToken);
+                await WaitAsync(Math.Pow(16, random.NextDouble()) - 1);
+                holders.Remove(handle.HandleLostToken);
+            }
+        }
+    }
+
+    private Task WaitAsync(double seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
+
+    private async Task<Server> JoinAsync()
+    {
+        var node = await _world.StartAsync("shop", Three);
+        return new Server(node, new MosaikLockProvider(node));
+    }
+
+    private async Task<List<Server>> StartAsync()
+    {
+        List<Server> servers = [await JoinAsync(), await JoinAsync(), await JoinAsync()];
+        foreach (var server in servers)
+            await server.Locks.When.RosterComplete();
+        return servers;
+    }
+
+    private sealed record Server(Network Node, MosaikLockProvider Locks);
+}

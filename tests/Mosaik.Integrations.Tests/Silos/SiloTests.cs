@@ -1,0 +1,81 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Mosaik.Hosting.Tests;
+using Mosaik.Orleans.Driver;
+using Orleans;
+using Orleans.Hosting;
+using Orleans.Runtime;
+
+namespace Mosaik.Integrations.Tests.Silos;
+
+/// <summary>Real silos and a real client on loopback.</summary>
+public sealed class SiloTests : IDisposable
+{
+    private readonly Lines _log = new();
+
+    public void Dispose() => _log.Dispose();
+
+    [Fact]
+    public async Task Silos_form_a_cluster_that_a_client_finds_and_in_which_one_is_replaced_and_all_stop_together()
+    {
+        List<IHost> silos = [Silo("")];
+        var peer = Hosts.AddressOf(silos[0]);
+        silos.AddRange(Silo(peer), Silo(peer));
+        await Task.WhenAll(silos.Select(static silo => silo.StartAsync())).WaitAsync(BusyMachine.Patience);
+        var client = Build(static services => services.AddOrleansClient(static client => client.UseMosaikClustering()), peer);
+        await client.StartAsync().WaitAsync(BusyMachine.Patience);
+        await UntilAsync(silos[0], active: 3, dead: 0);
+        var known = await client.Services.GetRequiredService<IClusterClient>().GetGrain<IManagementGrain>(0).GetDetailedHosts(onlyActive: true);
+        Assert.Equal(silos.Select(AddressOf).Order(), known.Select(static silo => silo.SiloAddress).Order());
+        await Hosts.EndAsync(client);
+
+        await Hosts.EndAsync(silos[0]);
+        silos[0] = Silo(Hosts.AddressOf(silos[1]));
+        await silos[0].StartAsync().WaitAsync(BusyMachine.Patience);
+        await silos[0].Services.GetRequiredService<TableGroup>().When.RosterComplete().WaitAsync(BusyMachine.Patience);
+        await UntilAsync(silos[2], active: 3, dead: 1);
+
+        // The slowest still has a majority to say that it is dead.
+        await Task.WhenAll(silos.Select(Hosts.EndAsync)).WaitAsync(BusyMachine.Patience);
+        Assert.DoesNotContain(_log.Alarms, static line => line.Contains("updating status", StringComparison.Ordinal));
+    }
+
+    private static SiloAddress AddressOf(IHost silo) => silo.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+
+    private static async Task UntilAsync(IHost silo, int active, int dead)
+    {
+        using var patience = new CancellationTokenSource(BusyMachine.Patience);
+        await foreach (var snapshot in silo.Services.GetRequiredService<IClusterMembershipService>().MembershipUpdates.WithCancellation(patience.Token))
+        {
+            var members = snapshot.Members.Values.ToList();
+            if (members.Count(static m => m.Status == SiloStatus.Active) == active && members.Count(static m => m.Status == SiloStatus.Dead) == dead)
+                return;
+        }
+
+        Assert.Fail("The silo has ended.");
+    }
+
+    private IHost Silo(string peer) => Build(
+        static services => services.AddOrleans(static silo => silo.UseMosaikClustering(static options => options.Timeout = BusyMachine.Patience)
+            .ConfigureEndpoints(IPAddress.Loopback, FreePort(), FreePort())),
+        peer);
+
+    private IHost Build(Action<IServiceCollection> add, string peer) => Hosts.Build(
+        services =>
+        {
+            services.AddSingleton<ILoggerProvider>(_log).AddMosaik("shop", Hosts.Curt);
+            add(services);
+        },
+        "Replicas=3",
+        $"Peers={peer}");
+
+    private static int FreePort()
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        return ((IPEndPoint)listener.LocalEndpoint).Port;
+    }
+}
