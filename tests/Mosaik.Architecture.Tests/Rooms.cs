@@ -62,8 +62,8 @@ internal static class Rooms
         ],
         ["Mosaik.AspNetCore"] =
         [
-            "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Streams", "Mosaik.Groups", "Mosaik.Collections",
-            "Mosaik", "Mosaik.Hosting",
+            "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups",
+            "Mosaik.Collections", "Mosaik", "Mosaik.Hosting",
         ],
         ["Mosaik.FusionCache"] = ["Mosaik.Waiting", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Streams", "Mosaik"],
         ["Mosaik.Ui"] = ["Mosaik.Networking", "Mosaik.Monitoring", "Mosaik"],

@@ -160,7 +160,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     private async Task StoreAsync(string text, bool isFirst)
     {
         if (!isFirst || await Map.TryCompareExchangeAsync(First, default, text).ConfigureAwait(false))
-            await Map.SetAsync(Primitives.UniqueId.Hash(Encoding.UTF8.GetBytes(text)).ToString(), text).ConfigureAwait(false);
+            await Map.SetAsync(Convert.ToHexStringLower(Primitives.UniqueId.Hash(Encoding.UTF8.GetBytes(text)).AsSpan()), text).ConfigureAwait(false);
     }
 
     private List<Entry> Read(MapSnapshot<string, string> entries)
