@@ -10,7 +10,7 @@ public sealed class Completion<T>
 {
     private readonly Lock _lock = new();
     private readonly TaskScheduler _scheduler;
-    private WaitQueue<Waiter, T> _waiters;
+    private Chain<Waiter> _waiters;
     private T? _result;
     private Exception? _error;
     private Task<T>? _failure;
@@ -138,7 +138,7 @@ public sealed class Completion<T>
         {
             lock (owner._lock)
             {
-                if (!Queued)
+                if (!owner._waiters.Contains(this))
                     return;
                 owner._waiters.Remove(this);
             }

@@ -27,7 +27,7 @@ public sealed class Mailbox<T>
     private T[] _buffer = [];
     private int _head;
     private int _count;
-    private WaitQueue<Writer, bool> _writers;
+    private Chain<Writer> _writers;
     private Writer? _pooledWriters;
     private int _pooledCount;
     private Reading _reading;
@@ -441,7 +441,7 @@ public sealed class Mailbox<T>
         {
             lock (owner._lock)
             {
-                if (!Queued || token != Token)
+                if (!owner._writers.Contains(this) || token != Token)
                     return;
                 owner._writers.Remove(this);
             }

@@ -1,13 +1,10 @@
 namespace Mosaik.Waiting;
 
-/// <summary>A wait that can stand in a <see cref="WaitQueue{TWait, T}"/>.</summary>
-internal abstract class QueuedWait<TWait, T>(TaskScheduler scheduler) : WaitSource<T>(scheduler)
+/// <summary>A wait that can stand in a <see cref="Chain{T}"/>, which belongs to its owner's lock.</summary>
+internal abstract class QueuedWait<TWait, T>(TaskScheduler scheduler) : WaitSource<T>(scheduler), IChained<TWait>
     where TWait : QueuedWait<TWait, T>
 {
-    /// <summary>Whether it stands in the queue.</summary>
-    internal bool Queued { get; set; }
+    public TWait? Previous { get; set; }
 
-    internal TWait? Next { get; set; }
-
-    internal TWait? Previous { get; set; }
+    public TWait? Next { get; set; }
 }

@@ -1,10 +1,12 @@
+using Mosaik.Waiting;
+
 namespace Mosaik.Collections.Protocol.Caching;
 
 /// <summary>
 /// What a node has for a key. One without a value stands for a removal, or for a value that is not here: it keeps older ones out.
 /// </summary>
 /// <remarks>Readers call <see cref="IsLiveAt"/> and <see cref="Use"/> without a lock. Where they race, a use is counted once less.</remarks>
-internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value)
+internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value) : IChained<CacheEntry>
 {
     /// <summary>The entry, its arrays' headers, and its place in the table.</summary>
     public const int Overhead = 224;
@@ -38,9 +40,9 @@ internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value
     /// <summary>The last message that it was in as a write.</summary>
     public int SentIn { get; set; }
 
-    public CacheEntry? Older { get; set; }
+    public CacheEntry? Previous { get; set; }
 
-    public CacheEntry? Newer { get; set; }
+    public CacheEntry? Next { get; set; }
 
     public int Bytes => Overhead + key.Length + (value?.Length ?? 0);
 

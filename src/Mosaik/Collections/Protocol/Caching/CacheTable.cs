@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Protocol.Caching;
 
@@ -15,7 +16,8 @@ internal sealed class CacheTable
     private readonly ConcurrentDictionary<byte[], CacheEntry>.AlternateLookup<ReadOnlySpan<byte>> _bySpan;
     private readonly long _maxBytes;
     private readonly Action<CacheVersion> _dropped;
-    private CacheEntry? _oldest, _newest, _nextSwept;
+    private Chain<CacheEntry> _line;
+    private CacheEntry? _nextSwept;
     private int _count;
     private long _doubtedUpTo = -1;
 
@@ -50,7 +52,7 @@ internal sealed class CacheTable
             entry.Uses = entry.Value is null ? default : replaced.Uses;
         }
 
-        while (Bytes + entry.Bytes > _maxBytes && _oldest is { } oldest)
+        while (Bytes + entry.Bytes > _maxBytes && _line.First is { } oldest)
         {
             if (oldest.Uses > 0 && oldest.IsLiveAt(now))
             {
@@ -85,7 +87,7 @@ internal sealed class CacheTable
         if (_doubtedUpTo < 0)
             return 0;
         var count = 0;
-        for (var entry = _oldest; entry is not null; entry = entry.Newer)
+        for (var entry = _line.First; entry is not null; entry = entry.Next)
         {
             if (entry.IsDoubted || entry.Version.Stamp > _doubtedUpTo || entry.Value is null)
                 continue;
@@ -100,10 +102,10 @@ internal sealed class CacheTable
     /// <summary>Looks at the next part of the line: frees what has expired, and drops entries without a value from before a stamp.</summary>
     public void Sweep(TimeSpan now, long keptFrom)
     {
-        _nextSwept ??= _oldest;
+        _nextSwept ??= _line.First;
         for (var left = Math.Max(LeastSwept, _count / BeatsPerSweep); left > 0 && _nextSwept is { } entry; left--)
         {
-            _nextSwept = entry.Newer;
+            _nextSwept = entry.Next;
             if (entry.IsLiveAt(now))
                 continue;
             if (entry.Version.Stamp < keptFrom)
@@ -117,7 +119,7 @@ internal sealed class CacheTable
     public Queue<byte[]> Keys()
     {
         var keys = new Queue<byte[]>(Values);
-        for (var entry = _oldest; entry is not null; entry = entry.Newer)
+        for (var entry = _line.First; entry is not null; entry = entry.Next)
         {
             if (entry.Value is not null)
                 keys.Enqueue(entry.Key);
@@ -135,28 +137,15 @@ internal sealed class CacheTable
 
     private void Link(CacheEntry entry)
     {
-        entry.Older = _newest;
-        if (_newest is null)
-            _oldest = entry;
-        else
-            _newest.Newer = entry;
-        _newest = entry;
+        _line.Add(entry);
         Count(entry, 1);
     }
 
     private void Unlink(CacheEntry entry)
     {
         if (_nextSwept == entry)
-            _nextSwept = entry.Newer;
-        if (entry.Older is null)
-            _oldest = entry.Newer;
-        else
-            entry.Older.Newer = entry.Newer;
-        if (entry.Newer is null)
-            _newest = entry.Older;
-        else
-            entry.Newer.Older = entry.Older;
-        (entry.Older, entry.Newer) = (null, null);
+            _nextSwept = entry.Next;
+        _line.Remove(entry);
         Count(entry, -1);
     }
 

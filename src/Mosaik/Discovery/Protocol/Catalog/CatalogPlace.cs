@@ -1,4 +1,5 @@
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
@@ -6,7 +7,7 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 /// All that the owner of the catalog has of one peer, in one object: there are as many as peers, in each of many nodes
 /// of a process.
 /// </summary>
-internal sealed class CatalogPlace(PeerId id)
+internal sealed class CatalogPlace(PeerId id) : IChained<CatalogPlace>
 {
     public PeerId Id { get; } = id;
 
