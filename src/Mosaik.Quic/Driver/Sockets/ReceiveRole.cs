@@ -22,9 +22,6 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// </remarks>
 internal sealed class ReceiveRole : IDisposable
 {
-    /// <summary>After so many visits without anything to see the watch goes to sleep. Each is a wake-up, for every datagram of an idle node.</summary>
-    private const int IdleVisits = 1;
-
     private readonly object _lock = new();
     private readonly Func<long, Thread> _startThread;
     private readonly string _name;
@@ -135,36 +132,30 @@ internal sealed class ReceiveRole : IDisposable
         }
     }
 
+    /// <summary>It goes to sleep after one visit without news: each visit is a wake-up, for every datagram of an idle node.</summary>
     private void Watch()
     {
         var seen = 0L;
-        var idleVisits = 0;
         lock (_lock)
         {
             while (!_isClosed)
             {
-                if (idleVisits < IdleVisits)
+                Volatile.Write(ref _isWatching, true);
+                Monitor.Wait(_lock, ArrivalPolicy.WatchInterval);
+                if (Volatile.Read(ref _runs) is var runs && runs != seen)
                 {
-                    Volatile.Write(ref _isWatching, true);
-                    Monitor.Wait(_lock, ArrivalPolicy.WatchInterval);
-                }
-                else
-                {
-                    Volatile.Write(ref _isWatching, false);
-                    Interlocked.MemoryBarrier();
-                    if (Volatile.Read(ref _runs) == seen)
-                        Monitor.Wait(_lock);
-                    idleVisits = 0;
+                    seen = runs;
                     continue;
                 }
 
-                var runs = Volatile.Read(ref _runs);
-                idleVisits = runs == seen ? idleVisits + 1 : 0;
-                var state = Volatile.Read(ref _state);
                 // The same run as at the visit before, and still that one now.
-                if (runs == seen && IsRunning(state) && Volatile.Read(ref _runs) == runs)
+                var state = Volatile.Read(ref _state);
+                if (IsRunning(state) && Volatile.Read(ref _runs) == seen)
                     Replace(state);
-                seen = runs;
+                Volatile.Write(ref _isWatching, false);
+                Interlocked.MemoryBarrier();
+                if (!_isClosed && Volatile.Read(ref _runs) == seen)
+                    Monitor.Wait(_lock);
             }
         }
     }
