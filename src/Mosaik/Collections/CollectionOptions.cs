@@ -31,10 +31,10 @@ public sealed record CollectionOptions
     /// <see cref="NetworkOptions.Replicas"/> says.
     /// </summary>
     [AffectsGroupId]
-    public Safety Safety { get; init => (field, NamesSafety) = (value, true); } = Safety.Available;
+    public Safety Safety { get; init => (field, NamesSafety) = (value, new(true)); } = Safety.Available;
 
     /// <summary>Whether <see cref="Safety"/> was set.</summary>
-    internal bool NamesSafety { get; private init; }
+    internal Uncompared<bool> NamesSafety { get; private init; }
 
     /// <summary>
     /// How much this node wants to lead while it has a writer open; readers lead when no writer could. A program that only visits a

@@ -68,7 +68,7 @@ public sealed partial class NetworkCollections
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore> rules,
         Type[] types, ulong? capacity = null)
     {
-        if (options is not { NamesSafety: true })
+        if (options is not { NamesSafety.Value: true })
             options = (options ?? new CollectionOptions()) with { Safety = _context.DefaultSafety };
         options.Validate();
         var names = Array.ConvertAll(types, _names.Resolve);

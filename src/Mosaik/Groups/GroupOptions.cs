@@ -1,6 +1,7 @@
 using Mosaik.Discovery;
 using Mosaik.Groups.Protocol;
 using Mosaik.Networking;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
@@ -21,10 +22,10 @@ public sealed record GroupOptions
     /// <see cref="NetworkOptions.Replicas"/> says.
     /// </summary>
     [AffectsGroupId]
-    public Safety Safety { get; init => (field, NamesSafety) = (value, true); } = Safety.Available;
+    public Safety Safety { get; init => (field, NamesSafety) = (value, new(true)); } = Safety.Available;
 
     /// <summary>Whether <see cref="Safety"/> was set.</summary>
-    internal bool NamesSafety { get; private init; }
+    internal Uncompared<bool> NamesSafety { get; private init; }
 
     /// <summary>
     /// <see cref="Safety.Majority(int)"/>: whether this process votes; null = <see cref="GroupRole.Voter"/>. With

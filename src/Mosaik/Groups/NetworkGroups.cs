@@ -240,7 +240,7 @@ public sealed class NetworkGroups
     }
 
     /// <summary>Options that name no safety get that of the node. A machine that only observes cannot vote.</summary>
-    private GroupOptions WithSafety(GroupOptions options, Func<LeadershipPreference> preference) => options.NamesSafety ? options : options with
+    private GroupOptions WithSafety(GroupOptions options, Func<LeadershipPreference> preference) => options.NamesSafety.Value ? options : options with
     {
         Safety = Context.DefaultSafety,
         Role = options.Role ?? (Context.DefaultSafety.RosterSize > 0 && preference().IsObserver ? GroupRole.Learner : null),

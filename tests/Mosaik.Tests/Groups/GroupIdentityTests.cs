@@ -86,6 +86,15 @@ public sealed class GroupIdentityTests
         Assert.NotEqual(NoOpId(), NoOpId(consensus: new ConsensusOptions { MaxMissedHeartbeats = 11 }));
     }
 
+    [Fact]
+    public void Options_that_name_the_default_safety_equal_those_that_name_none()
+    {
+        var (group, collection) = (new GroupOptions(), new Mosaik.Collections.CollectionOptions());
+        Assert.Single(new HashSet<GroupOptions> { group, group with { Safety = Safety.Available } });
+        Assert.Single(new HashSet<Mosaik.Collections.CollectionOptions> { collection, collection with { Safety = Safety.Available } });
+        Assert.NotEqual(group, group with { Safety = Safety.Majority(3) });
+    }
+
     public static TheoryData<string, GroupOptions> Invalid => new()
     {
         { nameof(ConsensusOptions.HeartbeatInterval), With(new() { HeartbeatInterval = TimeSpan.Zero }) },
