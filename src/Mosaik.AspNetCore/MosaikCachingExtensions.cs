@@ -64,10 +64,13 @@ public static class MosaikCachingExtensions
     /// <returns>The same builder.</returns>
     public static IHybridCacheBuilder AddMosaik(this IHybridCacheBuilder cache, string name = "default")
     {
+        const string Method = "AddHybridCache().AddMosaik";
         ArgumentNullException.ThrowIfNull(cache);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        cache.Services.Decorate<HybridCache, MosaikHybridCache>("AddHybridCache().AddMosaik", (provider, inner) => new MosaikHybridCache(
-            inner, provider.GetRequiredService<IMemoryCache>(), new Removals(provider, "AddHybridCache().AddMosaik", $"hybrid-cache/1/{name}")));
+        cache.Services.Decorate<HybridCache, MosaikHybridCache>(
+            Method,
+            (provider, inner) => new MosaikHybridCache(inner, provider.GetRequiredService<IMemoryCache>(), new Removals(provider, Method, $"hybrid-cache/1/{name}")),
+            GuardedSecondLevel.Among);
         return cache;
     }
 

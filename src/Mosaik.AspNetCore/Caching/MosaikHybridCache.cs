@@ -9,13 +9,13 @@ internal sealed class MosaikHybridCache : HybridCache, IAsyncDisposable
 {
     private const int Slots = 4096;
 
-    /// <summary>For so long after a value was made, its write to the second level may overtake a removal of another server.</summary>
-    private static readonly TimeSpan WriteBehind = TimeSpan.FromSeconds(2);
+    /// <summary>A removal that is heard so soon after a write to the second level may have been made before it.</summary>
+    private static readonly TimeSpan LongestWay = TimeSpan.FromSeconds(10);
 
     private readonly HybridCache _inner;
     private readonly IMemoryCache _firstLevel;
     private readonly Removals _removals;
-    private readonly long[] _madeAt = new long[Slots];
+    private readonly long[] _writtenAt = new long[Slots];
 
     /// <summary>Begins to listen.</summary>
     /// <param name="inner">The cache of this server.</param>
@@ -74,7 +74,7 @@ internal sealed class MosaikHybridCache : HybridCache, IAsyncDisposable
             {
                 var value = await result.ConfigureAwait(false);
                 if (call.IsOvertaken)
-                    await ForgetAsync(Removal.Key, call.Key).ConfigureAwait(false);
+                    _firstLevel.Remove(call.Key);
                 return value;
             }
             catch (OutdatedException<T> outdated)
@@ -92,24 +92,33 @@ internal sealed class MosaikHybridCache : HybridCache, IAsyncDisposable
     {
         if (kind == Removal.Tag)
             return _inner.RemoveByTagAsync(name, CancellationToken.None);
-        if (kind == Removal.Key && Volatile.Read(ref MadeAt(name)) is not 0 and var madeAt && _removals.Time.GetElapsedTime(madeAt) < WriteBehind)
+        if (kind == Removal.Key && Volatile.Read(ref WrittenAt(name)) is not 0 and var at && _removals.Time.GetElapsedTime(at) < LongestWay)
             return _inner.RemoveAsync(name, CancellationToken.None);
         _firstLevel.Remove(name);
         return default;
     }
 
-    private ref long MadeAt(string? key) => ref _madeAt[(key?.GetHashCode(StringComparison.Ordinal) ?? 0) & (Slots - 1)];
+    private ref long WrittenAt(string key) => ref _writtenAt[key.GetHashCode(StringComparison.Ordinal) & (Slots - 1)];
 
     /// <summary>A call of <c>GetOrCreateAsync</c>, and the moment of the book at which it began.</summary>
     private readonly record struct Call<TState, T>(
         MosaikHybridCache Cache, string Key, string[] Tags, TState State, Func<TState, CancellationToken, ValueTask<T>> Factory, long Since, bool MayRefuse)
+        : IWriteBehind
     {
         public bool IsOvertaken => Key is not null && Cache._removals.Book.IsRemovedSince(Since, Key, Tags);
 
-        public async ValueTask<T> MakeAsync(CancellationToken token)
+        public void OnWritten() => Interlocked.Exchange(ref Cache.WrittenAt(Key), Cache._removals.Time.GetTimestamp());
+
+        public ValueTask<T> MakeAsync(CancellationToken token)
+        {
+            var making = MakeOrRefuseAsync(token);
+            GuardedSecondLevel.Expect(this);
+            return making;
+        }
+
+        private async ValueTask<T> MakeOrRefuseAsync(CancellationToken token)
         {
             var value = await Factory(State, token).ConfigureAwait(false);
-            Volatile.Write(ref Cache.MadeAt(Key), Cache._removals.Time.GetTimestamp());
             return MayRefuse && IsOvertaken ? throw new OutdatedException<T>(value) : value;
         }
     }

@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
@@ -15,7 +17,11 @@ public sealed class HybridCacheTests
         foreach (var cache in caches)
         {
             foreach (var key in new[] { "removed", "tagged", "set", "kept" })
+            {
+                // Which of two servers' writes to the second level comes last is not the subject.
                 await ReadAsync(cache, key, "old");
+                await Farm.UntilAsync(async () => !hasSecondLevel || await farm.Service<IDistributedCache>(0).GetAsync(key) is not null);
+            }
         }
 
         await caches[0].RemoveAsync("removed");
@@ -57,6 +63,35 @@ public sealed class HybridCacheTests
         Assert.Equal(("old", "new"), (await slow, await late));
         foreach (var cache in caches)
             Assert.Equal("new", await ReadAsync(cache, "k", "new"));
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task A_value_that_its_own_caller_removes_does_not_reach_the_second_level_afterwards(bool isBeingWritten)
+    {
+        var (level, read) = (new HeldCache(), new TaskCompletionSource<string>());
+        using var host = Hosts.Build(s => s.AddSingleton<IDistributedCache>(level).AddMosaik("shop", Hosts.Curt).Services.AddHybridCache().AddMosaik());
+        await host.StartAsync();
+        var cache = host.Services.GetRequiredService<HybridCache>();
+
+        // Without a context everything here goes on inside the call that has completed what it waits for.
+        await Task.Run(async () =>
+        {
+            var asking = cache.GetOrCreateAsync("k", _ => new ValueTask<string>(read.Task)).AsTask();
+            var removing = isBeingWritten ? null : RemoveAsync();
+            read.SetResult("old");
+            await (removing ?? RemoveAsync());
+            Assert.Equal(isBeingWritten, level.IsWriting);
+            level.GoesOn.SetResult();
+
+            async Task RemoveAsync()
+            {
+                await asking;
+                await cache.RemoveAsync("k");
+            }
+        });
+
+        Assert.Equal("new", await ReadAsync(cache, "k", "new"));
+        await Hosts.EndAsync(host);
     }
 
     [Fact]
@@ -128,5 +163,40 @@ public sealed class HybridCacheTests
         }
 
         Task<bool> MarkAsync(HybridCache cache, string mark, bool isNew) => cache.GetOrCreateAsync(mark, _ => ValueTask.FromResult(isNew), hereOnly).AsTask();
+    }
+
+    /// <summary>A second level whose writes take until the test lets them end.</summary>
+    private sealed class HeldCache : IDistributedCache
+    {
+        private readonly ConcurrentDictionary<string, byte[]> _values = new();
+
+        public TaskCompletionSource GoesOn { get; } = new();
+
+        public bool IsWriting { get; private set; }
+
+        public byte[]? Get(string key) => _values.GetValueOrDefault(key);
+
+        public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => _values[key] = value;
+
+        public void Remove(string key) => _values.TryRemove(key, out _);
+
+        public void Refresh(string key) => throw new NotSupportedException();
+
+        public Task<byte[]?> GetAsync(string key, CancellationToken token) => Task.FromResult(Get(key));
+
+        public async Task SetAsync(string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token)
+        {
+            IsWriting = true;
+            await GoesOn.Task;
+            Set(key, value, options);
+        }
+
+        public Task RemoveAsync(string key, CancellationToken token)
+        {
+            Remove(key);
+            return Task.CompletedTask;
+        }
+
+        public Task RefreshAsync(string key, CancellationToken token) => throw new NotSupportedException();
     }
 }
