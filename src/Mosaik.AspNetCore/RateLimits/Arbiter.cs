@@ -12,22 +12,24 @@ namespace Mosaik.AspNetCore.RateLimits;
 internal sealed partial class Arbiter(
     Group<Take, Unit, int, Decision> group, TimeSpan answerTimeout, TimeProvider time, TaskScheduler scheduler, ILogger logger)
 {
-    private const int MaxBatch = 65_536;
+    private const int MaxBatch = 65_536, MaxAttempts = 3;
 
     private static readonly TimeSpan TellingInterval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
     private Batch? _next;
     private bool _isBusy;
+    private volatile bool _hasWaitedInVain;
     private long _quietUntil = long.MinValue;
 
     public TimeProvider Time => time;
 
     /// <summary>Null = there is no leader, or it has not answered in time. The permits may be taken all the same.</summary>
+    /// <remarks>A leader is waited for once: a change of leaders that is quick gives no permits away, and a long one holds up no requests.</remarks>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Decision?> TryDecideAsync(Take take, CancellationToken cancellationToken)
     {
-        if (group.IsOnline && TryAdd(take) is var (batch, index))
+        if ((group.IsOnline || !_hasWaitedInVain) && TryAdd(take) is var (batch, index))
             return (await batch.Decisions.WaitAsync(cancellationToken).ConfigureAwait(false))?[index].Reply;
         TellAlone(group.IsOnline ? "too many requests wait for the leader" : "there is no leader");
         return null;
@@ -74,16 +76,34 @@ internal sealed partial class Arbiter(
         {
             var left = answerTimeout - time.GetElapsedTime(batch.BegunAt);
             using var patience = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, time);
-            decisions = await group.ExecuteManyAsync(batch.Takes, patience.Token).ConfigureAwait(false);
+            decisions = await ExecuteAsync(batch.Takes, patience.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException or ObjectDisposedException)
         {
-            TellAlone(error is OperationCanceledException ? "the leader has not answered in time" : error.Message);
+            TellAlone(error is OperationCanceledException ? "no leader has answered in time" : error.Message);
         }
         finally
         {
+            _hasWaitedInVain = decisions is null;
             batch.Decisions.TrySetResult(decisions);
             Schedule();
+        }
+    }
+
+    private async ValueTask<IReadOnlyList<ReplyAt<Decision>>> ExecuteAsync(List<Take> takes, CancellationToken patience)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            if (!group.IsOnline)
+                await group.When.Online().WaitAsync(patience).ConfigureAwait(false);
+            try
+            {
+                return await group.ExecuteManyAsync(takes, patience).ConfigureAwait(false);
+            }
+            catch (GroupOfflineException error) when (error is { IsTransient: true, IsSafeToRepeat: true } && attempt < MaxAttempts)
+            {
+                // The leader has changed, and has taken nothing.
+            }
         }
     }
 

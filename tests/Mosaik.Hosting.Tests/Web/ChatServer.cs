@@ -39,7 +39,8 @@ internal sealed class ChatServer : IAsyncDisposable
     /// <param name="peer">Another server's node; empty = none.</param>
     /// <param name="canBeCut">Whether it has a <see cref="Socket"/>.</param>
     /// <param name="hasMessagePack">Whether it knows a second hub protocol.</param>
-    public static async Task<ChatServer> StartAsync(string peer, bool canBeCut = false, bool hasMessagePack = true)
+    /// <param name="keepsLeader">Whether the first server leads the limits for good, however long it is held up.</param>
+    public static async Task<ChatServer> StartAsync(string peer, bool canBeCut = false, bool hasMessagePack = true, bool keepsLeader = false)
     {
         var server = new ChatServer();
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
@@ -50,7 +51,7 @@ internal sealed class ChatServer : IAsyncDisposable
         if (hasMessagePack)
             signalR.AddMessagePackProtocol();
         builder.Services.AddMosaik("chat", options => canBeCut ? options with { SocketFactory = at => server.Socket = new(at) } : options)
-            .AddRateLimits(answerTimeout: BusyMachine.Patience);
+            .AddRateLimits(BusyMachine.Patience, group => keepsLeader ? Patient(group, isFirst: peer.Length == 0) : group);
         builder.Services.AddRateLimiter(static limits =>
         {
             limits.RejectionStatusCode = StatusCodes.Status429TooManyRequests;
@@ -72,16 +73,18 @@ internal sealed class ChatServer : IAsyncDisposable
         foreach (var policy in (string[])["tokens", "fixed", "alike", "named", "sliding"])
             app.MapGet($"/{policy}", static context => context.Response.WriteAsync("ok")).RequireRateLimiting(policy);
         app.MapGet("/met", context => server.MeetAsync(int.Parse(context.Request.Query["others"].ToString(), provider: null)));
+        app.MapGet("/leader", context => context.Response.WriteAsync($"{server.Limits.Leader}"));
         await app.StartAsync();
         return server;
     }
 
     /// <summary>Three that hear each other; the last one can be cut off.</summary>
-    public static async Task<ChatServer[]> StartThreeAsync()
+    public static async Task<ChatServer[]> StartThreeAsync(bool keepsLeader = false)
     {
-        var first = await StartAsync("");
+        var first = await StartAsync("", keepsLeader: keepsLeader);
         await first.MeetAsync(0);
-        ChatServer[] servers = [first, await StartAsync(first.NodeAddress), await StartAsync(first.NodeAddress, canBeCut: true)];
+        ChatServer[] servers =
+            [first, await StartAsync(first.NodeAddress, keepsLeader: keepsLeader), await StartAsync(first.NodeAddress, canBeCut: true, keepsLeader: keepsLeader)];
         await Task.WhenAll(servers.Select(static server => server.MeetAsync(2)));
         return servers;
     }
@@ -98,6 +101,13 @@ internal sealed class ChatServer : IAsyncDisposable
     {
         await _app.StopAsync();
         await _app.DisposeAsync();
+    }
+
+    private static GroupOptions Patient(GroupOptions group, bool isFirst)
+    {
+        var consensus = new ConsensusOptions { MaxMissedHeartbeats = 1000, ForwardTimeout = BusyMachine.Patience };
+        consensus = isFirst ? consensus : consensus with { ElectionTimeout = BusyMachine.Patience };
+        return group with { Consensus = consensus, VoterReplacementDelay = BusyMachine.Patience };
     }
 
     private sealed class UserOfQuery : IUserIdProvider

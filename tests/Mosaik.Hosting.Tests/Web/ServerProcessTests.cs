@@ -27,7 +27,7 @@ public sealed class ServerProcessTests : IDisposable
         var first = await StartAsync("");
         await _http.GetStringAsync(new Uri(first.Url, "/met?others=0")); // it leads
         Uri[] urls = [first.Url, .. (await Task.WhenAll(StartAsync(first.Node), StartAsync(first.Node))).Select(static server => server.Url)];
-        await Task.WhenAll(urls.Select(url => _http.GetStringAsync(new Uri(url, "/met?others=2"))));
+        await MeetAsync(urls);
         await using var one = await ChatClient.ConnectAsync(urls[1]);
         await using var other = await ChatClient.ConnectAsync(urls[2]);
         await using (var doomed = await ChatClient.ConnectAsync(urls[0]))
@@ -38,9 +38,18 @@ public sealed class ServerProcessTests : IDisposable
         _processes[0].Kill();
         await one.SayAsync("after");
         Assert.Equal(["after", "after"], [await one.NextAsync(), await other.NextAsync()]);
-        await Task.WhenAll(urls[1..].Select(url => _http.GetStringAsync(new Uri(url, "/met?others=1"))));
+        await MeetAsync(urls[1..]);
         Assert.Equal(4, await PassingAsync(20, urls[1..]));
     }
+
+    /// <summary>Servers that were held up for seconds may each lead for a moment after they have met again.</summary>
+    private Task MeetAsync(Uri[] urls) => Caching.Farm.UntilAsync(async () =>
+    {
+        await AskAsync(urls, $"/met?others={urls.Length - 1}");
+        return (await AskAsync(urls, "/leader")).Distinct().ToArray() is [not ""];
+    });
+
+    private Task<string[]> AskAsync(Uri[] urls, string path) => Task.WhenAll(urls.Select(url => _http.GetStringAsync(new Uri(url, path))));
 
     private async Task<int> PassingAsync(int requests, params Uri[] urls) =>
         (await Task.WhenAll(Enumerable.Range(0, requests).Select(i => _http.GetAsync(new Uri(urls[i % urls.Length], "/tokens?user=ann")))))

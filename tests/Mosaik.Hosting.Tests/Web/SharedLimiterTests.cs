@@ -45,6 +45,21 @@ public sealed class SharedLimiterTests : IDisposable
     });
 
     [Fact]
+    public void A_leader_that_comes_in_time_is_waited_for() => _world.Run(async () =>
+    {
+        var servers = await StartAsync(answerTimeout: 10);
+        var leader = servers.Single(static server => server.Group.IsLeader);
+        var (one, other) = (servers.First(s => s != leader), servers.Last(s => s != leader));
+        Assert.Equal(4, await PassingAsync(one, 4));
+        _world.Crash(leader.Node);
+        await Task.WhenAny(one.Group.When.Offline().WaitAsync().AsTask(), other.Group.When.Offline().WaitAsync().AsTask());
+        var orphan = one.Group.IsOnline ? other : one;
+        Assert.False(orphan.Group.IsOnline);
+        Assert.Equal((6, 0), (await PassingAsync(orphan, 20), await PassingAsync(orphan == one ? other : one, 20)));
+        Assert.Empty(_log.Alarms);
+    });
+
+    [Fact]
     public void Each_side_of_a_split_gives_the_full_limit_and_afterwards_there_is_one() => _world.Run(async () =>
     {
         var servers = await StartAsync();
@@ -75,6 +90,8 @@ public sealed class SharedLimiterTests : IDisposable
         using var host = Hosts.Build(services => services.AddSingleton<TimeProvider>(time).AddMosaik("shop", Hosts.Curt)
             .AddRateLimits(configure: static options => options with { Safety = Safety.Majority(2) })); // no leader, so only this clock counts
         var limits = host.Services.GetRequiredService<MosaikRateLimits>();
+        for (var vain = limits.CreateFixedWindowLimiter("", TenAMinute).AcquireAsync().AsTask(); await Task.WhenAny(vain, Task.Delay(10)) != vain;)
+            time.Advance(TimeSpan.FromSeconds(1));
         var limiter = limits.CreateTokenBucketLimiter(
             "\ud800", new() { TokenLimit = 1, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromSeconds(1), QueueLimit = 3 });
         Assert.False(limiter.AttemptAcquire().IsAcquired);
@@ -98,14 +115,14 @@ public sealed class SharedLimiterTests : IDisposable
     private static async Task<int> PassingAsync(Server server, int requests) =>
         (await Task.WhenAll(Enumerable.Range(0, requests).Select(_ => server.Limiter.AcquireAsync().AsTask()))).Count(static lease => lease.IsAcquired);
 
-    private async Task<List<Server>> StartAsync()
+    private async Task<List<Server>> StartAsync(double answerTimeout = 0.5)
     {
         List<Server> servers = [];
         while (servers.Count < 3)
         {
             var node = await _world.StartAsync("shop");
             var group = node.Groups.Join(GroupKey.FromSecret("limits"), static () => new BucketTable(), new GroupOptions { AgreesOnTime = true });
-            var limits = new MosaikRateLimits(new Arbiter(group, TimeSpan.FromSeconds(0.5), _world.Time, new WorldScheduler(_world.Time), _log), _log);
+            var limits = new MosaikRateLimits(new Arbiter(group, TimeSpan.FromSeconds(answerTimeout), _world.Time, new WorldScheduler(_world.Time), _log), _log);
             servers.Add(new Server(node, group, limits.CreateFixedWindowLimiter("ann", TenAMinute)));
         }
 

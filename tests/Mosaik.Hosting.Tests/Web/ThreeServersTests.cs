@@ -225,7 +225,7 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
 
         internal HttpClient Http { get; } = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = BusyMachine.Patience };
 
-        public async ValueTask InitializeAsync() => Servers = await ChatServer.StartThreeAsync();
+        public async ValueTask InitializeAsync() => Servers = await ChatServer.StartThreeAsync(keepsLeader: true);
 
         public async ValueTask DisposeAsync()
         {
