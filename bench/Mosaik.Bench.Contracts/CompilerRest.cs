@@ -27,6 +27,18 @@ public sealed class CompilerRest
         return Stopwatch.GetElapsedTime(_changed) >= Quiet || Stopwatch.GetElapsedTime(_start) >= Patience;
     }
 
+    /// <summary>
+    /// For sides of more processes than there are cores, whose compilers take turns for many seconds: repeats a second of the work until they
+    /// have had next to nothing to do in two of them, for 40 s at most.
+    /// </summary>
+    /// <param name="workAsync">Works as the argument says, and tells what that has cost.</param>
+    public static async Task RehearseAsync(Func<NodeMeasure, Task<Resources>> workAsync)
+    {
+        ArgumentNullException.ThrowIfNull(workAsync);
+        for (var (seconds, quiet) = (0, 0); seconds < 40 && quiet < 2; seconds++)
+            quiet = (await workAsync(new NodeMeasure(0, 1, 0))).CompilerSeconds < 0.05 ? quiet + 1 : 0;
+    }
+
     /// <summary>Waits for the rest while others work, at least <paramref name="atLeast"/>.</summary>
     public static async Task WaitAsync(TimeSpan atLeast)
     {

@@ -26,10 +26,7 @@ internal sealed class CacheSide(string name, string role, int processes) : IWork
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        await _nodes[^1].MeasureAsync(new NodeMeasure(0, plan.WarmUp.TotalSeconds, 0));
-
-        // The runtime puts optimizing off while all cores are busy.
-        await _nodes[^1].MeasureAsync(new NodeMeasure(0.5, 0, 0));
+        await CompilerRest.RehearseAsync(async work => (await _nodes[^1].MeasureAsync(work)).Resources);
         var measured = await _nodes[^1].MeasureAsync(new NodeMeasure(0, plan.Window.TotalSeconds, 0));
         return new Sample(measured.Operations / measured.Seconds, "1/s", true, measured.Operations, measured.Seconds) { Resources = measured.Resources };
     }

@@ -32,7 +32,7 @@ internal sealed class WebSide(string server, string? load, int count, bool usesR
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        await AllAsync(new NodeMeasure(plan.WarmUp.TotalSeconds, 0, 0));
+        await CompilerRest.RehearseAsync(async work => (await AllAsync(work)).Aggregate(new Resources(), static (sum, m) => sum.Plus(m.Resources)));
         var before = Brokers.CpuSeconds("redis-server");
         var measured = await AllAsync(new NodeMeasure(0, plan.Window.TotalSeconds, 0));
         var broker = new Resources(CpuSeconds: Brokers.CpuSeconds("redis-server") - before);
