@@ -39,18 +39,15 @@ public sealed class Signal
     /// <summary>Ends the pending wait, or lets the next one return at once.</summary>
     public void Set()
     {
-        lock (_lock)
-        {
-            if (!_waiting)
-            {
-                _set = true;
-                return;
-            }
+        if (TryEndWait())
+            _waiter.Succeed(true);
+    }
 
-            _waiting = false;
-        }
-
-        _waiter.Succeed(true);
+    /// <summary>The same for one who gathers work: he goes on behind all that waits for a thread, and so finds what those have added.</summary>
+    internal void SetBehind()
+    {
+        if (TryEndWait())
+            _waiter.SucceedBehind(true);
     }
 
     /// <summary>Waits for a set.</summary>
@@ -100,6 +97,16 @@ public sealed class Signal
             StartTimer(timeout);
         _waiter.WatchToken();
         return _waiter.Task;
+    }
+
+    private bool TryEndWait()
+    {
+        lock (_lock)
+        {
+            var wasWaiting = _waiting;
+            (_set, _waiting) = (_set || !wasWaiting, false);
+            return wasWaiting;
+        }
     }
 
     private void StartTimer(TimeSpan due)

@@ -88,6 +88,13 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
             Post();
     }
 
+    /// <summary>The same; the awaiter goes behind all that waits for a thread, instead of next on this one.</summary>
+    internal void SucceedBehind(T result)
+    {
+        if (HasAwaiter(result))
+            Post(preferLocal: false);
+    }
+
     /// <summary>Ends the wait with an exception.</summary>
     internal void Fail(Exception error)
     {
@@ -146,11 +153,11 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
         return Interlocked.CompareExchange(ref _continuation, Ended, null) is not null;
     }
 
-    private void Post()
+    private void Post(bool preferLocal = true)
     {
         if (IsForPool)
         {
-            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: true);
+            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal);
             return;
         }
 

@@ -181,7 +181,7 @@ internal sealed partial class CacheDriver
         if (_isSenderAwake || !_core.HasMessage)
             return;
         _isSenderAwake = true;
-        _toSend.Set();
+        _toSend.SetBehind();
     }
 
     private void FailCalls()
