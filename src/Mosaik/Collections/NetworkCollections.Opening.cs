@@ -153,7 +153,8 @@ public sealed partial class NetworkCollections
     private Driver.CollectionHandle OpenQueue<TPriority, TKey, TValue>(
         StoreId store, ulong capacity, CollectionOptions? options, bool isWriter)
     {
-        OptionCheck.Require(capacity > 0, nameof(capacity), "is 0: the queue would lose every entry. Leave it out for a queue without a limit");
+        if (capacity == 0)
+            Driver.CollectionsLog.NoCapacity(_logger, store);
         RequireKey<TKey>(nameof(TKey));
         var priorities = PrioritiesOf<TPriority, TKey>(store, options?.PriorityOrder ?? PriorityOrder.Unspecified);
         RequireSendable<TValue>();

@@ -123,7 +123,9 @@ public sealed class HandleTests : IDisposable
         Assert.Contains("MaxCommandBytes", large.Message, StringComparison.Ordinal);
         Assert.Throws<CollectionEncodingException<string>>(() => { _ = map.RemoveAsync("\ud800"); });
         Assert.Contains($"{map.StoreId:S}", large.Message, StringComparison.Ordinal);
-        Assert.Throws<MosaikConfigurationException>(() => nodes[0].Collections.PriorityQueue<int, int, int>("q", capacity: 0));
+        await using var none = nodes[0].Collections.PriorityQueue<int, int, int>("q", capacity: 0);
+        await none.SetAsync(1, 1, 1);
+        Assert.Empty(none);
         Assert.Equal(default, map.Revision);
         await using var blobs = nodes[0].Collections.Set<byte[]>("s", new() { MaxCommandBytes = int.MaxValue });
         Assert.Throws<CollectionEncodingException<byte[]>>(() => { _ = blobs.AddAsync(new byte[RaftWire.MaxCommand]); });

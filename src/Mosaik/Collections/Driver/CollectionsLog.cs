@@ -67,4 +67,7 @@ internal static partial class CollectionsLog
         "{Store:N}: the comparer of the key {Type} is not used; entries of one priority are in no order of their keys. Put what is to decide "
         + "into the priority, or set CollectionOptions.PriorityOrder to ByMembers if nothing is.")]
     public static partial void KeyComparerUnused(ILogger logger, StoreId store, string type);
+
+    [LoggerMessage(5013, LogLevel.Warning, "{Store:N} has a capacity of 0, and loses every entry. Leave it out for a queue without a limit.")]
+    public static partial void NoCapacity(ILogger logger, StoreId store);
 }
