@@ -22,6 +22,7 @@ public sealed class SimulatedWorld : IDisposable
     private readonly InMemoryTransportNetwork _transports;
     private readonly List<Network> _nodes = [];
     private readonly HashSet<Network> _crashed = []; // a node takes a moment to notice
+    private readonly HashSet<Network> _withOwnClock = [];
     private Task _lastStart = Task.CompletedTask;
 
     /// <summary>Creates a world without nodes.</summary>
@@ -47,7 +48,10 @@ public sealed class SimulatedWorld : IDisposable
 
     /// <summary>Starts a node on a host of its own. It knows the first node that was started and is still there.</summary>
     /// <param name="network">The network.</param>
-    /// <param name="options">Settings; what belongs to the world is replaced.</param>
+    /// <param name="options">
+    /// Settings; what belongs to the world is replaced. A <see cref="NetworkOptions.TimeProvider"/> that rests on <see cref="Time"/> tells this
+    /// node the date, so that its clock can be wrong.
+    /// </param>
     /// <param name="cancellationToken">Ends the start.</param>
     /// <returns>The node.</returns>
     public Task<Network> StartAsync(
@@ -64,8 +68,11 @@ public sealed class SimulatedWorld : IDisposable
     {
         await predecessor.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         var random = _random.Stream($"node/{_nodes.Count}");
+        var clock = ClockOf(options.TimeProvider);
         var known = _nodes.Where(node => node.NetworkId == network && !_crashed.Contains(node) && !node.Local.Termination.IsCancellationRequested)
-            .OrderBy(node => Links.IsIsolated(HostOf(node))).FirstOrDefault();
+            .OrderBy(node => Links.IsIsolated(HostOf(node)))
+            .ThenBy(_withOwnClock.Contains) // one whose clock may be wrong lets nobody in
+            .FirstOrDefault();
         var node = await Network.StartAsync(
             network,
             options with
@@ -74,7 +81,7 @@ public sealed class SimulatedWorld : IDisposable
                 Discovery = known is null || options.Discovery.BootstrapPeers.Length > 0
                     ? options.Discovery
                     : options.Discovery with { BootstrapPeers = [known.Local.Address] },
-                TimeProvider = Time,
+                TimeProvider = clock,
                 Scheduler = _scheduler,
                 Random = random,
                 TransportFactory = CreateTransport,
@@ -88,8 +95,15 @@ public sealed class SimulatedWorld : IDisposable
             },
             cancellationToken).ConfigureAwait(true);
         _nodes.Add(node);
+        if (clock != Time)
+            _withOwnClock.Add(node);
         return node;
     }
+
+    private TimeProvider ClockOf(TimeProvider? own) =>
+        own is not null && own != Time && (own.GetTimestamp(), own.TimestampFrequency) == (Time.GetTimestamp(), Time.TimestampFrequency)
+            ? new HostClock(Time, own)
+            : Time;
 
     /// <summary>Waits for some time of the world.</summary>
     /// <param name="duration">How long.</param>
