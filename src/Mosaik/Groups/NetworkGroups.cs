@@ -36,6 +36,16 @@ public sealed class NetworkGroups
     /// <summary>Happens when the node joins a group for the first time.</summary>
     internal Completion FirstJoined { get; }
 
+    /// <summary>Those of the groups that are joined now.</summary>
+    internal GroupDriver[] Drivers
+    {
+        get
+        {
+            lock (_lock)
+                return [.. _groups.Values.Select(static group => group.Driver)];
+        }
+    }
+
     /// <summary>
     /// Joins a group with a machine. If a committed entry must be taken back, the machine is rebuilt only if it is
     /// <see cref="IResettable"/>; the other overload takes a factory.
@@ -136,21 +146,15 @@ public sealed class NetworkGroups
     /// <summary>The catalog has changed.</summary>
     internal void OnCatalogUpdate(CatalogUpdate update)
     {
-        GroupInstance[] groups;
-        lock (_lock)
-            groups = [.. _groups.Values];
-        foreach (var group in groups)
-            group.Driver.OnCatalogUpdate(update);
+        foreach (var driver in Drivers)
+            driver.OnCatalogUpdate(update);
     }
 
     /// <summary>Something has changed that all groups look at by themselves: who has answered, or whether a twin keeps this node out.</summary>
     internal void WakeAll()
     {
-        GroupInstance[] groups;
-        lock (_lock)
-            groups = [.. _groups.Values];
-        foreach (var group in groups)
-            group.Driver.Loop.Wake();
+        foreach (var driver in Drivers)
+            driver.Loop.Wake();
     }
 
     /// <summary>A handle was closed; the last one takes its group with it.</summary>

@@ -26,6 +26,9 @@ internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
     /// <summary>What is tolerated.</summary>
     public TimeSpan Tolerance => tolerance;
 
+    /// <summary>Called when a comparison that nobody has asked for finds a difference. Must not throw.</summary>
+    public Func<PeerId, CancellationToken, Task>? Differs { get; set; }
+
     /// <summary>Whether the time of an entry that its own node has just sent is one that is not tolerated.</summary>
     public bool IsSuspicious(PeerVersion version) =>
         !Saturating.IsWithin(version.Update, driver.WallMs, (long)tolerance.TotalMilliseconds);
@@ -43,7 +46,8 @@ internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
         {
             try
             {
-                await MeasureAsync(peer, driver.Node.Termination).ConfigureAwait(false);
+                if (await MeasureAsync(peer, driver.Node.Termination).ConfigureAwait(false) is not null && Differs is { } differs)
+                    await differs(peer, driver.Node.Termination).ConfigureAwait(false);
             }
             finally
             {

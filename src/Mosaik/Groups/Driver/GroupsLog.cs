@@ -133,6 +133,11 @@ internal static partial class GroupsLog
         "Group {Group:N}: its {Machine} is that of another group as well. Both change it: give each group a machine of its own.")]
     public static partial void MachineIsShared(ILogger logger, GroupId group, string machine);
 
+    [LoggerMessage(4049, LogLevel.Warning,
+        "Group {Group:N}: this node gives the lead away, because its clock differs from that of most members, so that it cannot let newcomers in. "
+        + "Set it by a time server (NTP).")]
+    public static partial void LeaderClockIsWrong(ILogger logger, GroupId group);
+
     [LoggerMessage(4047, LogLevel.Debug, "{Peer:N} is not told to which traces commands belong, and is asked again later: {Reason}")]
     public static partial void TracesNotTaken(ILogger logger, PeerId peer, string reason);
 }

@@ -52,6 +52,7 @@ internal sealed class GroupsSubsystem : ISubsystem
             _local.Router.Register(WireProtocol.Traces, new TraceNotesHandler(_context, Groups));
         _context.Discovery.Driver.Twins.Changed = Groups.WakeAll;
         _context.Discovery.Driver.Contacts.Changed = Groups.WakeAll;
+        _context.Discovery.Driver.Clocks.Differs = new LeaderClockWatch(_context, Groups).OnDifferenceAsync;
         _watch = _context.Scheduler.Start(WatchAsync);
         return ValueTask.CompletedTask;
     }

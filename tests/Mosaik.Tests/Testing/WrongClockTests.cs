@@ -1,0 +1,84 @@
+using Mosaik.Groups;
+using Mosaik.Testing;
+using Mosaik.Tests.Groups;
+using CounterGroup = Mosaik.Groups.Group<Mosaik.Tests.Groups.CounterCommand, Mosaik.Groups.Unit, long>;
+
+namespace Mosaik.Tests.Testing;
+
+/// <summary>A host of the world whose clock is wrong.</summary>
+public sealed class WrongClockTests : IDisposable
+{
+    private readonly SimulatedWorld _world = new();
+
+    public void Dispose() => _world.Dispose();
+
+    [Fact]
+    public void A_node_has_the_date_of_a_clock_that_rests_on_the_world_and_of_no_other() => _world.Run(async () =>
+    {
+        var ahead = await _world.StartAsync("one", new NetworkOptions { TimeProvider = new SetClock(_world.Time) { Days = 1 } });
+        var real = await _world.StartAsync("other", new NetworkOptions { TimeProvider = new SetClock(TimeProvider.System) { Days = 1 } });
+        Assert.Equal((1, 0), (DaysAhead(ahead), DaysAhead(real)));
+
+        int DaysAhead(Network node) => (int)Math.Round((node.Discovery.Me.Entry.Version.UpdatedAt - _world.Time.GetUtcNow()).TotalDays);
+    });
+
+    [Theory]
+    [InlineData(3, 1, false), InlineData(3, -1, false), InlineData(3, 1, true), InlineData(3, -1, true), InlineData(2, 1, false), InlineData(2, -1, false)]
+    public void A_leader_whose_clock_has_jumped_does_not_keep_a_newcomer_offline(int members, int days, bool isMajority) => _world.Run(async () =>
+    {
+        var (clock, options) = (new SetClock(_world.Time), isMajority ? GroupOptions.Replicas(members) : null);
+        var leader = await LeadAsync(clock, members, options);
+        clock.Days = days;
+        await _world.DelayAsync(TimeSpan.FromMinutes(10));
+        await leader.ExecuteAsync(GroupWorld.Increment(7));
+        Assert.Equal(members == 2, leader.IsLeader); // of two, nobody can tell who is wrong
+
+        var late = await JoinAsync(null, options);
+        await _world.DelayAsync(TimeSpan.FromMinutes(2));
+        Assert.Equal((true, false), (late.IsOnline, leader.IsLeader));
+        Assert.Equal(7, (await late.QueryAsync(default)).Result);
+    });
+
+    [Fact]
+    public void A_leader_stays_when_the_clocks_of_half_its_followers_jump() => _world.Run(async () =>
+    {
+        var (leader, clock) = (await LeadAsync(null, 3, null), new SetClock(_world.Time));
+        await JoinAsync(clock, null);
+        await JoinAsync(clock, null);
+        await _world.DelayAsync(TimeSpan.FromSeconds(15));
+        var leadership = leader.LeadershipToken;
+        clock.Days = 1;
+        await _world.DelayAsync(TimeSpan.FromMinutes(5));
+        Assert.Equal((4, false), (leader.Bonds.Count, leadership.IsCancellationRequested));
+    });
+
+    private async Task<CounterGroup> JoinAsync(TimeProvider? clock, GroupOptions? options) =>
+        GroupWorld.Join(await _world.StartAsync("n", new NetworkOptions { TimeProvider = clock ?? _world.Time }), options: options);
+
+    /// <summary>Starts a group whose leader has that clock.</summary>
+    private async Task<CounterGroup> LeadAsync(TimeProvider? clock, int members, GroupOptions? options)
+    {
+        List<CounterGroup> groups = [await JoinAsync(clock, options)];
+        while (groups.Count < members)
+            groups.Add(await JoinAsync(null, options));
+        await _world.DelayAsync(TimeSpan.FromSeconds(15));
+        while (!groups[0].IsLeader)
+        {
+            await groups.Single(static group => group.IsLeader).StepDownAsync();
+            await _world.DelayAsync(TimeSpan.FromSeconds(1));
+        }
+
+        return groups[0];
+    }
+
+    private sealed class SetClock(TimeProvider clock) : TimeProvider
+    {
+        public int Days { get; set; }
+
+        public override long TimestampFrequency => clock.TimestampFrequency;
+
+        public override DateTimeOffset GetUtcNow() => clock.GetUtcNow().AddDays(Days);
+
+        public override long GetTimestamp() => clock.GetTimestamp();
+    }
+}
