@@ -3,6 +3,7 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
+using Mosaik.AspNetCore.Caching;
 
 namespace Mosaik.Hosting.Tests.Web.Caching;
 
@@ -65,33 +66,33 @@ public sealed class HybridCacheTests
             Assert.Equal("new", await ReadAsync(cache, "k", "new"));
     }
 
-    [Theory, InlineData(false), InlineData(true)]
-    public async Task A_value_that_its_own_caller_removes_does_not_reach_the_second_level_afterwards(bool isBeingWritten)
+    [Fact]
+    public async Task A_write_to_the_second_level_that_a_removal_has_overtaken_is_taken_back()
     {
-        var (level, read) = (new HeldCache(), new TaskCompletionSource<string>());
+        var level = new HeldCache();
         using var host = Hosts.Build(s => s.AddSingleton<IDistributedCache>(level).AddMosaik("shop", Hosts.Curt).Services.AddHybridCache().AddMosaik());
         await host.StartAsync();
         var cache = host.Services.GetRequiredService<HybridCache>();
-
-        // Without a context everything here goes on inside the call that has completed what it waits for.
-        await Task.Run(async () =>
-        {
-            var asking = cache.GetOrCreateAsync("k", _ => new ValueTask<string>(read.Task)).AsTask();
-            var removing = isBeingWritten ? null : RemoveAsync();
-            read.SetResult("old");
-            await (removing ?? RemoveAsync());
-            Assert.Equal(isBeingWritten, level.IsWriting);
-            level.GoesOn.SetResult();
-
-            async Task RemoveAsync()
-            {
-                await asking;
-                await cache.RemoveAsync("k");
-            }
-        });
-
+        await ReadAsync(cache, "k", "old");
+        await level.HasBegun.Task.WaitAsync(BusyMachine.Patience);
+        await cache.RemoveAsync("k");
+        level.GoesOn.SetResult();
+        await level.HasWritten.Task.WaitAsync(BusyMachine.Patience);
+        await Farm.UntilAsync(() => level.Get("k") is null);
         Assert.Equal("new", await ReadAsync(cache, "k", "new"));
         await Hosts.EndAsync(host);
+    }
+
+    [Fact]
+    public async Task One_that_has_not_begun_is_left_out_and_no_other()
+    {
+        var level = new HeldCache();
+        level.GoesOn.SetResult();
+        GuardedSecondLevel.Expect(new Overtaken("k"));
+        await new GuardedSecondLevel(level).SetAsync("k", [1]);
+        Assert.False(level.HasBegun.Task.IsCompleted);
+        await new GuardedSecondLevel(level).SetAsync("other", [1]);
+        Assert.NotNull(level.Get("other"));
     }
 
     [Fact]
@@ -165,6 +166,13 @@ public sealed class HybridCacheTests
         Task<bool> MarkAsync(HybridCache cache, string mark, bool isNew) => cache.GetOrCreateAsync(mark, _ => ValueTask.FromResult(isNew), hereOnly).AsTask();
     }
 
+    private sealed record Overtaken(string Key) : IWriteBehind
+    {
+        public bool IsOvertaken => true;
+
+        public void OnWritten() => Assert.Fail("it is written");
+    }
+
     /// <summary>A second level whose writes take until the test lets them end.</summary>
     private sealed class HeldCache : IDistributedCache
     {
@@ -172,7 +180,9 @@ public sealed class HybridCacheTests
 
         public TaskCompletionSource GoesOn { get; } = new();
 
-        public bool IsWriting { get; private set; }
+        public TaskCompletionSource HasBegun { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public TaskCompletionSource HasWritten { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public byte[]? Get(string key) => _values.GetValueOrDefault(key);
 
@@ -186,9 +196,10 @@ public sealed class HybridCacheTests
 
         public async Task SetAsync(string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token)
         {
-            IsWriting = true;
+            HasBegun.TrySetResult();
             await GoesOn.Task;
             Set(key, value, options);
+            HasWritten.TrySetResult();
         }
 
         public Task RemoveAsync(string key, CancellationToken token)
