@@ -108,6 +108,14 @@ public sealed class SharedLimiterTests : IDisposable
         await limiter.DisposeAsync();
         Assert.False((await third.WaitAsync(BusyMachine.Patience)).IsAcquired);
 
+        // One permit is there, but it is kept for the first in the queue, who needs two.
+        await using var two = limits.CreateTokenBucketLimiter(
+            "two", new() { TokenLimit = 2, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromSeconds(1), QueueLimit = 2 });
+        Assert.True((await two.AcquireAsync()).IsAcquired);
+        var large = two.AcquireAsync(2).AsTask();
+        Assert.Equal((false, false), ((await two.AcquireAsync()).IsAcquired, large.IsCompleted));
+        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => two.AcquireAsync(3).AsTask());
+
         var error = Assert.Throws<ArgumentException>(() => limits.CreateSlidingWindowLimiter("", new() { PermitLimit = 1, Window = TimeSpan.FromSeconds(1) }));
         Assert.Contains("SegmentsPerWindow is 0", error.Message);
     }

@@ -54,6 +54,24 @@ public sealed class BroadcastCoreTests
         Assert.Single(speaker.Open(TimeSpan.Zero));
     }
 
+    [Theory, InlineData(1, false), InlineData(2, true)]
+    public void A_speaker_that_has_started_again_counts_from_one(ulong session, bool isHeard)
+    {
+        var listener = new ListenerCore();
+        listener.OnMessage(Speaker, new SpeechHeader(SpeechKind.Opening, 5, default, 1), isOld: true);
+        listener.OnEnded(Speaker);
+        listener.OnMessage(Speaker, new SpeechHeader(SpeechKind.Opening, 0, default, session), isOld: false);
+        Assert.Equal(isHeard ? Hearing.Datum : Hearing.Nothing, listener.OnMessage(Speaker, new SpeechHeader(SpeechKind.Repetition, 1), isOld: false));
+    }
+
+    [Theory, InlineData(5, false), InlineData(6, true)]
+    public void A_farewell_tells_whether_the_last_words_were_missed(ulong last, bool isGap)
+    {
+        var listener = new ListenerCore();
+        listener.OnMessage(Speaker, new SpeechHeader(SpeechKind.Opening, 5), isOld: true);
+        Assert.Equal(isGap ? Hearing.Gap : Hearing.Nothing, listener.OnMessage(Speaker, new SpeechHeader(SpeechKind.Farewell, last), isOld: false));
+    }
+
     [Theory]
     [InlineData(ListenerCore.MaxAbsent - 1, false), InlineData(ListenerCore.MaxAbsent, true)]
     public void Of_speakers_that_were_lost_the_earliest_is_forgotten_which_errs_towards_a_gap(int others, bool isGap)

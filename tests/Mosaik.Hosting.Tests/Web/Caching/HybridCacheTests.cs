@@ -96,6 +96,29 @@ public sealed class HybridCacheTests
     }
 
     [Fact]
+    public async Task A_server_that_has_just_written_a_value_repeats_the_removal_of_another()
+    {
+        // With a level each, it is as if the removal had reached a common one before the write.
+        var stands = new FakeTimeProvider(DateTimeOffset.UtcNow);
+        await using var farm = await new Farm(b =>
+            b.Services.AddSingleton<TimeProvider>(stands).AddSingleton<IDistributedCache>(new HeldCache()).AddHybridCache().AddMosaik()).StartAsync();
+        var (caches, level) = (farm.All<HybridCache>(), (HeldCache)farm.Service<IDistributedCache>(1));
+        Assert.All(farm.All<IDistributedCache>(), static each => ((HeldCache)each).GoesOn.SetResult());
+        await ReadAsync(caches[1], "k", "old");
+        await level.HasWritten.Task.WaitAsync(BusyMachine.Patience);
+        await caches[0].RemoveAsync("k");
+        await Farm.UntilAsync(() => level.Get("k") is null);
+    }
+
+    [Fact]
+    public void The_tag_of_all_overtakes_every_value_that_was_asked_for_before()
+    {
+        var book = new RemovalBook();
+        book.Note(Removal.Tag, "*");
+        Assert.Equal((true, false), (book.IsRemovedSince(0, "k", []), book.IsRemovedSince(book.Now, "k", [])));
+    }
+
+    [Fact]
     public async Task A_server_that_leaves_costs_nothing_and_one_that_is_killed_everything_bit_by_bit()
     {
         var clock = new FakeTimeProvider(DateTimeOffset.UtcNow);

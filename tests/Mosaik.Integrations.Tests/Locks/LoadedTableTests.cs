@@ -1,0 +1,24 @@
+using Mosaik.DistributedLock.Protocol;
+
+namespace Mosaik.Integrations.Tests.Locks;
+
+/// <summary>A holder that has fallen behind gets the table as a whole.</summary>
+public sealed class LoadedTableTests
+{
+    [Theory, InlineData(100, false), InlineData(200, true)]
+    public void A_lock_that_was_granted_anew_meanwhile_is_lost(long grantedAt, bool isLost)
+    {
+        var (holder, lease) = (new LockSessionCore(1, TimeSpan.FromSeconds(10)), TimeSpan.FromSeconds(10));
+        var (own, others) = (new LockTableCore(holder), new LockTableCore(new LockSessionCore(2, lease)));
+        var claim = holder.Open("a", waits: true, this);
+        var command = Assert.Single(holder.TakeCommands());
+        own.Apply(command, microseconds: 100);
+        holder.OnSent(isApplied: true);
+        holder.Advance();
+        Assert.Equal(ClaimPhase.Held, claim.Phase);
+
+        others.Apply(command, grantedAt);
+        own.Load([.. others.Save()]);
+        Assert.Equal(isLost, holder.News.Contains((claim, ClaimNews.Lost)));
+    }
+}
