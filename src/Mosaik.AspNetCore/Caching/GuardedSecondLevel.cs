@@ -1,5 +1,7 @@
 using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Mosaik.AspNetCore.Caching;
 
@@ -83,13 +85,18 @@ internal sealed class GuardedSecondLevel(IDistributedCache inner) : IBufferDistr
         }
     }
 
-    private sealed class Services(IServiceProvider services) : IServiceProvider
+    private sealed class Services(IServiceProvider services) : IKeyedServiceProvider
     {
+        public object? GetService(Type serviceType) => serviceType == typeof(IServiceProvider) ? this : Guard(serviceType, services.GetService(serviceType));
+
+        public object? GetKeyedService(Type serviceType, object? serviceKey) => Guard(serviceType, services.GetKeyedService(serviceType, serviceKey));
+
+        public object GetRequiredKeyedService(Type serviceType, object? serviceKey) =>
+            Guard(serviceType, services.GetRequiredKeyedService(serviceType, serviceKey));
+
         // The one in memory is left as it is: the hybrid cache knows it by its type, and does without it.
-        public object? GetService(Type serviceType) => serviceType == typeof(IServiceProvider) ? this : services.GetService(serviceType) switch
-        {
-            IDistributedCache level and not MemoryDistributedCache when serviceType == typeof(IDistributedCache) => new GuardedSecondLevel(level),
-            var service => service,
-        };
+        [return: NotNullIfNotNull(nameof(service))]
+        private static object? Guard(Type type, object? service) =>
+            type == typeof(IDistributedCache) && service is IDistributedCache level and not MemoryDistributedCache ? new GuardedSecondLevel(level) : service;
     }
 }

@@ -25,7 +25,7 @@ internal sealed partial class Arbiter(
     public TimeProvider Time => time;
 
     /// <summary>Null = there is no leader, or it has not answered in time. The permits may be taken all the same.</summary>
-    /// <remarks>A leader is waited for once: a change of leaders that is quick gives no permits away, and a long one holds up no requests.</remarks>
+    /// <remarks>A missing leader is waited for until that has been in vain once: so a quick change gives no permits away, and a slow one delays few.</remarks>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Decision?> TryDecideAsync(Take take, CancellationToken cancellationToken)
     {

@@ -66,11 +66,12 @@ public sealed class HybridCacheTests
             Assert.Equal("new", await ReadAsync(cache, "k", "new"));
     }
 
-    [Fact]
-    public async Task A_write_to_the_second_level_that_a_removal_has_overtaken_is_taken_back()
+    [Theory, InlineData(null), InlineData("a key")]
+    public async Task A_write_to_the_second_level_that_a_removal_has_overtaken_is_taken_back(string? serviceKey)
     {
         var level = new HeldCache();
-        using var host = Hosts.Build(s => s.AddSingleton<IDistributedCache>(level).AddMosaik("shop", Hosts.Curt).Services.AddHybridCache().AddMosaik());
+        using var host = Hosts.Build(s => s.AddKeyedSingleton<IDistributedCache>(serviceKey, level).AddMosaik("shop", Hosts.Curt)
+            .Services.AddHybridCache(options => options.DistributedCacheServiceKey = serviceKey).AddMosaik());
         await host.StartAsync();
         var cache = host.Services.GetRequiredService<HybridCache>();
         await ReadAsync(cache, "k", "old");
