@@ -212,8 +212,9 @@ internal sealed class ToolProcess : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        // The search for children asks every process for its start time, which under Wine is sometimes no valid one.
         if (!_process.HasExited)
-            _process.Kill(entireProcessTree: true);
+            _process.Kill(entireProcessTree: !OperatingSystem.IsWindows());
         await _process.WaitForExitAsync();
         _process.Dispose();
         _hash.Dispose();
