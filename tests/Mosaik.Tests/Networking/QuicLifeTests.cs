@@ -121,8 +121,11 @@ public sealed class QuicLifeTests : IDisposable
         Assert.True(held.Count == 0, string.Join('\n', held.CountBy(static chain => chain).Select(static c => $"{c.Value} by {c.Key}")));
     });
 
-    /// <summary>The network in memory does, and so do the timers of visitors, which the virtual clock keeps until their time.</summary>
-    private static bool LeadsToOthers(object part) => part is InMemoryDatagramNetwork or InMemoryHost
+    /// <summary>
+    /// The network in memory does, and so do the timers of visitors, which the virtual clock keeps until their time. The runner's context, which
+    /// flows into every task, leads to the tests that run beside this one.
+    /// </summary>
+    private static bool LeadsToOthers(object part) => part is InMemoryDatagramNetwork or InMemoryHost or TestContext
         || (part is ITimer && part.GetType().GetField("_disposed", BindingFlags.Instance | BindingFlags.NonPublic)?.GetValue(part) is true);
 
     private void Run(Func<Task> body) => _scheduler.Run(body, TimeSpan.FromMinutes(10), "the body");
