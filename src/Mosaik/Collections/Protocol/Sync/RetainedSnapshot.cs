@@ -7,8 +7,6 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// <summary>A snapshot that members fetch: in our order, and in that of Rust members when one of them does.</summary>
 internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
 {
-    private const int BlockItems = 128;
-
     private StoredItem[]? _forRust;
     private bool _isDivided;
 
@@ -64,22 +62,10 @@ internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
             return cut;
         }
 
-        Span<StoredItem> block = new StoredItem[Math.Min(count, BlockItems)];
-        for (var (at, end) = (start, start + count); at < end; at += block.Length)
+        foreach (var item in items.Range(start, count))
         {
-            block = block[..Math.Min(block.Length, end - at)];
-            var i = 0;
-            foreach (var item in items.Range(at, block.Length))
-                block[i++] = item;
-
-            // Items lie all over the heap. In a loop that does nothing else the processor fetches many at once.
-            foreach (var item in block)
-                _ = item.Key;
-            foreach (var item in block)
-            {
-                if (!TryAdd(cut, item, mostBytes, ref bytes))
-                    return cut;
-            }
+            if (!TryAdd(cut, item, mostBytes, ref bytes))
+                break;
         }
 
         return cut;
