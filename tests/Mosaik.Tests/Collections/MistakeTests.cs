@@ -124,7 +124,7 @@ public sealed class MistakeTests : IDisposable
     });
 
     [Fact]
-    public void What_was_online_and_is_empty_is_not_read_too_early() => _world.Run(async () =>
+    public void What_was_online_is_neither_read_too_early_nor_opened_with_other_types() => _world.Run(async () =>
     {
         var (node, other) = (await _world.JoinAsync(_log), await _world.JoinAsync());
         await _world.Nodes.DiscoverAsync(node, other);
@@ -133,7 +133,8 @@ public sealed class MistakeTests : IDisposable
             await _world.OnlineAsync(writer, view);
         await _world.Nodes.WithinAsync(view.When.Offline().WaitAsync(), 30); // the only writer has left
         Assert.Empty(view);
-        Assert.DoesNotContain(_log.Lines, static l => l.Id == 5003);
+        await _world.DelayAsync(20);
+        Assert.DoesNotContain(_log.Lines, static l => l.Id is 5003 or 5004 or 5005);
     });
 
     [Fact]

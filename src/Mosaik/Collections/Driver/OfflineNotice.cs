@@ -35,8 +35,8 @@ internal sealed class OfflineNotice : IDisposable
     private void OnTime()
     {
         var group = _instance.Group;
-        if (group.IsOnline || !group.When.Authorized().IsMet)
-            return; // the group says why, or it has ended
+        if (group.HasBeenOnline || !group.When.Authorized().IsMet)
+            return; // it was opened rightly; or the group says why, or has ended
         if (group.Bonds.Count == 0)
             CollectionsLog.Alone(_logger, _instance.StoreId, group.Id);
         else if (group.Leader is null)
