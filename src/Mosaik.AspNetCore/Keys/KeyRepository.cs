@@ -49,6 +49,9 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
     }
 
+    /// <summary>A map that has nothing yet is not read: it would warn of that in the log.</summary>
+    private bool HasKeys => Map.Revision != default && !Map.IsEmpty;
+
     private KeyManagementOptions Management => provider.GetRequiredService<IOptions<KeyManagementOptions>>().Value;
 
     /// <summary>What the own disk has will do. But an empty map says nothing before it is online, and to believe it would begin a second ring.</summary>
@@ -84,7 +87,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     }
 
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default) =>
-        Task.FromResult(!Map.IsEmpty || Map.When.Online().IsMet
+        Task.FromResult(HasKeys || Map.When.Online().IsMet
             ? HealthCheckResult.Healthy()
             : HealthCheckResult.Unhealthy($"The map \"{name}\" has no keys of Data Protection yet, and no leader. {Map.MissingVoters}".TrimEnd()));
 
@@ -138,18 +141,18 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     private async Task WaitForKeysAsync()
     {
         var map = Map;
-        if (!map.IsEmpty || map.When.Online().IsMet)
+        if (HasKeys || map.When.Online().IsMet)
             return;
         using var limit = new CancellationTokenSource(_patience, TimeProvider.System);
         using var changed = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, Changed);
         try
         {
-            if (map.IsEmpty)
+            if (!HasKeys)
                 await map.When.Online().WaitAsync(changed.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException e)
         {
-            if (map.IsEmpty)
+            if (!HasKeys)
             {
                 throw new TimeoutException(
                     $"The map \"{name}\" has no keys of Data Protection, and has had no leader for {_patience}. {map.MissingVoters}".TrimEnd(), e);
