@@ -1,3 +1,4 @@
+using System.Numerics;
 using System.Threading.Channels;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -55,9 +56,16 @@ internal sealed partial class Removals : IAsyncDisposable
     public RemovalBook Book { get; } = new();
 
     /// <summary>The tags of an entry, and that of its part. Not to be changed: it may be shared.</summary>
+    /// <remarks>
+    /// A key is in the same part on all servers. Else one that has forgotten it would take it back from the second level, where it has the tag
+    /// of a part whose turn is yet to come, and keep it.
+    /// </remarks>
     public static string[] WithPart(string? key, IEnumerable<string>? tags)
     {
-        var part = Parts[(key?.GetHashCode(StringComparison.Ordinal) ?? 0) & (Parts.Length - 1)];
+        var hash = 0u;
+        foreach (var letter in key.AsSpan())
+            hash = BitOperations.Crc32C(hash, letter);
+        var part = Parts[hash % Parts.Length];
         return tags is null ? part : [.. tags, part[0]];
     }
 
@@ -139,7 +147,8 @@ internal sealed partial class Removals : IAsyncDisposable
         Book.Note(kind, name);
         try
         {
-            await _forget(kind, name).ConfigureAwait(false);
+            // A second level that does not answer must not hold up the end of the host.
+            await _forget(kind, name).AsTask().WaitAsync(_end.Token).ConfigureAwait(false);
         }
         catch (Exception e)
         {

@@ -112,6 +112,19 @@ public sealed class HybridCacheTests
     }
 
     [Fact]
+    public async Task A_second_level_that_does_not_answer_does_not_hold_up_the_end_of_a_server()
+    {
+        await using var farm = await new Farm(static b => b.Services.AddSingleton<IDistributedCache>(new HeldCache()).AddHybridCache().AddMosaik()).StartAsync();
+        ((HeldCache)farm.Service<IDistributedCache>(0)).GoesOn.SetResult();
+        await farm.All<HybridCache>()[0].RemoveByTagAsync("prices"); // each listens from when it is first needed
+        await ((HeldCache)farm.Service<IDistributedCache>(1)).HasBegun.Task.WaitAsync(BusyMachine.Patience);
+        await farm.StopAsync(1).WaitAsync(BusyMachine.Patience);
+    }
+
+    [Theory, InlineData("", '0'), InlineData("price/apple", '1'), InlineData("price/pear", 'c'), InlineData("größe", 'd')]
+    public void A_key_is_in_the_same_part_in_every_process(string key, char part) => Assert.Equal([$"mosaik/part/{part}"], Removals.WithPart(key, null));
+
+    [Fact]
     public void The_tag_of_all_overtakes_every_value_that_was_asked_for_before()
     {
         var book = new RemovalBook();
