@@ -51,15 +51,8 @@ public sealed class FineTimersTests : IDisposable
 
     private QuicOptions WithCoarseClock(QuicOptions options) => options with { TimeProvider = new CoarseClock(_world.Time, _requests) };
 
-    private sealed class CoarseClock(TimeProvider time, List<bool> requests) : TimeProvider, ICoarseClock
+    private sealed class CoarseClock(TimeProvider time, List<bool> requests) : ForwardingClock(time), ICoarseClock
     {
-        public override long TimestampFrequency => time.TimestampFrequency;
-
-        public override long GetTimestamp() => time.GetTimestamp();
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            time.CreateTimer(callback, state, dueTime, period);
-
         public void RequestFineTimers(bool isRequested) => requests.Add(isRequested);
     }
 }

@@ -294,24 +294,17 @@ public sealed class SocketTroubleTests
     }
 
     /// <summary>A clock that moves on each time it is read, as if the machine were busy.</summary>
-    private sealed class PassingClock(TimeProvider inner) : TimeProvider
+    private sealed class PassingClock(TimeProvider inner) : ForwardingClock(inner)
     {
         private TimeSpan _passed;
 
         public TimeSpan Step { get; set; }
 
-        public override long TimestampFrequency => inner.TimestampFrequency;
-
         public override long GetTimestamp()
         {
             _passed += Step;
-            return inner.GetTimestamp() + (long)(_passed.TotalSeconds * TimestampFrequency);
+            return base.GetTimestamp() + (long)(_passed.TotalSeconds * TimestampFrequency);
         }
-
-        public override DateTimeOffset GetUtcNow() => inner.GetUtcNow();
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            inner.CreateTimer(callback, state, dueTime, period);
     }
 
     private sealed class NumberTrace(List<ulong> numbers) : ConnectionTrace

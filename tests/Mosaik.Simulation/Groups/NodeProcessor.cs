@@ -1,4 +1,5 @@
 using Mosaik.Testing;
+using Mosaik.Tests;
 using Mosaik.Waiting;
 
 namespace Mosaik.Simulation.Groups;
@@ -52,18 +53,10 @@ internal sealed class NodeProcessor(SimulationScheduler world, SimulationClock c
         public void Execute() => action();
     }
 
-    private sealed class HeldClock(NodeProcessor owner, SimulationClock clock) : TimeProvider
+    private sealed class HeldClock(NodeProcessor owner, SimulationClock clock) : ForwardingClock(clock)
     {
-        public override long TimestampFrequency => clock.TimestampFrequency;
-
-        public override TimeZoneInfo LocalTimeZone => clock.LocalTimeZone;
-
-        public override DateTimeOffset GetUtcNow() => clock.GetUtcNow();
-
-        public override long GetTimestamp() => clock.GetTimestamp();
-
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            clock.CreateTimer(
+            base.CreateTimer(
                 value =>
                 {
                     if (owner.IsPaused)

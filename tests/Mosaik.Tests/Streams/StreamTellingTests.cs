@@ -176,21 +176,14 @@ public sealed class StreamTellingTests : IDisposable
     });
 
     /// <summary>Throws once, in a method of this name: what nobody has foreseen.</summary>
-    private sealed class FailingClock(TimeProvider inner, string method) : TimeProvider
+    private sealed class FailingClock(TimeProvider inner, string method) : ForwardingClock(inner)
     {
         public bool IsArmed { get; set; }
-
-        public override long TimestampFrequency => inner.TimestampFrequency;
-
-        public override DateTimeOffset GetUtcNow() => inner.GetUtcNow();
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            inner.CreateTimer(callback, state, dueTime, period);
 
         public override long GetTimestamp()
         {
             if (!IsArmed || !Environment.StackTrace.Contains(method, StringComparison.Ordinal))
-                return inner.GetTimestamp();
+                return base.GetTimestamp();
             IsArmed = false;
             throw new InvalidOperationException("unforeseen");
         }

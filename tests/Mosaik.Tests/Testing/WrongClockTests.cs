@@ -71,14 +71,10 @@ public sealed class WrongClockTests : IDisposable
         return groups[0];
     }
 
-    private sealed class SetClock(TimeProvider clock) : TimeProvider
+    private sealed class SetClock(TimeProvider clock) : ForwardingClock(clock)
     {
         public int Days { get; set; }
 
-        public override long TimestampFrequency => clock.TimestampFrequency;
-
-        public override DateTimeOffset GetUtcNow() => clock.GetUtcNow().AddDays(Days);
-
-        public override long GetTimestamp() => clock.GetTimestamp();
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow().AddDays(Days);
     }
 }
