@@ -33,11 +33,11 @@ internal sealed class ChatClient : IAsyncDisposable
         });
         var client = new ChatClient((speaksMessagePack ? builder.AddMessagePackProtocol() : builder).Build());
         await client.Connection.StartAsync();
-        client.Id = await client.Connection.InvokeAsync<string>(nameof(ChatHub.Id)); // the hub knows it by then
+        client.Id = await client.Connection.InvokeAsync<string>("Id"); // the hub knows it by then
         return client;
     }
 
-    public Task SayAsync(string text) => Connection.InvokeAsync(nameof(ChatHub.Say), text);
+    public Task SayAsync(string text) => Connection.InvokeAsync("Say", text);
 
     public Task<string> NextAsync() => _heard.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Patience);
 

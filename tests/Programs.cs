@@ -1,4 +1,4 @@
-namespace Mosaik.EndToEnd.Tests;
+namespace Mosaik.Tests;
 
 /// <summary>Where the programs of this repository lie that tests run as processes.</summary>
 internal static class Programs

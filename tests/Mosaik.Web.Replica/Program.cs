@@ -1,0 +1,62 @@
+// A replica of a web service that has every piece of docs/web at once, through the public API alone. It writes "node ADDRESS", then "url URL"
+// when it listens, and stops in good order when its input ends. Time-outs are long enough for a machine that is busy with other things.
+using System.Net;
+using Microsoft.AspNetCore.DataProtection;
+using Mosaik;
+using Mosaik.AspNetCore;
+using Mosaik.Hosting.Tests.Web;
+using Mosaik.Tests;
+using Mosaik.Web.Replica;
+using Orleans.Configuration;
+using Yarp.ReverseProxy.Configuration;
+using ZiggyCreatures.Caching.Fusion;
+
+var (silence, hour) = (TimeSpan.FromSeconds(30), TimeSpan.FromHours(1));
+var builder = WebApplication.CreateSlimBuilder(args);
+var (services, settings) = (builder.Services, builder.Configuration);
+builder.Logging.AddSimpleConsole(static o => (o.SingleLine, o.TimestampFormat) = (true, "HH:mm:ss.fff ")).SetMinimumLevel(LogLevel.Warning).AddFilter("Orleans", LogLevel.Error);
+services.Configure<HostOptions>(static o => o.ShutdownTimeout = BusyMachine.Patience);
+
+SwitchedSocket? cable = null;
+settings.AddMosaik();
+services.AddMosaik("shop", o => settings.GetValue<bool>("CanBeCut") ? o with { SocketFactory = at => cable = new(at) } : o)
+    .AddMap<string, string>("settings")
+    .AddRateLimits(BusyMachine.Patience);
+services.AddSignalR(static o => o.ClientTimeoutInterval = o.HandshakeTimeout = BusyMachine.Patience).AddMosaik();
+services.AddSession(static o => o.IOTimeout = BusyMachine.Patience).AddMosaikCache(o => o with { AnswerTimeout = silence });
+services.AddDataProtection().SetApplicationName("shop").PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Patience });
+services.AddAuthentication().AddCookie(static o => o.Cookie.Path = "/visit"); // the output cache keeps nothing for those who are logged in
+services.AddHybridCache(o => o.DefaultEntryOptions = new() { Expiration = hour, LocalCacheExpiration = hour }).AddMosaik();
+services.AddMosaikOutputCache(o => o.DefaultExpirationTimeSpan = hour);
+services.AddFusionCache().WithMosaikBackplane().WithDefaultEntryOptions(o => (o.Duration, o.SkipBackplaneNotifications) = (hour, true));
+services.AddMosaikLocks(o => o.Lease = silence);
+services.AddRateLimiter(limits => limits.AddPolicy("ten", context => MosaikRateLimitPartition.GetFixedWindowLimiter(
+    context, $"{context.Request.RouteValues["user"]}", _ => new() { PermitLimit = 10, Window = hour }, "ten")));
+services.AddMosaikServiceAnnouncement("shop");
+services.AddServiceDiscoveryCore().AddMosaikServiceEndpointProvider(); // the core alone: no name goes to DNS
+services.AddHttpClient("shop", static http => http.BaseAddress = new("http://shop")).AddServiceDiscovery();
+services.AddReverseProxy().AddServiceDiscoveryDestinationResolver().LoadFromMemory(
+    [new() { RouteId = "all", ClusterId = "shop", Match = new() { Path = "/proxied" }, Transforms = [new Dictionary<string, string> { ["PathSet"] = "/name" }] }],
+    [new() { ClusterId = "shop", LoadBalancingPolicy = "RoundRobin", Destinations = new Dictionary<string, DestinationConfig> { ["all"] = new() { Address = "http://shop" } } }]);
+builder.UseOrleans(silo => silo.UseMosaikClustering(static o => o.Timeout = BusyMachine.Patience)
+    .ConfigureEndpoints(IPAddress.Loopback, settings.GetValue<int>("SiloPort"), gatewayPort: 0)
+    .Configure<ClusterMembershipOptions>(o => o.ProbeTimeout = silence / o.NumMissedProbesLimit));
+
+await using var app = builder.Build();
+app.UseAuthentication().UseSession().UseOutputCache().UseRateLimiter();
+app.MapMosaikHealthChecks();
+app.MapReverseProxy();
+app.MapPieces();
+app.MapGet("/cut/{isCut}", (bool isCut) => cable!.IsCut = isCut); // asked only of one that can be cut
+
+var node = app.Services.GetRequiredService<Network>().Local;
+Console.WriteLine($"node {node.Id}@{node.Address.EndPoints.First()}");
+new Thread(() =>
+{
+    Console.In.ReadToEnd();
+    app.Lifetime.StopApplication();
+})
+{ IsBackground = true }.Start();
+await app.StartAsync();
+Console.WriteLine($"url {app.Urls.Single()}");
+await app.WaitForShutdownAsync();
