@@ -74,7 +74,9 @@ internal sealed class MembershipTable(TableGroup group) : IMembershipTable
         FaultZone = row.FaultZone,
         StartTime = TimeOf(row.StartedAt),
         IAmAliveTime = TimeOf(row.AliveAt),
-        SuspectTimes = [.. row.Suspicions.Select(static vote => Tuple.Create(SiloAddress.FromParsableString(vote.Silo), TimeOf(vote.At)))],
+        SuspectTimes = row.Suspicions is []
+            ? null // as in a new entry
+            : [.. row.Suspicions.Select(static vote => Tuple.Create(SiloAddress.FromParsableString(vote.Silo), TimeOf(vote.At)))],
     };
 
     private async Task<MembershipTableData> ReadAsync(string? silo, CancellationToken cancellationToken)

@@ -47,6 +47,13 @@ public sealed class MemberTableTests : IDisposable
     });
 
     [Fact]
+    public void A_silo_that_nobody_suspects_has_no_list_of_votes() => Run(async () =>
+    {
+        await InsertAsync(Entry(1));
+        Assert.Null(Assert.Single((await _tables[1].ReadAllAsync()).Members).Item1.SuspectTimes);
+    });
+
+    [Fact]
     public void A_write_needs_the_present_version_and_row_and_otherwise_changes_nothing() => Run(async () =>
     {
         var (table, entry) = (_tables[1], Entry(1));
