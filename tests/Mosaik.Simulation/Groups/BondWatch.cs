@@ -122,6 +122,10 @@ internal sealed class BondWatch(GroupsWorld world, Membership member)
         var wasBroken = member.Node.HasBrokenBonds || far.Node.HasBrokenBonds;
         if (code == CloseCode.Timeout)
             return far.IsRunning || far.HasCrashed || !member.Node.IsCalm;
+
+        // A dial that gave way to the other side's during a cut: its start arrives when the cut ends, and its end behind it.
+        if (code == CloseCode.AlreadyBonded && !(member.Node.IsCalm && far.Node.IsCalm))
+            return true;
         return code == CloseCode.Cancelled
             || (code == CloseCode.GroupNotAllowed && member.Group.Plan.HasTickets)
             || (wasBroken && (code == CloseCode.UnexpectedClose || code == CloseCode.AlreadyBonded));
