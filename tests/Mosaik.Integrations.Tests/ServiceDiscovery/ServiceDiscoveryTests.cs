@@ -31,7 +31,7 @@ public sealed class ServiceDiscoveryTests : IAsyncDisposable
         var front = await StartAsync(
             static services =>
             {
-                services.AddServiceDiscovery().AddMosaikServiceEndpointProvider();
+                services.AddServiceDiscoveryCore().AddMosaikServiceEndpointProvider(); // the core alone: no name goes to DNS
                 services.AddHttpClient("stock", static http => http.BaseAddress = new("https+http://stock")).AddServiceDiscovery();
                 services.AddReverseProxy().AddServiceDiscoveryDestinationResolver().LoadFromMemory(
                     [new RouteConfig { RouteId = "all", ClusterId = "stock", Match = new() { Path = "{**rest}" } }],
@@ -123,7 +123,7 @@ public sealed class ServiceDiscoveryTests : IAsyncDisposable
             for (var i = 0; i < 6; i++)
                 names.Add(await client.GetStringAsync(new Uri("/", UriKind.Relative)));
         }
-        catch (HttpRequestException)
+        catch (Exception error) when (error is HttpRequestException or InvalidOperationException) // the latter: no server is known yet
         {
             names.Clear();
         }
