@@ -87,17 +87,20 @@ internal sealed class TableGroup : IAsyncDisposable
         cancellationToken);
 
     /// <summary>Waits until all silos are dead, or those that stay are a majority by themselves. Not where there is no majority to keep.</summary>
+    /// <remarks>That there is no leader says nothing: the one that has just left may have led.</remarks>
     public Task WaitWhileNeededAsync(CancellationToken cancellationToken) => WithinTimeAsync(
         async token =>
         {
-            while (_group.IsOnline)
+            var half = _group.Options.Safety.RosterSize / 2;
+            var tooFew = _group.Bonds.WhenAny(bonds => bonds.Count < half);
+            while (_group.HasBeenOnline && !tooFew.IsMet)
             {
                 var table = await _group.QueryAsync(new TableQuery(null), Consistency.Weak, token).ConfigureAwait(false);
                 var rows = table.Result.Rows;
                 var staying = rows.Count(static row => (SiloStatus)row.Status is SiloStatus.Joining or SiloStatus.Active);
-                if (staying > _group.Options.Safety.RosterSize / 2 || Array.TrueForAll(rows, static row => row.Status == Row.Dead))
+                if (staying > half || Array.TrueForAll(rows, static row => row.Status == Row.Dead))
                     break;
-                await _group.When.Committed().Reaches(table.Position.Next).WaitAsync(token).ConfigureAwait(false);
+                await EitherAsync(tooFew, _group.When.Committed().Reaches(table.Position.Next), token).ConfigureAwait(false);
             }
 
             return default(Unit);
@@ -109,6 +112,14 @@ internal sealed class TableGroup : IAsyncDisposable
 
     private static MosaikConfigurationException Invalid(string property, string problem) =>
         new($"{nameof(MosaikClusteringOptions)}.{property}", problem);
+
+    private static async Task EitherAsync(GroupCondition one, GroupCondition<LogIndex> other, CancellationToken cancellationToken)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var first = await Task.WhenAny(one.WaitAsync(end.Token).AsTask(), other.WaitAsync(end.Token).AsTask()).ConfigureAwait(false);
+        end.Cancel();
+        await first.ConfigureAwait(false);
+    }
 
     private async Task<T> WithinTimeAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)
     {
