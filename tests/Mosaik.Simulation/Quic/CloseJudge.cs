@@ -71,7 +71,7 @@ internal sealed class CloseJudge(QuicWorld world)
         // A server follows its client from the end of the handshake on (RFC 9000 §9): one that moved too early stays silent, and
         // so does one that was started again and moved. No reset tells those who never got a token for it.
         if (end.Conversation.Client is not { Core.IsHandshakeConfirmed: true } || end.Core.RemoteIds.CurrentResetToken is null
-            || (end.IsServer && world.Relay is null && !end.Core.Path.Remote.Equals(peer.Address)))
+            || ((end.IsServer || peer.Restarts > 0) && world.Relay is null && !end.Core.Path.Remote.Equals(peer.Address)))
         {
             return null;
         }
