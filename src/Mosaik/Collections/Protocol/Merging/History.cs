@@ -226,7 +226,10 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
             return new MergeScope(new(), new(), IsClaimed: false, IsCrossed: false);
         var lost = VersionVector.Union(Ancestry.Merged, unfinished?.Scope.Lost ?? new(), Ancestry.After(parting, founding)).Beyond(known);
         var touched = VersionVector.Union(Ancestry.Claimed.Beyond(Ancestry.Merged).Beyond(known), lost);
-        var brought = VersionVector.Union(Ancestry.LastMarker > parting.Value ? Ancestry.Claimed : new(), unfinished?.Scope.Lost ?? new());
+
+        // A turn that was open at the parting goes on in both histories, without a further marker.
+        var claimed = Ancestry.LastMarker > parting.Value ? Ancestry.Claimed : Ancestry.Claimed.Beyond(Ancestry.Merged);
+        var brought = VersionVector.Union(claimed, unfinished?.Scope.Lost ?? new());
         var isCrossed = brought.Overlaps(known) || brought.Overlaps(theirs.Claimed);
         return new MergeScope(lost, touched, theirs.Claimed.Beyond(theirs.Merged).Overlaps(lost), isCrossed);
     }
