@@ -50,7 +50,10 @@ internal abstract partial class CollectionCore
 
     /// <summary>The command that replaces an item by another one of its key, if it is still there as far as the kind can ask that.</summary>
     /// <param name="expected">The item; null = nothing.</param>
-    /// <param name="replacement">Another one; null = nothing. They differ.</param>
+    /// <param name="replacement">The same for what it leaves. One of the two is an item.</param>
     public virtual byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
         throw new NotSupportedException("The elements of a sequence have no keys.");
+
+    /// <summary>Where a command of <see cref="Exchange"/> has what it expects; empty where it expects nothing.</summary>
+    public virtual Range FindExpected(ReadOnlySpan<byte> exchange) => default;
 }

@@ -45,10 +45,23 @@ internal sealed class MapCore(ValueForm keys, ValueForm values) : KeyedCore(keys
     public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
         CommandWriter.Encode((uint)Command.CompareExchange, (expected, replacement), static (ref w, a) =>
         {
-            w.Part((a.expected ?? a.replacement)!, 0); // they differ
+            w.Part((a.expected ?? a.replacement)!, 0); // one is an item
             w.OptionalPart(a.expected, 1);
             w.OptionalPart(a.replacement, 1);
         });
+
+    /// <inheritdoc/>
+    public override Range FindExpected(ReadOnlySpan<byte> exchange)
+    {
+        var command = new CommandReader(exchange, isCheck: true);
+        if (command.Number() != (uint)Command.CompareExchange)
+            return default;
+        _ = command.Value(Keys);
+        var start = command.Position;
+        if (command.Option())
+            _ = command.Value(values);
+        return start..command.Position;
+    }
 
     /// <inheritdoc/>
     protected override bool Run(uint variant, ref CommandReader command)

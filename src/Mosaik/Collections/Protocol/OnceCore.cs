@@ -30,7 +30,7 @@ internal sealed class OnceCore(ValueForm values) : CollectionCore
 
     /// <inheritdoc/>
     public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
-        CommandWriter.Encode((uint)Command.Write, (replacement ?? expected)!, static (ref w, item) => w.Part(item, 0)); // they differ
+        CommandWriter.Encode((uint)Command.Write, (replacement ?? expected)!, static (ref w, item) => w.Part(item, 0)); // one is an item
 
     /// <inheritdoc/>
     protected override bool Run(uint variant, ref CommandReader command)

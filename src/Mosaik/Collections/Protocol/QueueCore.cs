@@ -117,12 +117,24 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
         }
 
         // No command compares priorities, or asks that a key is new.
-        return CommandWriter.Encode((uint)Command.Set, replacement!, static (ref w, item) => // they differ
+        return CommandWriter.Encode((uint)Command.Set, replacement!, static (ref w, item) => // one is an item
         {
             w.Part(item, 0);
             w.Part(item, 1);
             w.Part(item, 2);
         });
+    }
+
+    /// <inheritdoc/>
+    public override Range FindExpected(ReadOnlySpan<byte> exchange)
+    {
+        var command = new CommandReader(exchange, isCheck: true);
+        if (command.Number() != (uint)Command.CompareExchangeValue)
+            return default;
+        _ = command.Value(keys);
+        var start = command.Position;
+        _ = command.Value(values);
+        return start..command.Position;
     }
 
     /// <inheritdoc/>

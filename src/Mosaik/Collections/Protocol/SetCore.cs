@@ -36,7 +36,7 @@ internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
 
     /// <inheritdoc/>
     public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) => replacement is null
-        ? CommandWriter.EncodeMany<StoredItem>((uint)Command.Remove, [expected!], static (ref w, item) => w.Part(item, 0)) // they differ
+        ? CommandWriter.EncodeMany<StoredItem>((uint)Command.Remove, [expected!], static (ref w, item) => w.Part(item, 0)) // one is an item
         : CommandWriter.Encode((uint)Command.Add, replacement, static (ref w, item) => w.Part(item, 0));
 
     /// <inheritdoc/>

@@ -146,7 +146,7 @@ internal sealed partial class GroupDriver : IBondObserver
         // What came before the end counts.
         while (bond.TryTake(out var message))
             Receive(bond, message);
-        _core.BondDown(bond.PeerId, bond.HasDeparted, _context.Now, _batches.Filling);
+        _core.BondDown(bond.PeerId, bond.HasDeparted, _context.Now, _batches.Filling, bond.HeardAt);
     }
 
     /// <inheritdoc/>

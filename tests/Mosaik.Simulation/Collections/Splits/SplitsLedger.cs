@@ -54,8 +54,8 @@ internal sealed class SplitsLedger(NodeWorld world)
 
     /// <summary>Whether the last state is what was written.</summary>
     /// <param name="items">The state.</param>
-    /// <param name="safeUntil">For a writer, the time after which its writes may be lost.</param>
-    public void Judge(IEnumerable<Item> items, Func<int, TimeSpan> safeUntil)
+    /// <param name="safeUntil">For a writer, and whether it has removed the key in the end: the time after which its writes may be lost.</param>
+    public void Judge(IEnumerable<Item> items, Func<int, bool, TimeSpan> safeUntil)
     {
         var found = new Dictionary<ulong, ulong?>();
         foreach (var item in items)
@@ -70,7 +70,7 @@ internal sealed class SplitsLedger(NodeWorld world)
         {
             var value = found.GetValueOrDefault(key);
             if (value != account.Last && !account.Elsewhere.Contains(value)
-                && !account.Earlier.Exists(e => e.Value == value && e.Until > safeUntil(account.Writer)))
+                && !account.Earlier.Exists(e => e.Value == value && e.Until > safeUntil(account.Writer, account.Last is null)))
                 world.Fail("merged", $"{key} has {Text(value)}; its only writer was told that it has {Text(account.Last)}");
         }
     }

@@ -257,12 +257,12 @@ internal sealed class SplitsWorld : NodeWorld
             _ledger.Read(key, ItemsOf(handle));
         ulong? value = isRemoval ? null : handle is Set<ulong> or Vec<ulong> ? 0 : ++_values;
 
-        var before = StatusOf(node);
+        var (before, beganAt) = (StatusOf(node), Now);
         _writing |= 1 << node;
         try
         {
             await Submit(handle, key, value, random);
-            if (handle is not Vec<ulong> && MayBeRepeated(before, StatusOf(node)))
+            if (handle is not Vec<ulong> && (MayBeRepeated(before, StatusOf(node)) || MayHaveReachedPlain(beganAt)))
                 _ledger.MayBeElsewhere(key, value);
             Record(node, value is null ? "removed" : "wrote", (long)((key * 10_000) + (value ?? 0)));
             _ledger.Done(node, key, value);
@@ -298,6 +298,9 @@ internal sealed class SplitsWorld : NodeWorld
     private static bool MayBeRepeated(GroupStatus before, GroupStatus after) =>
         before.IsOnline ? after.Core.Term != before.Core.Term : after.Arrivals > before.Arrivals + 1;
 
+    /// <summary>Whether a write that ends now can have got to a Rust member whose answer was cut off. That one does not say so later.</summary>
+    private bool MayHaveReachedPlain(TimeSpan beganAt) => _plan.Plain.Count > 0 && beganAt <= FirstSplit && Now >= FirstSplit - (2 * _plan.MaxLatency);
+
     private GroupStatus StatusOf(int node) => _nodes[node]!.Collections.StatusOf(_handles[node].GroupId); // none stops while it writes
 
     private bool IsLedByPlain(int node) => _plan.Plain.Any(i => _nodes[i] is { } plain && plain.Local.Id == StatusOf(node).Leader);
@@ -330,13 +333,19 @@ internal sealed class SplitsWorld : NodeWorld
         if (_wasLedByPlain && _plan.Splits is [{ Late: >= 0 } split])
             _ledger.MayComeBack(FirstSplit, FirstSplit + split.Duration + BusyTime);
 
-        // Rust members do not merge. As leaders they do not say where the histories part, which others know only if they have been among
-        // themselves, and have given their state to no Rust member.
-        _ledger.Judge(ItemsOf(_handles[Running[0]]), writer =>
-            !_plan.Plain.Contains(writer) && ((_plan.HasPlainPart && !_hasLedPlainInVain) || !_hasFetchedFromPlain) ? Now
-            : writer == _plan.Newcomer ? TimeSpan.Zero
+        _ledger.Judge(ItemsOf(_handles[Running[0]]), (writer, isRemoved) =>
+            !_plan.Plain.Contains(writer) && IsMergedForCertain(isRemoved) ? Now
+            : writer == _plan.Newcomer || _plan.Plain.Contains(_plan.Newcomer) ? TimeSpan.Zero
             : FirstSplit - TimeSpan.FromSeconds(1));
     }
+
+    /// <summary>
+    /// Rust members do not merge. As leaders they do not say where the histories part. Others know that exactly if they have been among themselves,
+    /// and have given their state to no Rust member. Else they know it roughly, if all were lost at once: too little for what is changed back and forth.
+    /// </summary>
+    private bool IsMergedForCertain(bool isRemoved) =>
+        !_hasFetchedFromPlain || (_plan.HasPlainPart && !_hasLedPlainInVain)
+        || (_plan is { Splits: [{ Late: < 0 }], Newcomer: < 0, Subject: not SetSubject } && !isRemoved);
 
     private async Task StopAsync(int node)
     {

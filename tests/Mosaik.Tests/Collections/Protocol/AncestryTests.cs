@@ -41,6 +41,38 @@ public sealed class AncestryTests
     }
 
     [Theory]
+    [InlineData(7, 30, "(0,0) (1,10) (7,30)", true), InlineData(7, 12, "(0,0) (1,10) (7,12)", false), InlineData(1, 4, "(0,0) (1,4)", false)]
+    [InlineData(8, 30, "(8,30)", false), InlineData(7, 10, "(7,10)", false)]
+    public void One_entry_of_another_history_tells_the_terms_before_its_own_and_what_was_merged_before_the_parting(
+        ulong term, ulong index, string ends, bool hasMerged)
+    {
+        var (own, entries) = (Ancestry.Since(LogCursor.Zero), new VersionVector());
+        entries.Raise(5, 300);
+        own.Advance(new LogCursor(Term.One, new LogIndex(10)));
+        own.Advance(new LogCursor(new Term(7), new LogIndex(20)));
+        own.Note(new MergeMarker(MergeMarkerKind.Done, Member, entries), 15);
+
+        var theirs = Ancestry.Read(own.Towards(new LogCursor(new Term(term), new LogIndex(index))).Encode().Span)!;
+        Assert.Equal((ends, hasMerged), (string.Join(' ', theirs.Terms.All), theirs.Merged.Covers(entries)));
+    }
+
+    [Fact]
+    public void A_lost_member_has_what_was_there_shortly_before_it_was_last_heard_and_all_that_it_has_sent_as_the_leader()
+    {
+        var (recent, other) = (new RecentEnds(), SecretKey.FromText("other").PeerId);
+        for (var i = 1; i <= 500; i++)
+            recent.Note(TimeSpan.FromMilliseconds(10 * i), new LogCursor(Term.One, new LogIndex((ulong)i)), i <= 333 ? other : null);
+        Assert.Equal<ulong?>([null, 179, 333, 379], [LastWith(Member, 0.1), LastWith(Member, 2), LastWith(other, 2), LastWith(other, 4)]);
+
+        // What is forgotten may be later than that.
+        for (var i = 501; i <= 1000; i++)
+            recent.Note(TimeSpan.FromSeconds(i), new LogCursor(Term.One, new LogIndex((ulong)i)), null);
+        Assert.Equal(745UL, LastWith(Member, 2));
+
+        ulong? LastWith(PeerId member, double heardAt) => recent.LastWith(member, TimeSpan.FromSeconds(heardAt))?.Index.Value;
+    }
+
+    [Theory]
     [InlineData("Map<string, ulong>"), InlineData("Vec<ulong>"), InlineData("Set<ulong>"), InlineData("Cell<string>"), InlineData("Once<string>")]
     [InlineData("PriorityQueue<ulong, string, ulong>")]
     public void A_marker_is_a_request_that_changes_nothing_and_says_less_without_its_tail(string type)

@@ -64,6 +64,13 @@ internal sealed class Ancestry
     /// <summary>A copy that goes on to an entry, and no further.</summary>
     public Ancestry At(LogCursor last) => new(_ends.At(last)) { Merged = Merged, Claimed = Claimed, LastMarker = LastMarker };
 
+    /// <summary>That of another history, of which one entry is known.</summary>
+    public Ancestry Towards(LogCursor entry)
+    {
+        var ends = _ends.Towards(entry);
+        return LastMarker <= _ends.LastShared(ends)?.Index.Value ? new(ends) { Merged = Merged, Claimed = Claimed, LastMarker = LastMarker } : new(ends);
+    }
+
     /// <inheritdoc cref="TermEnds.LastShared"/>
     public LogCursor? LastShared(Ancestry other) => _ends.LastShared(other._ends);
 

@@ -21,6 +21,7 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
 
     // Terms that a .NET member has led. Only these name entries for certain where there are Rust members.
     private readonly List<Term> _uniqueTerms = [];
+    private readonly FormerValues _former = new();
 
     private CollectionState _state = CollectionState.Empty;
     private long _bytes;
@@ -138,20 +139,16 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
     public Installation Prepare(ISyncHost host, Tree<StoredItem> items, SnapshotOffer offer, UniqueId? lineage, LogCursor? bound)
     {
         var (founding, theirs) = (host.LineageToSend, offer.Ancestry);
-        var found = PartingWith(host, theirs, lineage);
-
-        // An ancestry without a common term begins with a state that has come from Rust members.
-        var isUntold = found is null && host.IsMixed && (theirs is not null || !IsLedByExtended(host));
-        var sent = Earlier(Reach.OfAll, isUntold ? Reach.OfRust : null);
-        found = sent == LogCursor.Zero ? sent : found;
-        var isCertain = found == LogCursor.Zero || (found is { } common && AreUnique(host, common.Index));
-        var shared = Earlier(found ?? theirs?.Terms.LastUpTo(host.Committed.Term), Earlier(bound, sent));
+        var (shared, isCertain) = FindShared(host, theirs, lineage, bound);
         var kept = host.KeptBefore(offer.Anchor, lineage, shared)?.Index;
         var parting = kept ?? host.Committed.Index;
-        var past = isCertain && offer.Past?.Parting == parting.Value ? offer.Past : null;
-        var certain = isCertain ? parting.Value : default(ulong?);
+        var ancestry = theirs ?? AncestryOfRust(host, bound, offer.Anchor);
+        var past = offer.Past?.Parting == parting.Value ? offer.Past : null;
+
+        // Where a leader agrees, the states of the past are worth more to later merges than the doubt about a term of Rust.
+        var certain = isCertain || past is not null ? parting.Value : default(ulong?);
         if (kept is null && !IsMerging)
-            return new Installation(items, []) { Ancestry = theirs, Shared = shared, Certain = certain, Past = past };
+            return new Installation(items, []) { Ancestry = ancestry, Shared = shared, Certain = certain, Past = past };
 
         // Where terms do not name entries nobody can say what is merged already.
         var told = AreUnique(host, parting.Next) ? theirs : null;
@@ -168,24 +165,34 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
         var merged = Math.Max(parting.Value, told is null ? 0 : Ancestry.LastIn(told.Merged, founding));
         var seen = VersionVector.Union(Ancestry.Merged, Ancestry.After(default, founding), unfinished?.Scope.Lost ?? new());
         var replay = new Replay(rules(), parting.Value, merged, items, new KeyVersions(seen));
+        replay.Superseded.UnionWith(_former.Before(parting.Value));
         var core = rules();
         Merge merge = core is VecCore ? new ElementMerge(core, self, scope) : new EntryMerge(core, self, scope);
 
         // Where nothing was merged into either history all their writes are their own, and the states say enough.
         var hasMerges = unfinished is not null || Math.Max(Ancestry.LastMarker, told?.LastMarker ?? 0) > parting.Value;
+        var hasVersions = scope.HasNames && isCertain;
         var steps = replay.Run(Checkpoints.From(parting.Value, host.Log, _state), founding)
             .Concat(unfinished?.HandOver(replay) ?? [])
-            .Concat(hasMerges && past is not null && scope.HasNames ? replay.Follow(past, lineage, known) : [])
-            .Concat(core is not VecCore && !scope.HasNames && offer.Past is { } entries ? replay.Earlier.Read(entries) : [])
-            .Concat(core is VecCore && told?.LastMarker > parting.Value && past is not null ? merge.FindWriter(past, rules()) : [])
+            .Concat(hasMerges && past is not null && hasVersions ? replay.Follow(past, lineage, known) : [])
+            .Concat(core is not VecCore && !hasVersions && offer.Past is { } entries ? replay.Earlier.Read(entries) : [])
+            .Concat(core is VecCore && theirs?.LastMarker > parting.Value && offer.Past is { } markers ? merge.FindWriter(markers, rules()) : [])
             .Concat(Compare(merge, replay, items, unfinished));
-        return new Installation(items, steps) { Ancestry = theirs, Shared = shared, Certain = certain, Past = past, Merge = merge };
+        return new Installation(items, steps)
+        {
+            Ancestry = ancestry,
+            Shared = shared,
+            Certain = certain,
+            Past = past,
+            Merge = merge,
+            Superseded = scope.HasNames ? null : replay.Superseded,
+        };
     }
 
     /// <summary>The own log is about to be replaced by one that begins behind an anchor.</summary>
     public void Leave(ISyncHost host, LogCursor anchor, Installation installation)
     {
-        Reach.OnReplaced(host, anchor);
+        Reach.OnReplaced(anchor);
         if (installation.Certain is { } shared)
             Checkpoints.Rewind(shared, installation.Past?.Entries ?? [], host.Log, host.Now);
         else
@@ -199,6 +206,8 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
     public CollectionState OnInstalled(CollectionState state, LogCursor anchor, Installation installation)
     {
         Ancestry = installation.Ancestry?.At(anchor) ?? Ancestry.Since(anchor);
+        if (installation.Superseded is { } values)
+            _former.Keep(values, anchor.Index.Value);
         if (installation.Merge is { } merge)
         {
             if (_merge is { IsOver: false } earlier)
@@ -218,6 +227,25 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
     private static bool IsLedByExtended(ISyncHost host) =>
         host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { IsExtended: true });
 
+    /// <summary>The last entry that a fetched state can have of the own history, and whether it certainly has it.</summary>
+    private (LogCursor? Shared, bool IsCertain) FindShared(ISyncHost host, Ancestry? theirs, UniqueId? lineage, LogCursor? bound)
+    {
+        var found = PartingWith(host, theirs, lineage);
+
+        // An ancestry without a common term begins with a state that has come from Rust members.
+        var isUntold = found is null && host.IsMixed && (theirs is not null || !IsLedByExtended(host));
+        var sent = Earlier(Reach.OfAll, isUntold ? Reach.OfOtherPart(host, bound) : null);
+        found = sent == LogCursor.Zero ? sent : found;
+        var isCertain = found == LogCursor.Zero || (found is { } common && AreUnique(host, common.Index));
+        return (Earlier(found ?? theirs?.Terms.LastUpTo(host.Committed.Term), Earlier(bound, sent)), isCertain);
+    }
+
+    /// <summary>For members that come later. A Rust leader says where its log ends, and all behind that is of its own term.</summary>
+    private Ancestry? AncestryOfRust(ISyncHost host, LogCursor? end, LogCursor anchor) =>
+        !IsLedByExtended(host) && end is { } last && (last == anchor || (last.Index < anchor.Index && last.Term <= anchor.Term))
+            ? Ancestry.Towards(last)
+            : null;
+
     private bool AreUnique(ISyncHost host, LogIndex from) => !host.IsMixed || Ancestry.TermsFrom(from).All(_uniqueTerms.Contains);
 
     private MergeScope ScopeOf(LogIndex parting, UniqueId? founding, Ancestry? theirs, VersionVector known, Merge? unfinished)
@@ -225,10 +253,11 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
         if (theirs is null)
             return new MergeScope(new(), new(), IsClaimed: false, IsCrossed: false);
         var lost = VersionVector.Union(Ancestry.Merged, unfinished?.Scope.Lost ?? new(), Ancestry.After(parting, founding)).Beyond(known);
-        var touched = VersionVector.Union(Ancestry.Claimed.Beyond(Ancestry.Merged).Beyond(known), lost);
+        var open = Ancestry.Claimed.Beyond(Ancestry.Merged);
+        var touched = VersionVector.Union(open.Beyond(known), lost);
 
         // A turn that was open at the parting goes on in both histories, without a further marker.
-        var claimed = Ancestry.LastMarker > parting.Value ? Ancestry.Claimed : Ancestry.Claimed.Beyond(Ancestry.Merged);
+        var claimed = Ancestry.LastMarker > parting.Value ? Ancestry.Claimed : open;
         var brought = VersionVector.Union(claimed, unfinished?.Scope.Lost ?? new());
         var isCrossed = brought.Overlaps(known) || brought.Overlaps(theirs.Claimed);
         return new MergeScope(lost, touched, theirs.Claimed.Beyond(theirs.Merged).Overlaps(lost), isCrossed);

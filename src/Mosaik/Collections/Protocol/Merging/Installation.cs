@@ -25,11 +25,14 @@ internal sealed class Installation(Tree<StoredItem> items, IEnumerable<int> step
     /// <summary>The last entry that both histories can have; null = nobody can tell.</summary>
     public LogCursor? Shared { get; init; }
 
-    /// <summary>The last own entry that is certainly in the other history.</summary>
+    /// <summary>The last own entry that is in the other history, if that is known exactly.</summary>
     public ulong? Certain { get; init; }
 
     /// <summary>What is to be written again; null = nothing of the own history is lost.</summary>
     public Merge? Merge { get; init; }
+
+    /// <summary>What keys have had for a time in the history that ends, where no versions tell later merges of it.</summary>
+    public HashSet<UInt128>? Superseded { get; init; }
 
     /// <summary>The entries of the other history behind <see cref="Certain"/>, if its leader has sent them.</summary>
     public Past? Past { get; init; }

@@ -22,9 +22,6 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
 {
     private static readonly TimeSpan FirstWait = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long after it was met a leader may turn out to have another history.</summary>
-    private static readonly TimeSpan MeetingTime = TimeSpan.FromSeconds(10);
-
     private readonly ISyncHost _host;
     private readonly Replica _replica;
     private readonly SnapshotSyncOptions _options;
@@ -154,7 +151,7 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
         foreach (var bond in _host.Bonds)
         {
             if (bond.IsExtended)
-                return _host.Now < _leader.MadeAt + MeetingTime;
+                return Reach.IsJustMet(_leader, _host.Now);
         }
 
         return false;

@@ -80,7 +80,10 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
                 continue; // changed behind the snapshot; the requester asks again
             var snapshot = Retain(anchor, items);
             _askedAt.Remove(requester);
-            if (host.Bonds.Find(requester) is not { } bond || (!bond.IsExtended && !CanServeRust(snapshot, bond)))
+            if (host.Bonds.Find(requester) is not { } bond)
+                continue;
+            replica.History?.Reach.OnServing(bond);
+            if (!bond.IsExtended && !CanServeRust(snapshot, bond))
                 continue;
             snapshot.IsForRust |= !bond.IsExtended;
             var past = _partings.Remove(requester, out var parting) ? replica.History?.PastBetween(host, parting, anchor.Index) : null;

@@ -83,6 +83,9 @@ internal sealed partial class BondConnection
     /// <summary>When bytes came last: a timestamp of the node's clock.</summary>
     public long LastReadAt => _link.Receiver.LastReadAt;
 
+    /// <summary>When the peer was last heard, on this bond or by the pulse of its connection.</summary>
+    public TimeSpan HeardAt => _context.Node.TimeOf(LastReadAt) is var read && Pulse?.HeardAt > read ? Pulse.HeardAt : read;
+
     /// <summary>What the peer said of itself in the handshake; null from a plain peer.</summary>
     public BondExtension? Extension { get; }
 

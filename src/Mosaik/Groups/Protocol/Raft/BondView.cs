@@ -59,6 +59,9 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <summary>Whether it has ended by a good-bye.</summary>
     public bool HasDeparted { get; set; }
 
+    /// <summary>Once it has ended: when the last bytes came; null = at its end.</summary>
+    public TimeSpan? LastHeardAt { get; set; }
+
     /// <summary>What the peer has said of its part in its last heartbeat.</summary>
     public PartInfo? Part { get; set; }
 }

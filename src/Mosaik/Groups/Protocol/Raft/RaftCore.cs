@@ -252,9 +252,11 @@ internal sealed partial class RaftCore
     /// <param name="departed">Whether the peer said good-bye.</param>
     /// <param name="now">The time.</param>
     /// <param name="effects">What to do.</param>
-    public void BondDown(PeerId peer, bool departed, TimeSpan now, RaftEffects effects)
+    /// <param name="heardAt">When its last bytes came; null = just now.</param>
+    public void BondDown(PeerId peer, bool departed, TimeSpan now, RaftEffects effects, TimeSpan? heardAt = null)
     {
         Enter(now, effects);
+        _bonds.Find(peer)?.LastHeardAt = heardAt;
         if (State != RaftState.Terminated)
             RemoveBond(peer, departed);
         Leave();
@@ -423,8 +425,8 @@ internal sealed partial class RaftCore
         _reunion.OnBondsChanged();
         _electorate.OnGone(bond.Member, departed);
         _leading?.Rest.End();
+        _provider.BondDown(bond); // while the leader still knows what it has acknowledged
         _leading?.OnGone(bond);
-        _provider.BondDown(bond);
         _plainPace.Gone(peer);
         if (_following is { } leader && leader.Member.PeerId == peer)
             LoseLeader(leader, bond);

@@ -106,6 +106,13 @@ internal sealed class TermEnds
         return copy;
     }
 
+    /// <summary>Those of another history that has an entry: before its term, if this one has that term too, both are the same.</summary>
+    public TermEnds Towards(LogCursor entry)
+    {
+        var at = _ends.FindLastIndex(e => e.Term == entry.Term);
+        return at > 0 && _ends[at - 1].Index < entry.Index ? new([.. _ends[..at], entry]) : Since(entry);
+    }
+
     /// <summary>The last entry that two histories of one founding have in common; null when that is too long ago.</summary>
     public LogCursor? LastShared(TermEnds other)
     {

@@ -1,0 +1,106 @@
+using Mosaik.Collections;
+
+namespace Mosaik.Tests.Collections;
+
+/// <summary>
+/// A Rust member leads when the network is divided, so no versions tell which of two values is the later one, and no leader may say where the
+/// histories part.
+/// </summary>
+public sealed class RustLedMergeTests
+{
+    private const int Early = 1;
+    private const int Late = 2;
+    private const int Other = 3;
+
+    [Fact]
+    public void A_late_member_does_not_bring_again_what_was_merged_and_removed() => Run(1, async (maps, divide) =>
+    {
+        await maps[Early].SetAsync("job", 1);
+        await divide(0, 1, 0, 1);
+        Assert.True(await maps[Other].TryCompareExchangeAsync("job", 1, default));
+        await divide(0, 0, 0, 0);
+        Assert.All(maps, map => Assert.Equal(["other"], map.Keys));
+    });
+
+    [Fact]
+    public void Nor_does_it_where_the_merge_has_found_an_earlier_value_of_its_part() => Run(1, members: 5, scenario: async (maps, divide) =>
+    {
+        await maps[Early].SetAsync("job", 1);
+        await divide(0, 1, 0, 1, 0);
+        await maps[Late].SetAsync("job", 2);
+        await divide(0, 1, 1, 1, 0);
+        Assert.True(await maps[Other].TryCompareExchangeAsync("job", 2, default));
+        await divide(0, 0, 0, 0, 0);
+        Assert.All(maps, map => Assert.Equal(["other"], map.Keys));
+    });
+
+    // The seed decides whose term is greater, and so which history goes on.
+    [Theory]
+    [InlineData(1), InlineData(2), InlineData(3), InlineData(4), InlineData(5), InlineData(6)]
+    public void A_value_of_a_late_member_does_not_outlive_the_one_that_its_part_has_written_over_it(ulong seed) => Run(seed, async (maps, divide) =>
+    {
+        await maps[Late].SetAsync("job", 1);
+        await divide(0, 0, 2, 1);
+        await maps[Early].SetAsync("job", 2);
+        await maps[Late].SetAsync("late", 1);
+        await divide(0, 1, 2, 1);
+        await divide(0, 1, 1, 1);
+        await divide(0, 0, 0, 0);
+        Assert.All(maps, map => Assert.Equal("job=2 late=1 other=1", Text(map)));
+    });
+
+    [Theory]
+    [InlineData(1), InlineData(2)]
+    public void Its_followers_merge_into_the_state_of_another_Rust_member(ulong seed) => Run(seed, isOtherPlain: true, scenario: async (maps, divide) =>
+    {
+        await maps[Early].SetAsync("job", 1);
+        for (var i = 0; i < 10; i++)
+            await maps[Other].SetAsync("other", 1);
+        await divide(0, 0, 0, 0);
+        Assert.All(maps, map => Assert.Equal("job=1 other=1", Text(map)));
+    });
+
+    // With these seeds it is elected before its follower has met the other part.
+    [Theory]
+    [InlineData(15), InlineData(29), InlineData(33)]
+    public void Its_follower_merges_when_it_leads_again_with_the_state_of_the_other_part(ulong seed) => Run(seed, async (maps, divide) =>
+    {
+        await divide(0, 0, 2, 1);
+        await maps[Early].SetAsync("job", 1);
+        await divide(0, 0, 2, 0);
+        Assert.All([maps[0], maps[Early], maps[Other]], map => Assert.Equal("job=1 other=1", Text(map)));
+    });
+
+    private static string Text(Map<string, int> map) => string.Join(' ', map.Select(e => $"{e.Key}={e.Value}").Order());
+
+    /// <summary>The scenario begins when one member is cut off, and has written.</summary>
+    private static void Run(ulong seed, Func<Map<string, int>[], Divide, Task> scenario, bool isOtherPlain = false, int members = 4)
+    {
+        using var world = new CollectionWorld(seed);
+        world.Run(async () =>
+        {
+            var nodes = await world.StartAsync(members);
+            var plain = nodes[0].Collections.Map<string, int>("m", new CollectionOptions { IsPlain = true });
+            await plain.SetAsync("job", 0);
+            Map<string, int>[] maps = [plain, .. nodes[1..].Select(n => n.Collections.Map<string, int>("m", new() { IsPlain = isOtherPlain && n == nodes[Other] }))];
+            await world.OnlineAsync(maps);
+            await plain.SetAsync("done", 0);
+            await world.DelayAsync(1);
+            await DivideAsync([.. nodes.Select(static (_, i) => i == Other ? 1 : 0)]);
+            await maps[Other].SetAsync("other", 1);
+            await maps[Other].RemoveAsync("done");
+            await scenario(maps, DivideAsync);
+
+            async Task DivideAsync(params int[] parts)
+            {
+                await world.DelayAsync(1);
+                world.Nodes.Transports.Links.Heal();
+                foreach (var part in parts.Distinct())
+                    world.Nodes.Cut(nodes.Where((_, i) => parts[i] == part), nodes.Where((_, i) => parts[i] != part));
+                await world.DelayAsync(45);
+            }
+        });
+    }
+
+    private delegate Task Divide(params int[] parts);
+}
