@@ -89,6 +89,8 @@ internal sealed class Reach
         _served.Remove(bond.Peer);
         if (host.Bonds.Count == 0)
             OfAll ??= host.Log.Last;
+        if (bond.HasDeparted)
+            return;
         var last = host.IsMixed ? _recent.LastWith(bond.Peer, bond.LastHeardAt ?? host.Now) ?? _takenAlong : host.Log.Last;
         while (host.HasAcknowledged(bond, last.Index.Next))
             last = new LogCursor(host.Log.TermAt(last.Index.Next) ?? last.Term, last.Index.Next);
