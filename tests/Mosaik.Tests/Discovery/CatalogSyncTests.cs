@@ -279,6 +279,22 @@ public sealed class CatalogSyncTests
     }
 
     [Fact]
+    public void A_caller_does_not_fail_with_the_sync_of_an_earlier_one_but_with_that_of_one_who_came_with_it()
+    {
+        using var world = new DiscoveryWorld();
+        world.Run(async () =>
+        {
+            Network a = await world.StartAsync(), b = await world.StartAsync();
+            var wrong = new EndpointAddress(b.Local.Id, TransportAddress.Parse("10.9.9.9:9"));
+            Task[] early = [a.SyncWithAsync(wrong).AsTask(), a.SyncWithAsync(wrong).AsTask()];
+            await world.DelayAsync(9.9 * Second);
+            await a.SyncWithAsync(b.Local.Address);
+            Assert.All(early, static sync => Assert.True(sync.IsFaulted));
+            Assert.Equal(1, a.Discovery.Catalog.PeersCount);
+        });
+    }
+
+    [Fact]
     public void A_cancelled_caller_ends_a_sync_that_nobody_else_wants()
     {
         using var world = new DiscoveryWorld();

@@ -10,6 +10,9 @@ namespace Mosaik.Discovery.Driver;
 // Running syncs and probes, and letting callers join them.
 internal sealed partial class DiscoveryDriver
 {
+    /// <summary>Callers within this time of the beginning of a sync share its failure, too.</summary>
+    private static readonly TimeSpan SameAttempt = TimeSpan.FromSeconds(1);
+
     private readonly Dictionary<long, SyncRun> _runs = [];
     private readonly Dictionary<PeerId, List<SyncWaiter>> _waiting = [];
 
@@ -91,7 +94,7 @@ internal sealed partial class DiscoveryDriver
         if (start.IsNew)
             Run(start, isBackground: false);
         var run = _runs[start.SyncId];
-        waiter.Run = run;
+        (waiter.Run, waiter.IsLate) = (run, run.IsBackground || TimeProvider.GetElapsedTime(run.BeganAt) >= SameAttempt);
         run.Waiters.Add(waiter);
         return true;
     }
@@ -119,7 +122,7 @@ internal sealed partial class DiscoveryDriver
 
     private void Run(SyncStart start, bool isBackground)
     {
-        var run = new SyncRun(CancellationTokenSource.CreateLinkedTokenSource(Node.Termination), isBackground);
+        var run = new SyncRun(CancellationTokenSource.CreateLinkedTokenSource(Node.Termination), isBackground, TimeProvider.GetTimestamp());
         _runs[start.SyncId] = run;
         _tasks.Start(async () =>
         {
@@ -167,7 +170,7 @@ internal sealed partial class DiscoveryDriver
             DiscoveryLog.NotReached(Logger, start.Peer, error.Message);
         else if (error is not null && outcome != SyncOutcome.Succeeded)
             DiscoveryLog.SyncFailed(Logger, start.Peer, error.Message);
-        if (run.IsBackground && outcome == SyncOutcome.Failed)
+        if (outcome == SyncOutcome.Failed && error is not NetworkClosedException)
             Postpone(start.Peer, run);
         run.Complete(error);
         run.Cancellation.Dispose(); // not before: callers who gave up meanwhile were heard first, and cancel it
@@ -180,12 +183,12 @@ internal sealed partial class DiscoveryDriver
     }
 
     /// <summary>
-    /// Callers who joined a sync of ours that has failed have one of their own coming: it may have begun with older addresses, or when
-    /// the peer was not there yet.
+    /// Callers who joined a sync of ours, or of an earlier caller, that has failed have one of their own coming: it may have begun with
+    /// older addresses, or when the peer was not there yet.
     /// </summary>
     private void Postpone(PeerId peer, SyncRun run)
     {
-        foreach (var waiter in run.Waiters.FindAll(static w => !w.IsPostponed))
+        foreach (var waiter in run.Waiters.FindAll(static w => w.IsLate && !w.IsPostponed))
         {
             waiter.IsPostponed = true;
             run.Waiters.Remove(waiter);
@@ -223,8 +226,10 @@ internal sealed partial class DiscoveryDriver
         await TellAsync(now => _core.OnProbeFinished(peer, now)).ConfigureAwait(false);
     });
 
-    private sealed class SyncRun(CancellationTokenSource cancellation, bool isBackground)
+    private sealed class SyncRun(CancellationTokenSource cancellation, bool isBackground, long beganAt)
     {
+        public long BeganAt { get; } = beganAt;
+
         public CancellationTokenSource Cancellation { get; } = cancellation;
 
         public bool IsBackground { get; } = isBackground;
@@ -252,6 +257,9 @@ internal sealed partial class DiscoveryDriver
         public Completion Done { get; } = new(scheduler);
 
         public SyncRun? Run { get; set; }
+
+        /// <summary>Whether its sync was begun for something else.</summary>
+        public bool IsLate { get; set; }
 
         /// <summary>Whether it waits for the second sync, whose failure counts.</summary>
         public bool IsPostponed { get; set; }

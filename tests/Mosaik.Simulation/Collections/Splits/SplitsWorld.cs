@@ -101,13 +101,6 @@ internal sealed class SplitsWorld : NodeWorld
         _isOver = true;
         await Task.WhenAll(writers);
 
-        // A sync shares the dial of an earlier one, and fails with it though the network is whole by then. A program would try again.
-        if (_plan.Newcomer >= 0 && _nodes[_plan.Newcomer]!.Discovery.Catalog.Get(_nodes[0]!.Local.Id) is null) // none dies beside a newcomer
-        {
-            await ExpectAsync(Task.WhenAll(_meetings), 20, "RE-4", "the last sync has ended");
-            Meet();
-        }
-
         var since = TimeSpan.MaxValue;
         await UntilAsync(
             () => (since = !AreEqual() ? TimeSpan.MaxValue : since == TimeSpan.MaxValue ? Now : since) < Now - TimeSpan.FromSeconds(2),
