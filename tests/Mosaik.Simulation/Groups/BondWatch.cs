@@ -112,19 +112,19 @@ internal sealed class BondWatch(GroupsWorld world, Membership member)
             return;
         if (far.IsRunning && member.Node.IsCalm && far.Node.IsCalm)
             world.Fail("one-bond", $"the bond of {member} and {far} ends without a reason, with {code}");
-        if (!IsExpected(code, far))
+        if (!IsExpected(bond, code, far))
             world.Fail("one-bond", $"the bond of {member} and {far} ends with {code}");
     }
 
     /// <summary>The reset of a connection is told as the end by a member: who was cut off may see either.</summary>
-    private bool IsExpected(CloseCode code, Membership far)
+    private bool IsExpected(Bond bond, CloseCode code, Membership far)
     {
         var wasBroken = member.Node.HasBrokenBonds || far.Node.HasBrokenBonds;
         if (code == CloseCode.Timeout)
             return far.IsRunning || far.HasCrashed || !member.Node.IsCalm;
 
         // A dial that gave way to the other side's during a cut: its start arrives when the cut ends, and its end behind it.
-        if (code == CloseCode.AlreadyBonded && !(member.Node.IsCalm && far.Node.IsCalm))
+        if (code == CloseCode.AlreadyBonded && !far.BondWatch._known.Contains(bond.Id))
             return true;
         return code == CloseCode.Cancelled
             || (code == CloseCode.GroupNotAllowed && member.Group.Plan.HasTickets)
