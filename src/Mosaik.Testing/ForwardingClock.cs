@@ -1,6 +1,6 @@
-namespace Mosaik.Tests;
+namespace Mosaik.Testing;
 
-/// <summary>A clock that is another one, but for what a test overrides.</summary>
+/// <summary>A clock that is another one, but for what is overridden.</summary>
 internal abstract class ForwardingClock(TimeProvider inner) : TimeProvider
 {
     public override long TimestampFrequency => inner.TimestampFrequency;

@@ -81,7 +81,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         var (three, data) = (Safety.Majority(3), PathOf("a"));
         var maps = await StartAsync(three, "a", "b", "c");
         await SetAsync(maps[0], "apples", "12");
-        await UntilAsync(() => maps.All(static map => map.ContainsKey("apples")));
+        await BusyMachine.UntilAsync(() => maps.All(static map => map.ContainsKey("apples")));
         var id = maps[0].GroupId;
         var members = await StatusAsync(static call => call.ExitCode == 0 && call.Output.Split("flushMs").Length == 4, "--json");
         Assert.All(members.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries), static line => Assert.Contains("\"voter\":true", line, StringComparison.Ordinal));
@@ -96,7 +96,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         Assert.Contains($"cannot write: {why}", stuck.Output, StringComparison.Ordinal);
         await using (var live = _running[1].Monitor.Watch(new() { Interval = TimeSpan.FromMilliseconds(100) }))
         {
-            await UntilAsync(() => Screen.Lines(live.Picture, 80, 24).Any(static line => line.Contains(why, StringComparison.Ordinal))
+            await BusyMachine.UntilAsync(() => Screen.Lines(live.Picture, 80, 24).Any(static line => line.Contains(why, StringComparison.Ordinal))
                 && PictureJson.Of(live.Picture).Contains($"\"cannotWrite\":\"{why}", StringComparison.Ordinal));
         }
 
@@ -120,7 +120,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         {
             maps = await StartAsync(three, first, first + "2", first + "3");
             await SetAsync(maps[2], "pears", "3");
-            await UntilAsync(() => maps.All(static map => map.Count == 2 && map["apples"] == "12"));
+            await BusyMachine.UntilAsync(() => maps.All(static map => map.Count == 2 && map["apples"] == "12"));
             await StatusAsync(static call => call.ExitCode == 0 && call.Output.Split("\"voter\":true").Length == 4, "--json");
             await StopAsync();
         }
@@ -169,7 +169,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         await SucceedAsync("group", "restore", backup, "--data", fresh, "--secret", "one");
         _key = SecretKey.FromText("one");
         var restored = (await StartAsync(Safety.Available, fresh))[0];
-        await UntilAsync(() => restored.TryGetValue("apples", out var count) && count == "12");
+        await BusyMachine.UntilAsync(() => restored.TryGetValue("apples", out var count) && count == "12");
 
         var segment = Assert.Single(Directory.GetFiles(folder, "*.log"));
         var whole = await File.ReadAllBytesAsync(segment);
@@ -237,14 +237,6 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
                 // The next leader is asked.
             }
         }
-    }
-
-    private static async Task UntilAsync(Func<bool> isMet)
-    {
-        using var patience = new CancellationTokenSource(BusyMachine.Patience);
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-        while (!isMet())
-            await timer.WaitForNextTickAsync(patience.Token);
     }
 
     /// <summary>Asks until the answer is the one that is waited for: each is of one moment.</summary>

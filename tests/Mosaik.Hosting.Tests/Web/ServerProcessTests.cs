@@ -43,7 +43,7 @@ public sealed class ServerProcessTests : IDisposable
     }
 
     /// <summary>Servers that were held up for seconds may each lead for a moment after they have met again.</summary>
-    private Task MeetAsync(Uri[] urls) => Caching.Farm.UntilAsync(async () =>
+    private Task MeetAsync(Uri[] urls) => BusyMachine.UntilAsync(async () =>
     {
         await AskAsync(urls, $"/met?others={urls.Length - 1}");
         return (await AskAsync(urls, "/leader")).Distinct().ToArray() is [not ""];

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Memory;
 using Microsoft.Extensions.Configuration;
@@ -53,7 +52,7 @@ public sealed class BackplaneTests : IAsyncDisposable
         {
             await FillAsync(caches, "c");
             await caches[2].ClearAsync(allowFailSafe);
-            await UntilAsync(() => Read(caches, "c") is [0, 0, 0]);
+            await BusyMachine.UntilAsync(() => Read(caches, "c") is [0, 0, 0]);
         }
     }
 
@@ -66,7 +65,7 @@ public sealed class BackplaneTests : IAsyncDisposable
         await FillAsync(caches[1..], "k");
         Assert.Equal(-1, await caches[0].GetOrSetAsync<int>("k", (_, _) => slow.Task, failSafeDefaultValue: -1, impatient));
         slow.SetResult(2);
-        await UntilAsync(() => Read(caches, "k") is [2, 2, 2]);
+        await BusyMachine.UntilAsync(() => Read(caches, "k") is [2, 2, 2]);
     }
 
     [Fact]
@@ -92,7 +91,7 @@ public sealed class BackplaneTests : IAsyncDisposable
         Assert.Equal([1, 0, 1], Read(caches, "k"));
 
         _hosts[2].Services.GetRequiredService<Network>().Abort();
-        await UntilAsync(() => Read(caches[..1], "k") is [0]);
+        await BusyMachine.UntilAsync(() => Read(caches[..1], "k") is [0]);
     }
 
     [Fact]
@@ -104,7 +103,7 @@ public sealed class BackplaneTests : IAsyncDisposable
         var node = _hosts[0].Services.GetRequiredService<Network>();
         await using var stranger = node.Streams.Broadcast<byte[]>($"fusion-cache/1/FusionCache.Backplane:{FusionCacheOptions.BackplaneWireFormatVersion}");
         await stranger.SendAsync([0, 255, 255]);
-        await UntilAsync(() => Read(caches, "k") is [1, 0, 0]);
+        await BusyMachine.UntilAsync(() => Read(caches, "k") is [1, 0, 0]);
     }
 
     public async ValueTask DisposeAsync()
@@ -133,14 +132,8 @@ public sealed class BackplaneTests : IAsyncDisposable
             var mark = Guid.NewGuid().ToString();
             await FillAsync(caches, mark);
             await speaker.RemoveAsync(mark);
-            await UntilAsync(() => Read(caches, mark).Sum() == 0);
+            await BusyMachine.UntilAsync(() => Read(caches, mark).Sum() == 0);
         }
-    }
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        for (var watch = Stopwatch.StartNew(); !condition(); await Task.Delay(20))
-            Assert.True(watch.Elapsed < BusyMachine.Patience, "it does not happen");
     }
 
     private async Task<IFusionCache[]> StartAsync(bool hasSecondLevel)

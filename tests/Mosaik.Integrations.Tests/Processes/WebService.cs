@@ -1,7 +1,5 @@
-using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
-using System.Runtime.CompilerServices;
 
 namespace Mosaik.Integrations.Tests.Processes;
 
@@ -24,12 +22,6 @@ internal sealed class WebService : IDisposable
 
     public Replica this[int place] => _running[place] ?? throw new InvalidOperationException($"Nothing runs in place {place}.");
 
-    public static async Task UntilAsync(Func<Task<bool>> condition, [CallerArgumentExpression(nameof(condition))] string what = "")
-    {
-        for (var watch = Stopwatch.StartNew(); !await condition(); await Task.Delay(250))
-            Assert.True(watch.Elapsed < BusyMachine.Patience, $"never: {what}");
-    }
-
     /// <summary>Fills the empty places at once, and waits until all are ready and have met.</summary>
     public async Task StartAsync()
     {
@@ -44,7 +36,7 @@ internal sealed class WebService : IDisposable
             ]));
         }
 
-        await UntilAsync(async () => !(await AskAllAsync("/ready")).Contains(null));
+        await BusyMachine.UntilAsync(async () => !(await AskAllAsync("/ready")).Contains(null));
         await UntilAllSayAsync("/others", "2");
     }
 
@@ -66,7 +58,7 @@ internal sealed class WebService : IDisposable
     public Task<string?[]> AskAllAsync(string path, string source = "none") => Task.WhenAll(Running.Select(place => TryAskAsync(place, path, source)));
 
     public Task UntilAllSayAsync(string path, string answer) =>
-        UntilAsync(async () => (await AskAllAsync(path)).All(text => text == answer), $"all say {answer} at {path}");
+        BusyMachine.UntilAsync(async () => (await AskAllAsync(path)).All(text => text == answer), $"all say {answer} at {path}");
 
     public void Dispose()
     {

@@ -130,12 +130,12 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
     {
         await _service.UntilAllSayAsync("/silos", $"{_service.Running.Length}");
         string?[] homes = [];
-        await WebService.UntilAsync(async () => (homes = [.. (await _service.AskAllAsync("/grain")).Distinct()]) is [not null]);
+        await BusyMachine.UntilAsync(async () => (homes = [.. (await _service.AskAllAsync("/grain")).Distinct()]) is [not null]);
         return Assert.Single(_service.Running, place => _service[place].Name == homes[0]);
     }
 
     /// <summary>While two lead, as after a cut, each gives the full limit.</summary>
-    private Task CountTogetherAsync() => WebService.UntilAsync(async () =>
+    private Task CountTogetherAsync() => BusyMachine.UntilAsync(async () =>
     {
         var path = $"/limited/{NewName()}";
         var answers = await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => _service.AskAllAsync(path)));
@@ -146,7 +146,7 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
     {
         await _service.UntilAllSayAsync("/setting", _color);
         _color = NewName();
-        await WebService.UntilAsync(async () => await _service.TryAskAsync(_service.Running[^1], $"/setting/{_color}") is not null);
+        await BusyMachine.UntilAsync(async () => await _service.TryAskAsync(_service.Running[^1], $"/setting/{_color}") is not null);
         await _service.UntilAllSayAsync("/setting", _color);
     }
 
@@ -155,7 +155,7 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
     {
         foreach (var path in (string[])["/called", "/proxied"])
         {
-            await WebService.UntilAsync(async () =>
+            await BusyMachine.UntilAsync(async () =>
             {
                 HashSet<string?> names = [];
                 for (var i = 0; i < 4; i++)
@@ -179,7 +179,7 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
     private async Task<string> FillAsync(string cache)
     {
         var entry = "";
-        await WebService.UntilAsync(async () =>
+        await BusyMachine.UntilAsync(async () =>
         {
             entry = $"/{cache}/{NewName()}";
             await _service.AskAllAsync(entry, source: "old");
@@ -189,7 +189,7 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
     }
 
     private Task UntilForgottenAsync(string entry) =>
-        WebService.UntilAsync(async () => (await _service.AskAllAsync(entry, source: "new")).All(static text => text == "new"), $"all forget {entry}");
+        BusyMachine.UntilAsync(async () => (await _service.AskAllAsync(entry, source: "new")).All(static text => text == "new"), $"all forget {entry}");
 
     private string NewName() => $"n{Interlocked.Increment(ref _names)}";
 }

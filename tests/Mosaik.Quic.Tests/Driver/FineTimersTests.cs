@@ -1,4 +1,5 @@
 using Mosaik.Quic.Driver.Timers;
+using Mosaik.Testing;
 
 namespace Mosaik.Quic.Tests.Driver;
 

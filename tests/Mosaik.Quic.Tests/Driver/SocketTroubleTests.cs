@@ -1,6 +1,7 @@
 using System.Net;
 using Mosaik.Quic.Connection;
 using Mosaik.Quic.Tls;
+using Mosaik.Testing;
 
 namespace Mosaik.Quic.Tests.Driver;
 

@@ -1,5 +1,4 @@
 using Mosaik.Testing;
-using Mosaik.Tests;
 using Mosaik.Waiting;
 
 namespace Mosaik.Simulation.Groups;

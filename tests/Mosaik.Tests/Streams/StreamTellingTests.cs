@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using Mosaik.Networking;
 using Mosaik.Streams;
+using Mosaik.Testing;
 using Mosaik.Tests.Discovery;
 using Mosaik.Tests.Networking;
 

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -30,14 +29,6 @@ internal sealed class Farm(Action<WebApplicationBuilder> add, Action<WebApplicat
     /// <summary>A browser: its cookies go to all replicas, as they do behind one name.</summary>
     public HttpClient Browser { get; } = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = BusyMachine.Patience };
 
-    public static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        for (var watch = Stopwatch.StartNew(); !await condition(); await Task.Delay(20))
-            Assert.True(watch.Elapsed < BusyMachine.Patience, "it does not happen");
-    }
-
-    public static Task UntilAsync(Func<bool> condition) => UntilAsync(() => Task.FromResult(condition()));
-
     public T Service<T>(int replica)
         where T : notnull => App(replica).Services.GetRequiredService<T>();
 
@@ -67,7 +58,7 @@ internal sealed class Farm(Action<WebApplicationBuilder> add, Action<WebApplicat
         var app = _apps[replica] = builder.Build();
         map?.Invoke(app);
         await Task.Factory.StartNew(() => app.StartAsync(), default, TaskCreationOptions.LongRunning, TaskScheduler.Default).Unwrap();
-        await UntilAsync(async () => (await Hosts.CheckAsync(app, "ready")).Status == HealthStatus.Healthy);
+        await BusyMachine.UntilAsync(async () => (await Hosts.CheckAsync(app, "ready")).Status == HealthStatus.Healthy);
     }
 
     /// <summary>Ends a replica; one that is killed says no goodbye. It comes back at another port.</summary>

@@ -21,7 +21,7 @@ public sealed class HybridCacheTests
             {
                 // Which of two servers' writes to the second level comes last is not the subject.
                 await ReadAsync(cache, key, "old");
-                await Farm.UntilAsync(async () => !hasSecondLevel || await farm.Service<IDistributedCache>(0).GetAsync(key) is not null);
+                await BusyMachine.UntilAsync(async () => !hasSecondLevel || await farm.Service<IDistributedCache>(0).GetAsync(key) is not null);
             }
         }
 
@@ -39,7 +39,7 @@ public sealed class HybridCacheTests
         }
 
         await caches[0].RemoveByTagAsync("*");
-        await Farm.UntilAsync(async () => await ReadAsync(caches[1], "kept", "new") == "new");
+        await BusyMachine.UntilAsync(async () => await ReadAsync(caches[1], "kept", "new") == "new");
     }
 
     [Theory, InlineData(false, false), InlineData(true, false), InlineData(false, true)]
@@ -79,7 +79,7 @@ public sealed class HybridCacheTests
         await cache.RemoveAsync("k");
         level.GoesOn.SetResult();
         await level.HasWritten.Task.WaitAsync(BusyMachine.Patience);
-        await Farm.UntilAsync(() => level.Get("k") is null);
+        await BusyMachine.UntilAsync(() => level.Get("k") is null);
         Assert.Equal("new", await ReadAsync(cache, "k", "new"));
         await Hosts.EndAsync(host);
     }
@@ -108,7 +108,7 @@ public sealed class HybridCacheTests
         await ReadAsync(caches[1], "k", "old");
         await level.HasWritten.Task.WaitAsync(BusyMachine.Patience);
         await caches[0].RemoveAsync("k");
-        await Farm.UntilAsync(() => level.Get("k") is null);
+        await BusyMachine.UntilAsync(() => level.Get("k") is null);
     }
 
     [Fact]
@@ -145,9 +145,9 @@ public sealed class HybridCacheTests
         Assert.Equal(320, await CountAsync("new"));
 
         await farm.StopAsync(2, isKilled: true);
-        await Farm.UntilAsync(async () => await CountAsync("new") < 320);
+        await BusyMachine.UntilAsync(async () => await CountAsync("new") < 320);
         Assert.InRange(await CountAsync("new"), 260, 319);
-        await Farm.UntilAsync(async () =>
+        await BusyMachine.UntilAsync(async () =>
         {
             clock.Advance(TimeSpan.FromSeconds(0.4));
             return await CountAsync("new") == 0;
@@ -168,7 +168,7 @@ public sealed class HybridCacheTests
         await HearAsync(caches[..2]);
         Assert.Equal("old", await ReadAsync(caches[2], "k", "new"));
         farm.Cut(2, false);
-        await Farm.UntilAsync(async () => await ReadAsync(caches[2], "k", "new") == "new");
+        await BusyMachine.UntilAsync(async () => await ReadAsync(caches[2], "k", "new") == "new");
     }
 
     private static async Task<Farm> StartAsync(bool hasSecondLevel)
@@ -197,7 +197,7 @@ public sealed class HybridCacheTests
             var mark = Guid.NewGuid().ToString();
             await Task.WhenAll(caches.Select(cache => MarkAsync(cache, mark, false)));
             await speaker.RemoveAsync(mark);
-            await Farm.UntilAsync(async () => (await Task.WhenAll(caches.Select(cache => MarkAsync(cache, mark, true)))).All(static isNew => isNew));
+            await BusyMachine.UntilAsync(async () => (await Task.WhenAll(caches.Select(cache => MarkAsync(cache, mark, true)))).All(static isNew => isNew));
         }
 
         Task<bool> MarkAsync(HybridCache cache, string mark, bool isNew) => cache.GetOrCreateAsync(mark, _ => ValueTask.FromResult(isNew), hereOnly).AsTask();

@@ -23,7 +23,7 @@ public sealed class LiveSettingsTests
         await map.When.Online();
         await map.SetManyAsync([new("checkout:limit", "5"), new("CHECKOUT:Limit", "5"), new("FeatureManagement:Beta", "true"), new("Mosaik:Mdns", "true")]);
         await LimitAsync(5);
-        await Farm.UntilAsync(() => farm.Service<IFeatureManager>(2).IsEnabledAsync("Beta"));
+        await BusyMachine.UntilAsync(() => farm.Service<IFeatureManager>(2).IsEnabledAsync("Beta"));
         Assert.Null(farm.Service<IConfiguration>(1)["Mosaik:Mdns"]);
 
         await farm.StopAsync(2);
@@ -34,10 +34,10 @@ public sealed class LiveSettingsTests
         await map.SetManyAsync([new("checkout:limit", "many"), new("CHECKOUT:Limit", "many")]);
         await farm.Lines.UntilAsync("what reads them has failed", count: 3);
         await map.ClearAsync();
-        await Farm.UntilAsync(() => farm.All<IConfiguration>().All(static settings => settings["Checkout:Limit"] == "1"));
+        await BusyMachine.UntilAsync(() => farm.All<IConfiguration>().All(static settings => settings["Checkout:Limit"] == "1"));
         await LimitAsync(1);
 
-        Task LimitAsync(int limit) => Farm.UntilAsync(() => farm.All<IOptionsMonitor<Checkout>>().All(options =>
+        Task LimitAsync(int limit) => BusyMachine.UntilAsync(() => farm.All<IOptionsMonitor<Checkout>>().All(options =>
             Record.Exception(() => Assert.Equal(limit, options.CurrentValue.Limit)) is null));
     }
 

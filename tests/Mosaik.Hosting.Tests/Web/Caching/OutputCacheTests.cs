@@ -23,7 +23,7 @@ public sealed class OutputCacheTests
         await stores[0].EvictByTagAsync("price", default);
         for (var replica = 0; replica < 3; replica++)
         {
-            await Farm.UntilAsync(async () => await farm.GetAsync(replica, "/price") == "2");
+            await BusyMachine.UntilAsync(async () => await farm.GetAsync(replica, "/price") == "2");
             Assert.Equal("1", await farm.GetAsync(replica, "/other"));
         }
 
@@ -31,13 +31,13 @@ public sealed class OutputCacheTests
         {
             (_price, _afterReading) = (3, static () => Task.CompletedTask);
             await stores[0].EvictByTagAsync("price", default);
-            await Farm.UntilAsync(async () => await farm.GetAsync(1, "/price") == "3");
+            await BusyMachine.UntilAsync(async () => await farm.GetAsync(1, "/price") == "3");
         };
         Assert.Equal("2", await farm.GetAsync(1, "/price?slow"));
         Assert.Equal("3", await farm.GetAsync(1, "/price?slow"));
 
         await farm.StopAsync(0, isKilled: true);
-        await Farm.UntilAsync(async () => await farm.GetAsync(1, "/other") == "3");
+        await BusyMachine.UntilAsync(async () => await farm.GetAsync(1, "/other") == "3");
     }
 
     private Farm Shop() => new(

@@ -56,7 +56,7 @@ public sealed class SessionTests
     {
         await using var farm = await Shop().StartAsync();
         await farm.GetAsync(0, "/login/ann");
-        await Farm.UntilAsync(() => farm.All<IKeyManager>().All(static keys => keys.GetAllKeys().Count == 1));
+        await BusyMachine.UntilAsync(() => farm.All<IKeyManager>().All(static keys => keys.GetAllKeys().Count == 1));
         for (var replica = 0; replica < 3; replica++)
             await farm.StopAsync(replica, isKilled: true);
         await farm.StartAsync(2);
@@ -74,11 +74,11 @@ public sealed class SessionTests
         var first = Assert.Single(keys.GetAllKeys());
         keys.CreateNewKey(now, now.AddDays(90));
         keys.RevokeKey(first.KeyId);
-        await Farm.UntilAsync(() => protectors.All(p => Record.Exception(() => p.Unprotect(old)) is CryptographicException));
+        await BusyMachine.UntilAsync(() => protectors.All(p => Record.Exception(() => p.Unprotect(old)) is CryptographicException));
         Assert.Equal("new", protectors[1].Unprotect(protectors[2].Protect("new")));
 
         Assert.True(((IDeletableKeyManager)keys).DeleteKeys(static key => key.IsRevoked));
-        await Farm.UntilAsync(() => farm.All<IKeyManager>().All(all => all.GetAllKeys().All(key => key.KeyId != first.KeyId)));
+        await BusyMachine.UntilAsync(() => farm.All<IKeyManager>().All(all => all.GetAllKeys().All(key => key.KeyId != first.KeyId)));
         Assert.NotEmpty(keys.GetAllKeys());
     }
 
@@ -98,7 +98,7 @@ public sealed class SessionTests
         var caches = farm.All<IDistributedCache>();
         await caches[0].SetStringAsync("kept", "1");
         await caches[0].SetStringAsync("removed", "1");
-        await Farm.UntilAsync(async () => await caches[2].GetStringAsync("removed") == "1");
+        await BusyMachine.UntilAsync(async () => await caches[2].GetStringAsync("removed") == "1");
 
         farm.Cut(2, true);
         await caches[0].RemoveAsync("removed");
@@ -108,7 +108,7 @@ public sealed class SessionTests
 
         foreach (var cache in caches)
         {
-            await Farm.UntilAsync(async () =>
+            await BusyMachine.UntilAsync(async () =>
                 (await cache.GetStringAsync("kept"), await cache.GetStringAsync("removed"), await cache.GetStringAsync("alone")) == ("1", null, "1"));
         }
     }
@@ -121,8 +121,8 @@ public sealed class SessionTests
         first.Services.GetRequiredService<Cache<int, string>>().Set(1, "ann");
         using var second = Hosts.Build(static s => s.AddMosaik("shop", Hosts.Curt).AddCache<int, string>("names"), $"Peers={Hosts.AddressOf(first)}");
         await second.StartAsync();
-        await Farm.UntilAsync(async () => (await Hosts.CheckAsync(second, "ready")).Status == HealthStatus.Healthy);
-        await Farm.UntilAsync(() => second.Services.GetRequiredService<Cache<int, string>>().TryGet(1, out _));
+        await BusyMachine.UntilAsync(async () => (await Hosts.CheckAsync(second, "ready")).Status == HealthStatus.Healthy);
+        await BusyMachine.UntilAsync(() => second.Services.GetRequiredService<Cache<int, string>>().TryGet(1, out _));
     }
 
     [Fact]
@@ -139,7 +139,7 @@ public sealed class SessionTests
         foreach (var node in farm.All<Network>())
         {
             await using var cache = node.Collections.Cache<string, byte[]>("distributed");
-            await Farm.UntilAsync(() => cache.Members.Count == 2);
+            await BusyMachine.UntilAsync(() => cache.Members.Count == 2);
         }
     }
 
