@@ -192,7 +192,7 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
     /// <summary>The own log is about to be replaced by one that begins behind an anchor.</summary>
     public void Leave(ISyncHost host, LogCursor anchor, Installation installation)
     {
-        Reach.OnReplaced(anchor);
+        Reach.OnReplaced(anchor, isSameHistory: installation.Merge is null && !host.Committed.Index.IsZero);
         if (installation.Certain is { } shared)
             Checkpoints.Rewind(shared, installation.Past?.Entries ?? [], host.Log, host.Now);
         else
@@ -234,7 +234,7 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
 
         // An ancestry without a common term begins with a state that has come from Rust members.
         var isUntold = found is null && host.IsMixed && (theirs is not null || !IsLedByExtended(host));
-        var sent = Earlier(Reach.OfAll, isUntold ? Reach.OfOtherPart(host, bound) : null);
+        var sent = Earlier(Reach.OfAll, isUntold ? Reach.OfOtherPart(host, bound ?? theirs?.Terms.All[0]) : null);
         found = sent == LogCursor.Zero ? sent : found;
         var isCertain = found == LogCursor.Zero || (found is { } common && AreUnique(host, common.Index));
         return (Earlier(found ?? theirs?.Terms.LastUpTo(host.Committed.Term), Earlier(bound, sent)), isCertain);

@@ -105,7 +105,7 @@ internal abstract class Merge(CollectionCore rules, PeerId self, MergeScope scop
         else if (!_isTaken || marker.Kind == MergeMarkerKind.Takeover)
         {
             (_isTaken, _writer, _hasProgress) = (true, marker.Member, true);
-            IsShared = !IsOwnTurn && (scope.Lost.IsEmpty || marker.Entries.IsEmpty || marker.Entries.Overlaps(scope.Lost));
+            IsShared = !IsOwnTurn && (scope.Lost.IsEmpty || marker.Entries.IsEmpty || marker.Entries.Overlaps(scope.Touched));
             if (marker.Kind == MergeMarkerKind.Takeover)
                 OnTakeover();
         }

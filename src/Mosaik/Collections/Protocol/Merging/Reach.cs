@@ -105,10 +105,15 @@ internal sealed class Reach
         _served.Add(bond.Peer);
     }
 
-    /// <summary>The log is another one. Whom those that have it have lost is not known.</summary>
-    public void OnReplaced(LogCursor anchor)
+    /// <summary>The log begins anew, behind a fetched state.</summary>
+    /// <param name="anchor">Its place.</param>
+    /// <param name="isSameHistory">Whether it has gone on from the own one. Else it is not known whom its members have lost.</param>
+    public void OnReplaced(LogCursor anchor, bool isSameHistory)
     {
-        (OfAll, _takenAlong) = (null, anchor);
+        OfAll = null;
+        if (isSameHistory)
+            return;
+        _takenAlong = anchor;
         _recent.Clear();
         _served.Clear();
     }
