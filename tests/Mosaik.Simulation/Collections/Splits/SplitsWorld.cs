@@ -323,7 +323,8 @@ internal sealed class SplitsWorld : NodeWorld
         Record(0, "acknowledged", _ledger.Acknowledged);
 
         // The term of a Rust leader names no entries, so a member that comes late compares values: it may bring one that was removed since.
-        if (_wasLedByPlain && _plan.Splits is [{ Late: >= 0 } split])
+        // So does a newcomer whose log has not kept what was written since it came.
+        if ((_wasLedByPlain || (_plan.Newcomer >= 0 && _plan.OutgrowsTheLog)) && _plan.Splits is [{ Late: >= 0 } split])
             _ledger.MayComeBack(FirstSplit, FirstSplit + split.Duration + BusyTime);
 
         _ledger.Judge(ItemsOf(_handles[Running[0]]), (writer, isRemoved) =>
@@ -335,10 +336,12 @@ internal sealed class SplitsWorld : NodeWorld
     /// <summary>
     /// Rust members do not merge. As leaders they do not say where the histories part. Others know that exactly if they have been among themselves,
     /// and have given their state to no Rust member. Else they know it roughly, if all were lost at once: too little for what is changed back and forth.
+    /// Nor do values tell a late member which of two changes of a set's element is the later one.
     /// </summary>
     private bool IsMergedForCertain(bool isRemoved) =>
-        !_hasFetchedFromPlain || (_plan.HasPlainPart && !_hasLedPlainInVain)
-        || (_plan is { Splits: [{ Late: < 0 }], Newcomer: < 0, Subject: not SetSubject } && !isRemoved);
+        _hasFetchedFromPlain
+            ? (_plan.HasPlainPart && !_hasLedPlainInVain) || (_plan is { Splits: [{ Late: < 0 }], Newcomer: < 0, Subject: not SetSubject } && !isRemoved)
+            : !(_wasLedByPlain && _plan is { Splits: [{ Late: >= 0 }], Subject: SetSubject });
 
     private async Task StopAsync(int node)
     {
