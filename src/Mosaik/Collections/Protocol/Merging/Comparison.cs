@@ -47,11 +47,12 @@ internal sealed class Comparison(CollectionCore rules, Replay replay, MergeScope
         }
 
         // Changed and changed back here, and another member has brought the first change.
-        foreach (var key in replay.Outdated.Values)
+        foreach (var (name, key) in replay.Outdated)
         {
             var (own, now, order) = (rules.Find(mine, key), rules.Find(theirs, key), OrderOf(key));
+            var mayBeBrought = (scope.IsClaimed || scope.IsCrossed) && !replay.Chosen.Contains(name);
             if (StoredItem.AreSame(own, rules.Find(replay.Base, key))
-                && (order == Order.Later || (order == Order.None && (scope.IsClaimed || scope.IsCrossed) && IsOlderOwn(key, now))))
+                && (order == Order.Later || (order == Order.None && mayBeBrought && IsOlderOwn(key, now))))
                 _ = TryWrite(key, now, own);
             yield return 1;
         }

@@ -42,6 +42,9 @@ internal sealed class Replay(CollectionCore rules, ulong shared, ulong merged, T
     /// <summary>Keys that may have been changed back here, and for which the other history may have an earlier value.</summary>
     public Dictionary<ulong, StoredItem> Outdated { get; } = [];
 
+    /// <summary>Those of them that a user of the other history has changed last, which no merge has brought then.</summary>
+    public HashSet<ulong> Chosen { get; } = [];
+
     /// <summary>What others have merged already; empty where versions tell that.</summary>
     public EarlierMerges Earlier { get; } = new(rules);
 
@@ -103,7 +106,11 @@ internal sealed class Replay(CollectionCore rules, ulong shared, ulong merged, T
             foreach (var change in changes)
             {
                 if (KeyVersions.NameOf(rules, change.Either) is var key && own[key].Length > 0)
+                {
                     versions.OnChanged(key, Outdated[key] = change.Either, name, isOfMerge);
+                    _ = isOfMerge ? Chosen.Remove(key) : Chosen.Add(key);
+                }
+
                 yield return 1;
             }
 
