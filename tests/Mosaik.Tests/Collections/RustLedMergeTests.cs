@@ -12,6 +12,8 @@ public sealed class RustLedMergeTests
     private const int Late = 2;
     private const int Other = 3;
 
+    private delegate Task Divide(params int[] parts);
+
     [Fact]
     public void A_late_member_does_not_bring_again_what_was_merged_and_removed() => Run(1, async (maps, divide) =>
     {
@@ -23,7 +25,7 @@ public sealed class RustLedMergeTests
     });
 
     [Fact]
-    public void Nor_does_it_where_the_merge_has_found_an_earlier_value_of_its_part() => Run(1, members: 5, scenario: async (maps, divide) =>
+    public void A_late_member_knows_a_value_that_was_merged_over_an_earlier_one() => Run(1, members: 5, scenario: async (maps, divide) =>
     {
         await maps[Early].SetAsync("job", 1);
         await divide(0, 1, 0, 1, 0);
@@ -71,6 +73,8 @@ public sealed class RustLedMergeTests
         Assert.All([maps[0], maps[Early], maps[Other]], map => Assert.Equal("job=1 other=1", Text(map)));
     });
 
+    private static Map<string, int> Open(Network node, bool isPlain) => node.Collections.Map<string, int>("m", new() { IsPlain = isPlain });
+
     private static string Text(Map<string, int> map) => string.Join(' ', map.Select(e => $"{e.Key}={e.Value}").Order());
 
     /// <summary>The scenario begins when one member is cut off, and has written.</summary>
@@ -80,9 +84,9 @@ public sealed class RustLedMergeTests
         world.Run(async () =>
         {
             var nodes = await world.StartAsync(members);
-            var plain = nodes[0].Collections.Map<string, int>("m", new CollectionOptions { IsPlain = true });
+            var plain = Open(nodes[0], isPlain: true);
             await plain.SetAsync("job", 0);
-            Map<string, int>[] maps = [plain, .. nodes[1..].Select(n => n.Collections.Map<string, int>("m", new() { IsPlain = isOtherPlain && n == nodes[Other] }))];
+            Map<string, int>[] maps = [plain, .. nodes[1..].Select(n => Open(n, isOtherPlain && n == nodes[Other]))];
             await world.OnlineAsync(maps);
             await plain.SetAsync("done", 0);
             await world.DelayAsync(1);
@@ -101,6 +105,4 @@ public sealed class RustLedMergeTests
             }
         });
     }
-
-    private delegate Task Divide(params int[] parts);
 }
