@@ -327,7 +327,9 @@ internal sealed class SplitsWorld : NodeWorld
         if ((_wasLedByPlain || (_plan.Newcomer >= 0 && _plan.OutgrowsTheLog)) && _plan.Splits is [{ Late: >= 0 } split])
             _ledger.MayComeBack(FirstSplit, FirstSplit + split.Duration + BusyTime);
 
-        _ledger.Judge(ItemsOf(_handles[Running[0]]), (writer, isRemoved) =>
+        // A Rust leader does not tell whose turn it is, so that members of two parts that give way may both append.
+        var items = ItemsOf(_handles[Running[0]]);
+        _ledger.Judge(_hasFetchedFromPlain && _plan.Splits[0].Parts.Distinct().Count() > 2 ? items.Distinct() : items, (writer, isRemoved) =>
             !_plan.Plain.Contains(writer) && IsMergedForCertain(isRemoved) ? Now
             : writer == _plan.Newcomer || _plan.Plain.Contains(_plan.Newcomer) ? TimeSpan.Zero
             : FirstSplit - TimeSpan.FromSeconds(1));
