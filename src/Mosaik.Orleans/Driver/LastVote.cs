@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Mosaik.Primitives;
+using Orleans.Runtime;
 
 namespace Mosaik.Orleans.Driver;
 
@@ -8,7 +9,7 @@ namespace Mosaik.Orleans.Driver;
 /// Keeps the node of a silo that has stopped for a while, if the others need its vote. Where all stop together the slowest would otherwise have no
 /// majority to write that it is dead, which Orleans tries for minutes.
 /// </summary>
-internal sealed partial class LastVote(TableGroup group, ILogger<LastVote> logger) : IHostedLifecycleService
+internal sealed partial class LastVote(TableGroup group, ILocalSiloDetails silo, ILogger<LastVote> logger) : IHostedLifecycleService
 {
     public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
@@ -25,7 +26,7 @@ internal sealed partial class LastVote(TableGroup group, ILogger<LastVote> logge
     {
         try
         {
-            await group.WaitWhileNeededAsync(cancellationToken).ConfigureAwait(false);
+            await group.WaitWhileNeededAsync(silo.SiloAddress, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception error) when (error is TimeoutException or OperationCanceledException or MosaikException)
         {

@@ -15,9 +15,14 @@ internal sealed class TableGroup : IAsyncDisposable
 {
     private const int MaxCommandBytes = 32 * 1024;
 
+    /// <summary>The leader may hear later than this node that a further silo has gone, and would give it this one's place.</summary>
+    private const int LooksBeforeLeaving = 3;
+
     private static readonly TimeSpan RepeatPause = TimeSpan.FromMilliseconds(50);
 
     private readonly Group<TableCommand, TableQuery, Table, TableReply> _group;
+    private readonly Network _network;
+    private readonly Tag _stopped;
     private readonly TaskScheduler _scheduler;
     private readonly TimeProvider _time;
     private readonly TimeSpan _timeout;
@@ -35,8 +40,10 @@ internal sealed class TableGroup : IAsyncDisposable
         if (options.Timeout <= TimeSpan.Zero || options.Timeout > TimeSpan.FromDays(1))
             throw Invalid(nameof(options.Timeout), "must be longer than zero, and at most a day");
         (_scheduler, _time, _timeout, ClusterId) = (node.Scheduler, node.TimeProvider, options.Timeout, cluster.ClusterId);
+        var name = UniqueId.From("mosaik.net/orleans").Derive(cluster.ServiceId).Derive(cluster.ClusterId);
+        (_network, _stopped) = (network, (Tag)name.Derive("stopped"));
         _group = network.Groups.Join(
-            GroupKey.FromSecret(UniqueId.From("mosaik.net/orleans").Derive(cluster.ServiceId).Derive(cluster.ClusterId)),
+            GroupKey.FromSecret(name),
             new TableMachine(),
             new GroupOptions
             {
@@ -79,30 +86,20 @@ internal sealed class TableGroup : IAsyncDisposable
                 }
                 catch (GroupQueryOfflineException<TableQuery>)
                 {
-                    await new Signal(_scheduler, _time).WaitAsync(RepeatPause, token).ConfigureAwait(false);
+                    await PauseAsync(token).ConfigureAwait(false);
                     await _group.When.Online().WaitAsync(token).ConfigureAwait(false);
                 }
             }
         },
         cancellationToken);
 
-    /// <summary>Waits until all silos are dead, or those that stay are a majority by themselves. Not where there is no majority to keep.</summary>
-    /// <remarks>That there is no leader says nothing: the one that has just left may have led.</remarks>
-    public Task WaitWhileNeededAsync(CancellationToken cancellationToken) => WithinTimeAsync(
+    /// <summary>Tells the others that a silo needs the table no more, and waits until they can do without it.</summary>
+    public Task WaitWhileNeededAsync(SiloAddress silo, CancellationToken cancellationToken) => WithinTimeAsync(
         async token =>
         {
-            var half = _group.Options.Safety.RosterSize / 2;
-            var tooFew = _group.Bonds.WhenAny(bonds => bonds.Count < half);
-            while (_group.HasBeenOnline && !tooFew.IsMet)
-            {
-                var table = await _group.QueryAsync(new TableQuery(null), Consistency.Weak, token).ConfigureAwait(false);
-                var rows = table.Result.Rows;
-                var staying = rows.Count(static row => (SiloStatus)row.Status is SiloStatus.Joining or SiloStatus.Active);
-                if (staying > half || Array.TrueForAll(rows, static row => row.Status == Row.Dead))
-                    break;
-                await EitherAsync(tooFew, _group.When.Committed().Reaches(table.Position.Next), token).ConfigureAwait(false);
-            }
-
+            _network.Discovery.AddTags(_stopped);
+            for (var looks = 0; _group.HasBeenOnline && looks < LooksBeforeLeaving; await PauseAsync(token).ConfigureAwait(false))
+                looks = (await DepartureOfAsync(silo, token).ConfigureAwait(false)).IsDue ? looks + 1 : 0;
             return default(Unit);
         },
         cancellationToken);
@@ -113,12 +110,19 @@ internal sealed class TableGroup : IAsyncDisposable
     private static MosaikConfigurationException Invalid(string property, string problem) =>
         new($"{nameof(MosaikClusteringOptions)}.{property}", problem);
 
-    private static async Task EitherAsync(GroupCondition one, GroupCondition<LogIndex> other, CancellationToken cancellationToken)
+    private async Task PauseAsync(CancellationToken cancellationToken) =>
+        await new Signal(_scheduler, _time).WaitAsync(RepeatPause, cancellationToken).ConfigureAwait(false);
+
+    private async Task<Departure> DepartureOfAsync(SiloAddress silo, CancellationToken cancellationToken)
     {
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var first = await Task.WhenAny(one.WaitAsync(end.Token).AsTask(), other.WaitAsync(end.Token).AsTask()).ConfigureAwait(false);
-        end.Cancel();
-        await first.ConfigureAwait(false);
+        var table = await ReadAsync(null, Consistency.Weak, cancellationToken).ConfigureAwait(false);
+        var voters = _group.Voters;
+        var fellows = from bond in _group.Bonds
+                      let said = bond.Connection.Extension
+                      where said?.Role == GroupRole.Voter
+                      select new Fellow(voters.Contains(new GroupMember(bond.PeerId, said.Incarnation ?? Incarnation.None)), bond.Peer.Tags.Contains(_stopped));
+        return new Departure(
+            silo.ToParsableString(), _group.Role == GroupRole.Voter, voters.Count, _group.Options.Safety.RosterSize, [.. fellows], table.Rows);
     }
 
     private async Task<T> WithinTimeAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)

@@ -9,15 +9,16 @@ using Orleans.Runtime;
 
 namespace Mosaik.Integrations.Tests.Silos;
 
-/// <summary>Three silos that stop at about the same time, under simulated time: each writes that it is dead, and its node leaves.</summary>
+/// <summary>Silos that stop at about the same time, under simulated time: each writes that it is dead, and its node leaves.</summary>
 public sealed class LastVoteTests
 {
-    public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 20)];
+    public static MatrixTheoryData<int, int> Clusters => new([3, 5], Enumerable.Range(1, 20));
 
-    [Theory, MemberData(nameof(Seeds))]
-    public void Whoever_is_first_none_waits_for_its_time_out(int seed) => Run(seed, (world, silos) =>
+    [Theory, MemberData(nameof(Clusters))]
+    public void Whoever_is_first_none_waits_for_its_time_out(int count, int seed) => Run(count, seed, (world, silos) =>
     {
         var random = new Random(seed);
+        world.Links.Default = new LinkConditions { MaxLatency = TimeSpan.FromMilliseconds(1 << random.Next(6)) };
         return Task.WhenAll(silos.Select(async silo =>
         {
             await PauseAsync();
@@ -31,8 +32,57 @@ public sealed class LastVoteTests
         Task PauseAsync() => world.DelayAsync(TimeSpan.FromMilliseconds(random.Next(1 << random.Next(10))));
     });
 
+    /// <summary>The successor of a leader that leaves would ask for its vote first, and the word of an earlier term no longer counts.</summary>
     [Fact]
-    public void One_that_stops_during_an_election_stays_for_the_last() => Run(1, static async (world, silos) =>
+    public void The_last_hears_that_it_is_dead_although_the_leader_is_slow_to_reach_it() => Run(3, 1, static async (world, silos) =>
+    {
+        await silos[1].WriteAsync(SiloStatus.Dead);
+        await silos[0].WriteAsync(SiloStatus.Dead);
+        var slow = TimeSpan.FromMilliseconds(400);
+        foreach (var (from, to) in new[] { (0, 2), (2, 1) })
+            world.Links.Set(silos[from].Host, silos[to].Host, new LinkConditions { MinLatency = slow, MaxLatency = slow });
+        var last = silos[2].WriteAsync(SiloStatus.Dead);
+        await silos[0].Group.When.Committed().Advanced();
+        var first = silos[0].LeaveAsync();
+        await world.DelayAsync(slow / 4);
+        var second = silos[1].LeaveAsync();
+        await last;
+        await Task.WhenAll(first, second, silos[2].LeaveAsync());
+    });
+
+    [Fact]
+    public void Two_voters_that_stop_at_once_leave_the_table_to_further_silos() => Run(5, 1, static async (world, silos) =>
+    {
+        await silos[1].WriteAsync(SiloStatus.Dead);
+        await silos[2].WriteAsync(SiloStatus.Dead);
+        await Task.WhenAll(silos[1].LeaveAsync(), silos[2].LeaveAsync());
+        await world.DelayAsync(TimeSpan.FromSeconds(5));
+        await silos[4].WriteAsync(SiloStatus.ShuttingDown);
+    });
+
+    [Fact]
+    public void The_leader_does_not_give_a_voters_place_to_a_silo_that_has_just_gone() => Run(4, 1, static async (world, silos) =>
+    {
+        await silos[3].WriteAsync(SiloStatus.Dead);
+        await silos[1].WriteAsync(SiloStatus.Dead);
+        var slow = TimeSpan.FromMilliseconds(140);
+        world.Links.Set(silos[3].Host, silos[0].Host, new LinkConditions { MinLatency = slow, MaxLatency = slow });
+        await Task.WhenAll(silos[3].LeaveAsync(), silos[1].LeaveAsync());
+        await world.DelayAsync(TimeSpan.FromSeconds(5));
+        await silos[2].WriteAsync(SiloStatus.ShuttingDown);
+    });
+
+    [Fact]
+    public void One_that_the_others_can_do_without_goes_at_once() => Run(3, 1, static async (world, silos) =>
+    {
+        await silos[1].WriteAsync(SiloStatus.Dead);
+        var start = world.Time.GetTimestamp();
+        await silos[1].Group.WaitWhileNeededAsync(silos[1].Address, default);
+        Assert.InRange(world.Time.GetElapsedTime(start), TimeSpan.Zero, TimeSpan.FromMilliseconds(200));
+    });
+
+    [Fact]
+    public void One_that_stops_during_an_election_stays_for_the_last() => Run(3, 1, static async (world, silos) =>
     {
         await silos[0].WriteAsync(SiloStatus.Dead);
         await silos[1].WriteAsync(SiloStatus.Dead);
@@ -45,7 +95,7 @@ public sealed class LastVoteTests
     });
 
     [Fact]
-    public void One_that_is_left_alone_stays_no_longer() => Run(1, static async (world, silos) =>
+    public void One_that_is_left_alone_stays_no_longer() => Run(3, 1, static async (world, silos) =>
     {
         await silos[0].WriteAsync(SiloStatus.Dead);
         await silos[0].LeaveAsync();
@@ -57,15 +107,17 @@ public sealed class LastVoteTests
         await leaving;
     });
 
-    /// <summary>With three active silos, of which the first leads. A call that runs into its time-out throws.</summary>
-    private static void Run(int seed, Func<SimulatedWorld, Silo[], Task> test)
+    /// <summary>With active silos, of which the first three vote and the first leads. A call that runs into its time-out throws.</summary>
+    private static void Run(int count, int seed, Func<SimulatedWorld, Silo[], Task> test)
     {
         using var world = new SimulatedWorld((ulong)seed);
         world.Run(async () =>
         {
             List<Silo> silos = [];
-            while (silos.Count < 3)
+            while (silos.Count < count)
             {
+                if (silos.Count == 3)
+                    await silos[0].Group.When.RosterComplete();
                 var node = await world.StartAsync("shop", new NetworkOptions { Replicas = 3 });
                 var cluster = new ClusterOptions { ServiceId = "shop", ClusterId = "blue" };
                 silos.Add(new Silo(node, new TableGroup(node, cluster, new MosaikClusteringOptions(), GroupRole.Voter), silos.Count));
@@ -79,10 +131,14 @@ public sealed class LastVoteTests
 
     private sealed record Silo(Network Node, TableGroup Group, int Port)
     {
+        public SiloAddress Address => SiloAddress.New(IPAddress.Loopback, Port, 77);
+
+        public IPAddress Host => Node.Local.Address.EndPoints.First().Address;
+
         public async Task WriteAsync(SiloStatus status)
         {
             var table = new MembershipTable(Group);
-            var entry = new MembershipEntry { SiloAddress = SiloAddress.New(IPAddress.Loopback, Port, 77), Status = status, HostName = "host", SiloName = "silo" };
+            var entry = new MembershipEntry { SiloAddress = Address, Status = status, HostName = "host", SiloName = "silo" };
             while (true)
             {
                 var read = await table.ReadRowAsync(entry.SiloAddress);
@@ -94,7 +150,7 @@ public sealed class LastVoteTests
 
         public async Task LeaveAsync()
         {
-            await Group.WaitWhileNeededAsync(default);
+            await Group.WaitWhileNeededAsync(Address, default);
             await Node.DisposeAsync();
         }
     }
