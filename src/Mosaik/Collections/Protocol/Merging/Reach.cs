@@ -92,8 +92,8 @@ internal sealed class Reach
         if (bond.HasDeparted)
             return;
         var last = host.IsMixed ? _recent.LastWith(bond.Peer, bond.LastHeardAt ?? host.Now) ?? _takenAlong : host.Log.Last;
-        while (host.HasAcknowledged(bond, last.Index.Next))
-            last = new LogCursor(host.Log.TermAt(last.Index.Next) ?? last.Term, last.Index.Next);
+        if (host.AcknowledgedBy(bond) is var acknowledged && acknowledged > last.Index)
+            last = new LogCursor(host.Log.TermAt(acknowledged) ?? last.Term, acknowledged);
         if (last.Index > _takenAlong.Index)
             _takenAlong = last;
     }

@@ -33,7 +33,7 @@ internal sealed partial class RaftCore : ISyncHost
 
     bool ISyncHost.AgreesOnFounding(BondView sender, UniqueId? lineage) => _founding.AgreesWith(sender, lineage);
 
-    bool ISyncHost.HasAcknowledged(BondView bond, LogIndex index) => _leading?.Committee.HasAcknowledged(bond, index.Value) == true;
+    LogIndex ISyncHost.AcknowledgedBy(BondView bond) => new(_leading?.Committee.AcknowledgedBy(bond) ?? 0);
 
     bool ISyncHost.IsWellFormed(EntryBlock entries) => _log.IsWellFormed(entries);
 

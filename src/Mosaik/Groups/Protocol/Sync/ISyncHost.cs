@@ -65,8 +65,8 @@ internal interface ISyncHost
     /// <summary>Whether own entries of term 1 are known to be the sender's.</summary>
     bool AgreesOnFounding(BondView sender, UniqueId? lineage);
 
-    /// <summary>Whether this node leads, and a member has told it that it has everything up to an index.</summary>
-    bool HasAcknowledged(BondView bond, LogIndex index);
+    /// <summary>Up to where a member has told this node that it has everything; 0 unless this node leads.</summary>
+    LogIndex AcknowledgedBy(BondView bond);
 
     /// <summary>Whether entries have a form that this profile allows.</summary>
     bool IsWellFormed(EntryBlock entries);

@@ -44,8 +44,8 @@ internal abstract class Committee
     /// <param name="own">The last one that the leader answers for.</param>
     public abstract ulong QuorumIndex(ulong own);
 
-    /// <summary>Whether a member counts and has everything up to an index.</summary>
-    public abstract bool HasAcknowledged(BondView bond, ulong index);
+    /// <summary>Up to where a member has everything; null = it does not count.</summary>
+    public abstract ulong? AcknowledgedBy(BondView bond);
 
     /// <summary>An answer to the leader's entries or heartbeats.</summary>
     /// <param name="bond">Who answers.</param>

@@ -217,7 +217,7 @@ internal sealed class Leadership
             return;
         foreach (var bond in _bonds)
         {
-            if (!bond.IsExtended || !_committee.HasAcknowledged(bond, _log.Last.Index.Value))
+            if (!bond.IsExtended || _committee.AcknowledgedBy(bond) is not { } acknowledged || acknowledged < _log.Last.Index.Value)
                 continue;
 
             // Once: who does not want to lead is not asked again, and the others find out by themselves. Everybody is told, because

@@ -34,8 +34,7 @@ internal sealed class PresentCommittee(PeerId self, LogCursor elected) : Committ
         return _quorumIndex;
     }
 
-    public override bool HasAcknowledged(BondView bond, ulong index) =>
-        IndexOf(bond.Peer) is >= 0 and var at && _members[at].Index >= index;
+    public override ulong? AcknowledgedBy(BondView bond) => IndexOf(bond.Peer) is >= 0 and var at ? _members[at].Index : null;
 
     public override void OnAnswer(BondView bond, Vote vote, ulong index, ulong round)
     {

@@ -58,8 +58,7 @@ internal sealed class RosterCommittee : Committee
 
     public override ulong QuorumIndex(ulong own) => OfQuorum(own, static (self, member) => self._progress.IndexOf(member));
 
-    public override bool HasAcknowledged(BondView bond, ulong index) =>
-        _rosters.Current?.Contains(bond.Member) == true && _progress.IndexOf(bond.Member) >= index;
+    public override ulong? AcknowledgedBy(BondView bond) => _rosters.Current?.Contains(bond.Member) == true ? _progress.IndexOf(bond.Member) : null;
 
     public override void OnAnswer(BondView bond, Vote vote, ulong index, ulong round)
     {
