@@ -52,7 +52,8 @@ internal sealed partial class EntryMerge(CollectionCore rules, PeerId self, Merg
     /// <inheritdoc/>
     public override IEnumerable<int> HandOver(Replay next)
     {
-        next.Superseded.UnionWith(_superseded);
+        foreach (var steps in next.Inherit(_superseded))
+            yield return steps;
         foreach (var name in _versions.Names)
         {
             next.Own.Add(name, _versions.KeyOf(name), _versions[name]);

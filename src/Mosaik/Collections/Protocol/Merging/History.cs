@@ -165,14 +165,14 @@ internal sealed class History(Func<CollectionCore> rules, PeerId self, SnapshotS
         var merged = Math.Max(parting.Value, told is null ? 0 : Ancestry.LastIn(told.Merged, founding));
         var seen = VersionVector.Union(Ancestry.Merged, Ancestry.After(default, founding), unfinished?.Scope.Lost ?? new());
         var replay = new Replay(rules(), parting.Value, merged, items, new KeyVersions(seen));
-        replay.Superseded.UnionWith(_former.Before(parting.Value));
         var core = rules();
         Merge merge = core is VecCore ? new ElementMerge(core, self, scope) : new EntryMerge(core, self, scope);
 
         // Where nothing was merged into either history all their writes are their own, and the states say enough.
         var hasMerges = unfinished is not null || Math.Max(Ancestry.LastMarker, told?.LastMarker ?? 0) > parting.Value;
         var hasVersions = scope.HasNames && isCertain;
-        var steps = replay.Run(Checkpoints.From(parting.Value, host.Log, _state), founding)
+        var steps = replay.Inherit(_former.Before(parting.Value))
+            .Concat(replay.Run(Checkpoints.From(parting.Value, host.Log, _state), founding))
             .Concat(unfinished?.HandOver(replay) ?? [])
             .Concat(hasMerges && past is not null && hasVersions ? replay.Follow(past, lineage, known) : [])
             .Concat(core is not VecCore && !hasVersions && offer.Past is { } entries ? replay.Earlier.Read(entries) : [])

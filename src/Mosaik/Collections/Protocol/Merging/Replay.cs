@@ -52,6 +52,16 @@ internal sealed class Replay(CollectionCore rules, ulong shared, ulong merged, T
     public static UInt128 HashOf(CollectionCore rules, StoredItem key, StoredItem? item) =>
         item is null ? XxHash128.HashToUInt128(rules.IsKeyed ? key.KeyBytes : default, seed: 1) : XxHash128.HashToUInt128(item.Bytes);
 
+    /// <summary>Adds to <see cref="Superseded"/> what keys have had in a history that has ended earlier. Yields like <see cref="Run"/>.</summary>
+    public IEnumerable<int> Inherit(IEnumerable<UInt128> values)
+    {
+        foreach (var value in values)
+        {
+            Superseded.Add(value);
+            yield return 1;
+        }
+    }
+
     /// <summary>Goes through the history that ends; yields how much work each step was.</summary>
     public IEnumerable<int> Run(List<Stretch> stretches, UniqueId? founding)
     {
