@@ -94,7 +94,8 @@ internal sealed partial class DiscoveryDriver
         if (start.IsNew)
             Run(start, isBackground: false);
         var run = _runs[start.SyncId];
-        (waiter.Run, waiter.IsLate) = (run, run.IsBackground || TimeProvider.GetElapsedTime(run.BeganAt) >= SameAttempt);
+        waiter.GetsAnother = waiter.Run is null && (run.IsBackground || TimeProvider.GetElapsedTime(run.BeganAt) >= SameAttempt);
+        waiter.Run = run;
         run.Waiters.Add(waiter);
         return true;
     }
@@ -188,9 +189,8 @@ internal sealed partial class DiscoveryDriver
     /// </summary>
     private void Postpone(PeerId peer, SyncRun run)
     {
-        foreach (var waiter in run.Waiters.FindAll(static w => w.IsLate && !w.IsPostponed))
+        foreach (var waiter in run.Waiters.FindAll(static w => w.GetsAnother))
         {
-            waiter.IsPostponed = true;
             run.Waiters.Remove(waiter);
             Keep(peer, waiter);
         }
@@ -258,10 +258,7 @@ internal sealed partial class DiscoveryDriver
 
         public SyncRun? Run { get; set; }
 
-        /// <summary>Whether its sync was begun for something else.</summary>
-        public bool IsLate { get; set; }
-
-        /// <summary>Whether it waits for the second sync, whose failure counts.</summary>
-        public bool IsPostponed { get; set; }
+        /// <summary>Whether a failure does not count: its first sync was begun for something else.</summary>
+        public bool GetsAnother { get; set; }
     }
 }
