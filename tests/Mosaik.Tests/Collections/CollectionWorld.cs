@@ -50,6 +50,15 @@ internal sealed class CollectionWorld(ulong seed = 1) : IDisposable
             await _world.WithinAsync(collection.When.Reaches(revision).WaitAsync(), Patience);
     }
 
+    /// <summary>Puts each node into the part with a number, and waits until the parts have settled.</summary>
+    public Task DivideAsync(IReadOnlyList<Network> nodes, params int[] parts)
+    {
+        _world.Transports.Links.Heal();
+        foreach (var part in parts.Distinct())
+            _world.Cut(nodes.Where((_, i) => parts[i] == part), nodes.Where((_, i) => parts[i] != part));
+        return DelayAsync(45);
+    }
+
     public Task DelayAsync(double seconds) => _world.DelayAsync(seconds);
 
     public void Dispose() => _world.Dispose();

@@ -272,29 +272,21 @@ public sealed class MergeTests
             var maps = nodes.Select(n => n.Collections.Map<string, int>("m")).ToArray();
             await world.OnlineAsync(maps);
             await world.ReachAsync(await maps[0].SetAsync("back", 0), maps);
-            await DivideAsync(0, 0, 0, 0, 0, 0, 0);
-            await DivideAsync(0, 0, 1, 1, 2, 2, 2);
+            await world.DivideAsync(nodes, 0, 0, 0, 0, 0, 0, 0);
+            await world.DivideAsync(nodes, 0, 0, 1, 1, 2, 2, 2);
             await world.ReachAsync(await maps[0].SetManyAsync([new("changed", 1), new("removed", 1), new("back", 1)]), maps[..2]);
             await maps[2].SetAsync("two", 2);
             await maps[4].SetAsync("three", 3);
-            await DivideAsync(0, 3, 1, 1, 2, 2, 2);
+            await world.DivideAsync(nodes, 0, 3, 1, 1, 2, 2, 2);
             await maps[heir].SetManyAsync([new("changed", 2), new("back", 0)]);
             await maps[heir].RemoveAsync("removed");
-            await DivideAsync(1, 2, 1, 1, 2, 2, 2);
+            await world.DivideAsync(nodes, 1, 2, 1, 1, 2, 2, 2);
             Assert.Equal([2, 1], [maps[heir == 0 ? 2 : 4]["changed"], maps[heir == 0 ? 4 : 2]["changed"]]);
             var told = FirstAsync(maps[2].DivergencesAsync());
-            await DivideAsync(0, 0, 0, 0, 0, 0, 0);
+            await world.DivideAsync(nodes, 0, 0, 0, 0, 0, 0, 0);
 
             Assert.All(maps, map => Assert.Equal("back=0 changed=2 three=3 two=2", string.Join(' ', map.Select(e => $"{e.Key}={e.Value}").Order())));
             Assert.Empty((await told).Contested);
-
-            async Task DivideAsync(params int[] parts)
-            {
-                world.Nodes.Transports.Links.Heal();
-                foreach (var part in parts.Distinct())
-                    world.Nodes.Cut(nodes.Where((_, i) => parts[i] == part), nodes.Where((_, i) => parts[i] != part));
-                await world.DelayAsync(45);
-            }
         });
     }
 

@@ -98,10 +98,7 @@ public sealed class RustLedMergeTests
             async Task DivideAsync(params int[] parts)
             {
                 await world.DelayAsync(1);
-                world.Nodes.Transports.Links.Heal();
-                foreach (var part in parts.Distinct())
-                    world.Nodes.Cut(nodes.Where((_, i) => parts[i] == part), nodes.Where((_, i) => parts[i] != part));
-                await world.DelayAsync(45);
+                await world.DivideAsync(nodes, parts);
             }
         });
     }

@@ -29,6 +29,7 @@ internal sealed class SplitsWorld : NodeWorld
 
     private readonly SplitsPlan _plan;
     private readonly SplitsLedger _ledger;
+    private readonly SplitsExcuses _excuses;
     private readonly Network?[] _nodes;
     private readonly CollectionReader[] _handles;
     private readonly Signal[] _fetched;
@@ -38,10 +39,6 @@ internal sealed class SplitsWorld : NodeWorld
     private ulong _values;
     private readonly SortedSet<int> _losers = [];
     private readonly SortedSet<int> _noticed = [];
-    private bool _hasFetchedFromPlain;
-    private bool _hasPlainFetched;
-    private bool _hasLedPlainInVain;
-    private bool _wasLedByPlain;
     private bool _isOver;
     private int _held = -1;
     private int _writing;
@@ -51,6 +48,7 @@ internal sealed class SplitsWorld : NodeWorld
     {
         _plan = new SplitsPlan(RandomOf("plan"));
         _ledger = new SplitsLedger(this);
+        _excuses = new SplitsExcuses(_plan, FirstSplit);
         (_nodes, _handles) = (new Network?[_plan.Nodes], new CollectionReader[_plan.Nodes]);
         _fetched = [.. _nodes.Select(_ => new Signal(Scheduler, Time))];
         Transports.Links.Default = Links(_plan.MaxLatency, 0);
@@ -68,12 +66,8 @@ internal sealed class SplitsWorld : NodeWorld
         if (id != Fetched)
             return;
         _fetched[index].Set();
-        if (Now <= FirstSplit || _plan.Plain.Count == 0)
-            return;
-        if (_plan.Plain.Contains(index))
-            _hasPlainFetched |= !IsLedByPlain(index);
-        else if (IsLedByPlain(index))
-            (_hasFetchedFromPlain, _hasLedPlainInVain) = (true, _hasLedPlainInVain || (_hasPlainFetched && !_hasFetchedFromPlain));
+        if (Now > FirstSplit && _plan.Plain.Count > 0)
+            _excuses.OnFetched(index, IsLedByPlain(index));
     }
 
     protected override string Describe() => string.Join("; ", Running.Select(i =>
@@ -94,7 +88,7 @@ internal sealed class SplitsWorld : NodeWorld
         var owner = _plan.Newcomer >= 0 ? _plan.Newcomer : 0;
         Task[] writers = [.. Running.Where(i => HasOneValue ? i == owner : i != _plan.Reader).Select(i => Spawn($"n{i} writes", () => WriteAsync(i)))];
         await PassAsync(FirstSplit);
-        _wasLedByPlain = IsLedByPlain(0);
+        _excuses.WasLedByPlain = IsLedByPlain(0);
         ulong? survivor = null;
         foreach (var split in _plan.Splits)
             survivor = await SplitAsync(split);
@@ -255,7 +249,7 @@ internal sealed class SplitsWorld : NodeWorld
         try
         {
             await Submit(handle, key, value, random);
-            if (handle is not Vec<ulong> && (MayBeRepeated(before, StatusOf(node)) || MayHaveReachedPlain(beganAt)))
+            if (handle is not Vec<ulong> && (MayBeRepeated(before, StatusOf(node)) || _excuses.MayHaveReachedPlain(beganAt, Now)))
                 _ledger.MayBeElsewhere(key, value);
             Record(node, value is null ? "removed" : "wrote", (long)((key * 10_000) + (value ?? 0)));
             _ledger.Done(node, key, value);
@@ -291,9 +285,6 @@ internal sealed class SplitsWorld : NodeWorld
     private static bool MayBeRepeated(GroupStatus before, GroupStatus after) =>
         before.IsOnline ? after.Core.Term != before.Core.Term : after.Arrivals > before.Arrivals + 1;
 
-    /// <summary>Whether a write that ends now can have got to a Rust member whose answer was cut off. That one does not say so later.</summary>
-    private bool MayHaveReachedPlain(TimeSpan beganAt) => _plan.Plain.Count > 0 && beganAt <= FirstSplit && Now >= FirstSplit - (2 * _plan.MaxLatency);
-
     private GroupStatus StatusOf(int node) => _nodes[node]!.Collections.StatusOf(_handles[node].GroupId); // none stops while it writes
 
     private bool IsLedByPlain(int node) => _plan.Plain.Any(i => _nodes[i] is { } plain && plain.Local.Id == StatusOf(node).Leader);
@@ -321,29 +312,11 @@ internal sealed class SplitsWorld : NodeWorld
         if (!_losers.IsSubsetOf(_noticed))
             Fail("told", $"n{_losers.Except(_noticed).First()} has not logged that entries were taken back");
         Record(0, "acknowledged", _ledger.Acknowledged);
-
-        // The term of a Rust leader names no entries, so a member that comes late compares values: it may bring one that was removed since.
-        // So does a newcomer whose log has not kept what was written since it came.
-        if ((_wasLedByPlain || (_plan.Newcomer >= 0 && _plan.OutgrowsTheLog)) && _plan.Splits is [{ Late: >= 0 } split])
-            _ledger.MayComeBack(FirstSplit, FirstSplit + split.Duration + BusyTime);
-
-        // A Rust leader does not tell whose turn it is, so that members of two parts that give way may both append.
+        if (_excuses.MayBringRemoved)
+            _ledger.MayComeBack(FirstSplit, FirstSplit + _plan.Splits[0].Duration + BusyTime);
         var items = ItemsOf(_handles[Running[0]]);
-        _ledger.Judge(_hasFetchedFromPlain && _plan.Splits[0].Parts.Distinct().Count() > 2 ? items.Distinct() : items, (writer, isRemoved) =>
-            !_plan.Plain.Contains(writer) && IsMergedForCertain(isRemoved) ? Now
-            : writer == _plan.Newcomer || _plan.Plain.Contains(_plan.Newcomer) ? TimeSpan.Zero
-            : FirstSplit - TimeSpan.FromSeconds(1));
+        _ledger.Judge(_excuses.MayAppendTwice ? items.Distinct() : items, (writer, isRemoved) => _excuses.KeptUntil(writer, isRemoved) ?? Now);
     }
-
-    /// <summary>
-    /// Rust members do not merge. As leaders they do not say where the histories part. Others know that exactly if they have been among themselves,
-    /// and have given their state to no Rust member. Else they know it roughly, if all were lost at once: too little for what is changed back and forth.
-    /// Nor do values tell a late member which of two changes of a set's element is the later one.
-    /// </summary>
-    private bool IsMergedForCertain(bool isRemoved) =>
-        _hasFetchedFromPlain
-            ? (_plan.HasPlainPart && !_hasLedPlainInVain) || (_plan is { Splits: [{ Late: < 0 }], Newcomer: < 0, Subject: not SetSubject } && !isRemoved)
-            : !(_wasLedByPlain && _plan is { Splits: [{ Late: >= 0 }], Subject: SetSubject });
 
     private async Task StopAsync(int node)
     {
