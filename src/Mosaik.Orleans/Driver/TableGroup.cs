@@ -120,7 +120,8 @@ internal sealed class TableGroup : IAsyncDisposable
         var fellows = from bond in _group.Bonds
                       let said = bond.Connection.Extension
                       where said?.Role == GroupRole.Voter
-                      select new Fellow(voters.Contains(new GroupMember(bond.PeerId, said.Incarnation ?? Incarnation.None)), bond.Peer.Tags.Contains(_stopped));
+                      let member = new GroupMember(bond.PeerId, said.Incarnation ?? Incarnation.None)
+                      select new Fellow(voters.Contains(member), bond.Peer.Tags.Contains(_stopped));
         return new Departure(
             silo.ToParsableString(), _group.Role == GroupRole.Voter, voters.Count, _group.Options.Safety.RosterSize, [.. fellows], table.Rows);
     }
