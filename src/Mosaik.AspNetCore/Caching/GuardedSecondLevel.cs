@@ -15,6 +15,9 @@ internal interface IWriteBehind
 
     /// <summary>The write has ended, in whatever way.</summary>
     void OnWritten();
+
+    /// <summary>The second level has it no more. Servers may have read it there in between.</summary>
+    ValueTask OnTakenBackAsync();
 }
 
 /// <summary>
@@ -81,7 +84,10 @@ internal sealed class GuardedSecondLevel(IDistributedCache inner) : IBufferDistr
         {
             made.OnWritten();
             if (made.IsOvertaken)
+            {
                 await inner.RemoveAsync(made.Key, CancellationToken.None).ConfigureAwait(false);
+                await made.OnTakenBackAsync().ConfigureAwait(false);
+            }
         }
     }
 

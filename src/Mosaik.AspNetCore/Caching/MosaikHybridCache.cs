@@ -50,7 +50,7 @@ internal sealed class MosaikHybridCache : HybridCache, IAsyncDisposable
     public override ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(key);
-        return _removals.MakeAsync(Removal.Key, key, () => _inner.RemoveAsync(key, cancellationToken));
+        return _removals.MakeAsync(Removal.Key, key, () => RemoveHereAsync(key, cancellationToken));
     }
 
     public override ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
@@ -93,10 +93,30 @@ internal sealed class MosaikHybridCache : HybridCache, IAsyncDisposable
         if (kind == Removal.Tag)
             return _inner.RemoveByTagAsync(name, CancellationToken.None);
         if (kind == Removal.Key && Volatile.Read(ref WrittenAt(name)) is not 0 and var at && _removals.Time.GetElapsedTime(at) < LongestWay)
-            return _inner.RemoveAsync(name, CancellationToken.None);
+            return TakeBackAsync(name);
         _firstLevel.Remove(name);
         return default;
     }
+
+    /// <summary>The inner cache begins with the first level, which a reader fills again from the second until that has forgotten, too.</summary>
+    private async ValueTask RemoveHereAsync(string key, CancellationToken cancellationToken)
+    {
+        await _inner.RemoveAsync(key, cancellationToken).ConfigureAwait(false);
+        _removals.Book.Note(Removal.Replaced, key);
+        _firstLevel.Remove(key);
+    }
+
+    private async ValueTask TakeBackAsync(string key)
+    {
+        await _inner.RemoveAsync(key, CancellationToken.None).ConfigureAwait(false);
+        await ForgetInAllFirstLevelsAsync(key).ConfigureAwait(false);
+    }
+
+    private ValueTask ForgetInAllFirstLevelsAsync(string key) => _removals.MakeAsync(Removal.Replaced, key, () =>
+    {
+        _firstLevel.Remove(key);
+        return default;
+    });
 
     private ref long WrittenAt(string key) => ref _writtenAt[key.GetHashCode(StringComparison.Ordinal) & (Slots - 1)];
 
@@ -108,6 +128,9 @@ internal sealed class MosaikHybridCache : HybridCache, IAsyncDisposable
         public bool IsOvertaken => Key is not null && Cache._removals.Book.IsRemovedSince(Since, Key, Tags);
 
         public void OnWritten() => Interlocked.Exchange(ref Cache.WrittenAt(Key), Cache._removals.Time.GetTimestamp());
+
+        /// <remarks>Only after a removal of the key: else this word could overtake a further write, and so on without end.</remarks>
+        public ValueTask OnTakenBackAsync() => Cache._removals.Book.HasSince(Since, Removal.Key, Key) ? Cache.ForgetInAllFirstLevelsAsync(Key) : default;
 
         public ValueTask<T> MakeAsync(CancellationToken token)
         {

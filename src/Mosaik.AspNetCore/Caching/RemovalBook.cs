@@ -19,16 +19,18 @@ internal sealed class RemovalBook
     {
         lock (_lock)
         {
-            Volatile.Write(ref SlotOf(kind == Removal.Tag, name), _count + 1);
+            Volatile.Write(ref SlotOf(kind, name), _count + 1);
             Volatile.Write(ref _count, _count + 1);
         }
     }
 
     /// <summary>Whether an entry was removed since a moment; the tag <c>*</c> stands for all.</summary>
     public bool IsRemovedSince(long moment, string key, string[] tags) =>
-        Now != moment && (IsLater(isTag: false, key, moment) || IsLater(isTag: true, "*", moment) || tags.Any(tag => IsLater(isTag: true, tag, moment)));
+        Now != moment && (HasSince(moment, Removal.Key, key) || HasSince(moment, Removal.Replaced, key) || HasSince(moment, Removal.Tag, "*")
+            || tags.Any(tag => HasSince(moment, Removal.Tag, tag)));
 
-    private bool IsLater(bool isTag, string name, long moment) => Volatile.Read(ref SlotOf(isTag, name)) > moment;
+    /// <summary>Whether there was a removal of one kind since a moment.</summary>
+    public bool HasSince(long moment, Removal kind, string name) => Volatile.Read(ref SlotOf(kind, name)) > moment;
 
-    private ref long SlotOf(bool isTag, string name) => ref _lastRemoval[HashCode.Combine(isTag, name) & (Slots - 1)];
+    private ref long SlotOf(Removal kind, string name) => ref _lastRemoval[HashCode.Combine(kind, name) & (Slots - 1)];
 }

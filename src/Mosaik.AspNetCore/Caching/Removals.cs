@@ -14,7 +14,7 @@ internal enum Removal
     /// <summary>A key was removed.</summary>
     Key = 'k',
 
-    /// <summary>A key has got another value.</summary>
+    /// <summary>A key has got another value, or the second level has lost one that was written too late.</summary>
     Replaced = 'r',
 
     /// <summary>A tag was removed.</summary>

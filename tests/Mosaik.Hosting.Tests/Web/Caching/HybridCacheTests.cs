@@ -111,6 +111,44 @@ public sealed class HybridCacheTests
         await BusyMachine.UntilAsync(() => level.Get("k") is null);
     }
 
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task A_late_write_that_servers_have_read_before_it_was_taken_back_is_forgotten(bool isWrittenBeforeHearing)
+    {
+        var (level, stands) = (new HeldCache(), new FakeTimeProvider(DateTimeOffset.UtcNow));
+        await using var farm = await new Farm(b =>
+            b.Services.AddSingleton<TimeProvider>(stands).AddSingleton<IDistributedCache>(level).AddHybridCache().AddMosaik()).StartAsync();
+        var caches = farm.All<HybridCache>();
+        await HearAsync(caches);
+        await ReadAsync(caches[1], "k", "old");
+        await level.HasBegun.Task.WaitAsync(BusyMachine.Patience);
+        farm.Cut(1, isWrittenBeforeHearing);
+        await caches[0].RemoveAsync("k");
+        await HearAsync(isWrittenBeforeHearing ? [caches[0], caches[2]] : caches);
+        var reading = level.BeforeNextRemoval(() => Task.WhenAll(caches.Select(static cache => ReadAsync(cache, "k", "new"))));
+        level.GoesOn.SetResult();
+        await level.HasWritten.Task.WaitAsync(BusyMachine.Patience);
+        farm.Cut(1, false);
+
+        Assert.Equal(["old", "old", "old"], await reading.WaitAsync(BusyMachine.Patience));
+        foreach (var cache in caches)
+            await BusyMachine.UntilAsync(async () => await ReadAsync(cache, "k", "new") == "new");
+    }
+
+    [Fact]
+    public async Task What_is_read_from_the_second_level_during_its_removal_is_not_kept()
+    {
+        var level = new HeldCache();
+        level.GoesOn.SetResult();
+        using var host = Hosts.Build(s => s.AddSingleton<IDistributedCache>(level).AddMosaik("shop", Hosts.Curt).Services.AddHybridCache().AddMosaik());
+        await host.StartAsync();
+        var cache = host.Services.GetRequiredService<HybridCache>();
+        await cache.SetAsync("k", "old", tags: ["of k"]);
+        var reading = level.BeforeNextRemoval(() => ReadAsync(cache, "k", "new"));
+        await cache.RemoveAsync("k");
+        Assert.Equal(("old", "new"), (await reading, await ReadAsync(cache, "k", "new")));
+        await Hosts.EndAsync(host);
+    }
+
     [Fact]
     public async Task A_second_level_that_does_not_answer_does_not_hold_up_the_end_of_a_server()
     {
@@ -208,18 +246,29 @@ public sealed class HybridCacheTests
         public bool IsOvertaken => true;
 
         public void OnWritten() => Assert.Fail("it is written");
+
+        public ValueTask OnTakenBackAsync() => throw new InvalidOperationException("it is taken back");
     }
 
     /// <summary>A second level whose writes take until the test lets them end.</summary>
     private sealed class HeldCache : IDistributedCache
     {
         private readonly ConcurrentDictionary<string, byte[]> _values = new();
+        private Func<Task>? _beforeRemoval;
 
         public TaskCompletionSource GoesOn { get; } = new();
 
         public TaskCompletionSource HasBegun { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public TaskCompletionSource HasWritten { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        /// <summary>Has the next removal wait for something; yields its result.</summary>
+        public Task<T> BeforeNextRemoval<T>(Func<Task<T>> act)
+        {
+            var result = new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
+            _beforeRemoval = async () => result.SetResult(await act());
+            return result.Task;
+        }
 
         public byte[]? Get(string key) => _values.GetValueOrDefault(key);
 
@@ -239,10 +288,11 @@ public sealed class HybridCacheTests
             HasWritten.TrySetResult();
         }
 
-        public Task RemoveAsync(string key, CancellationToken token)
+        public async Task RemoveAsync(string key, CancellationToken token)
         {
+            if (Interlocked.Exchange(ref _beforeRemoval, null) is { } act)
+                await act();
             Remove(key);
-            return Task.CompletedTask;
         }
 
         public Task RefreshAsync(string key, CancellationToken token) => throw new NotSupportedException();
