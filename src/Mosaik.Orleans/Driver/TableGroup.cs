@@ -118,10 +118,8 @@ internal sealed class TableGroup : IAsyncDisposable
         var table = await ReadAsync(null, Consistency.Weak, cancellationToken).ConfigureAwait(false);
         var voters = _group.Voters;
         var fellows = from bond in _group.Bonds
-                      let said = bond.Connection.Extension
-                      where said?.Role == GroupRole.Voter
-                      let member = new GroupMember(bond.PeerId, said.Incarnation ?? Incarnation.None)
-                      select new Fellow(voters.Contains(member), bond.Peer.Tags.Contains(_stopped));
+                      where bond.Connection.Extension?.Role == GroupRole.Voter
+                      select new Fellow(voters.Contains(bond.Connection.Member), bond.Peer.Tags.Contains(_stopped));
         return new Departure(
             silo.ToParsableString(), _group.Role == GroupRole.Voter, voters.Count, _group.Options.Safety.RosterSize, [.. fellows], table.Rows);
     }

@@ -39,8 +39,8 @@ public sealed class LastVoteTests
         await silos[1].WriteAsync(SiloStatus.Dead);
         await silos[0].WriteAsync(SiloStatus.Dead);
         var slow = TimeSpan.FromMilliseconds(400);
-        foreach (var (from, to) in new[] { (0, 2), (2, 1) })
-            world.Links.Set(silos[from].Host, silos[to].Host, new LinkConditions { MinLatency = slow, MaxLatency = slow });
+        SlowDown(world, silos[0], silos[2], slow);
+        SlowDown(world, silos[2], silos[1], slow);
         var last = silos[2].WriteAsync(SiloStatus.Dead);
         await silos[0].Group.When.Committed().Advanced();
         var first = silos[0].LeaveAsync();
@@ -65,8 +65,7 @@ public sealed class LastVoteTests
     {
         await silos[3].WriteAsync(SiloStatus.Dead);
         await silos[1].WriteAsync(SiloStatus.Dead);
-        var slow = TimeSpan.FromMilliseconds(140);
-        world.Links.Set(silos[3].Host, silos[0].Host, new LinkConditions { MinLatency = slow, MaxLatency = slow });
+        SlowDown(world, silos[3], silos[0], TimeSpan.FromMilliseconds(140));
         await Task.WhenAll(silos[3].LeaveAsync(), silos[1].LeaveAsync());
         await world.DelayAsync(TimeSpan.FromSeconds(5));
         await silos[2].WriteAsync(SiloStatus.ShuttingDown);
@@ -106,6 +105,9 @@ public sealed class LastVoteTests
         await silos[2].Node.DisposeAsync();
         await leaving;
     });
+
+    private static void SlowDown(SimulatedWorld world, Silo from, Silo to, TimeSpan latency) =>
+        world.Links.Set(from.Host, to.Host, new LinkConditions { MinLatency = latency, MaxLatency = latency });
 
     /// <summary>With active silos, of which the first three vote and the first leads. A call that runs into its time-out throws.</summary>
     private static void Run(int count, int seed, Func<SimulatedWorld, Silo[], Task> test)

@@ -132,10 +132,9 @@ internal sealed partial class GroupDriver : IBondObserver
     void IBondObserver.OnBondUp(BondConnection bond)
     {
         Invariant.Holds(_loop.IsCurrent);
-        var member = new GroupMember(bond.PeerId, bond.Extension?.Incarnation ?? Incarnation.None);
         var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.Admits(bond.PeerId);
         var traits = (bond.Extension?.Traits ?? BondTraits.None) | (bond.Pulse is null ? BondTraits.None : BondTraits.Pulsed);
-        _core.BondUp(bond.Number, member, bond.IsExtended, isVoter, _context.Now, _batches.Filling, traits);
+        _core.BondUp(bond.Number, bond.Member, bond.IsExtended, isVoter, _context.Now, _batches.Filling, traits);
     }
 
     /// <inheritdoc/>

@@ -92,6 +92,9 @@ internal sealed partial class BondConnection
     /// <summary>Whether both ends understand extensions.</summary>
     public bool IsExtended => Extension is not null;
 
+    /// <summary>The peer's process, as a roster names it.</summary>
+    public GroupMember Member => new(PeerId, Extension?.Incarnation ?? Incarnation.None);
+
     /// <summary>The peer's entry as it is known now.</summary>
     public SignedPeerEntry Peer
     {
