@@ -182,6 +182,7 @@ public sealed partial class Network
         {
             Options = _options.Groups,
             Data = _data,
+            Zone = _options.Zone,
             DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : Safety.Available,
             Meter = MosaikDiagnostics.MeterOf(_options.MeterFactory),
         };

@@ -46,6 +46,12 @@ public sealed record NetworkOptions
     public int? Replicas { get; init; }
 
     /// <summary>
+    /// The failure domain in which this node runs, such as an availability zone or a rack. Groups with a fixed number of voters spread them
+    /// over the zones of their members. Zones are compared as exact text. Null (the default) means that the zone is unknown.
+    /// </summary>
+    public string? Zone { get; init; }
+
+    /// <summary>
     /// Where the node keeps its identity, its groups and its collections; null (the default) = in memory. A directory on a local file
     /// system, for this node alone; it is made if it is missing.
     /// </summary>
@@ -255,6 +261,8 @@ public sealed record NetworkOptions
             throw Invalid(nameof(PreviousKey), $"is set, but {nameof(Key)} is not");
         if (Replicas < 1)
             throw Invalid(nameof(Replicas), "must be at least 1");
+        if (Zone is not null && !RecentNames.IsName(Zone))
+            throw Invalid(nameof(Zone), $"must have 1 to {RecentNames.MaxLength} characters, and no invisible ones");
 
         NotNull(MdnsInterfaces, nameof(MdnsInterfaces));
         foreach (var name in MdnsInterfaces)

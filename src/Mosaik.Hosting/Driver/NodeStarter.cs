@@ -88,6 +88,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             Key = settings.Key,
             PreviousKey = settings.PreviousKey,
             Replicas = settings.Replicas,
+            Zone = settings.Zone,
             DataDirectory = DataDirectoryOf(settings),
             BindAddresses = settings.Listen,
             Peers = settings.Peers,

@@ -10,7 +10,7 @@ namespace Mosaik.Hosting.Settings;
 /// <summary>What the configuration says about a node.</summary>
 internal sealed record NodeSettings
 {
-    private const string Names = "Network, Secret, Listen, Peers, Key, PreviousKey, Replicas, Mdns, DhtNodes, Relays, RelayToken, RelayOnly, PortMapping, PortGuessing, Tags, ShutdownTimeout, MaxDatagramSize, CongestionControl, DataDirectory, Name, Groups, Collections, Networks";
+    private const string Names = "Network, Secret, Listen, Peers, Key, PreviousKey, Replicas, Zone, Mdns, DhtNodes, Relays, RelayToken, RelayOnly, PortMapping, PortGuessing, Tags, ShutdownTimeout, MaxDatagramSize, CongestionControl, DataDirectory, Name, Groups, Collections, Networks";
 
     /// <summary>The network's name; null = not set.</summary>
     public string? Network { get; init; }
@@ -29,6 +29,9 @@ internal sealed record NodeSettings
 
     /// <summary>The voters of groups and collections that name no safety; null = they are available.</summary>
     public int? Replicas { get; init; }
+
+    /// <summary>The failure domain of the node; null = unknown.</summary>
+    public string? Zone { get; init; }
 
     /// <summary>Addresses to bind.</summary>
     public IReadOnlyList<IPEndPoint> Listen { get; init; } = [];
@@ -85,6 +88,7 @@ internal sealed record NodeSettings
             Key = section.Value<string?>(nameof(Key), NetworkKey.Read, null),
             PreviousKey = section.Value<string?>(nameof(PreviousKey), NetworkKey.Read, null),
             Replicas = section.Value(nameof(Replicas), ReadReplicas, null),
+            Zone = section.Value<string?>(nameof(Zone), ReadName, null),
             Listen = section.List(nameof(Listen), NetworkOptions.ParseBindAddress),
             Peers = section.List(nameof(Peers), ReadPeer, ListText.SplitPeers),
             Mdns = section.Value(nameof(Mdns), SwitchText.Parse, false),

@@ -339,6 +339,8 @@ public sealed class NetworkGroups
             Self = context.LocalId,
             Incarnation = context.Incarnation,
             Voters = options.Safety.RosterSize,
+            DesiredVoters = options.Safety.RosterSize,
+            Zone = context.Node.Zone,
             Members = (options.Safety as Safety.MajorityProfile)?.Members ?? 0,
             MayFound = options.MayFound,
             ReunionTimeout = options.ReunionTimeout,

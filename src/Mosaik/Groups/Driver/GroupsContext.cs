@@ -25,6 +25,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>That of groups and collections whose options name none.</summary>
     public Safety DefaultSafety { get; init; } = Safety.Available;
 
+    /// <inheritdoc cref="NetworkOptions.Zone"/>
+    public string? Zone { get; init; }
+
     /// <summary>Where bonds get their links. Set before a group can be joined.</summary>
     public SharedConnections Connections { get; set; } = null!; // see the summary
 

@@ -13,8 +13,14 @@ internal sealed record RaftSettings
     /// <summary>The memory that this node has: drawn for this join, or kept on its disk.</summary>
     public required Incarnation Incarnation { get; set; }
 
-    /// <summary>The n of <c>Majority(n)</c>; 0 = <c>Available</c>.</summary>
+    /// <summary>The n of <c>Majority(n)</c> with which the group was bootstrapped, and which is part of its id; 0 = <c>Available</c>.</summary>
     public int Voters { get; init; }
+
+    /// <summary>Majority: the voter count that this node is configured with. The default is <see cref="Voters"/>.</summary>
+    public int DesiredVoters { get => field > 0 ? field : Voters; init; }
+
+    /// <summary>Majority: the failure domain of this node; null = unknown.</summary>
+    public string? Zone { get; init; }
 
     /// <summary>Majority: the most voters that run at the founding, if that was said; 0 = 2n − 1.</summary>
     public int Members { get; init; }
