@@ -112,10 +112,10 @@ public abstract class PostcardConverter<T> : PostcardConverter
         }
     }
 
-    /// <summary>Decodes a value. In lenient form bytes after it are ignored.</summary>
+    /// <summary>Decodes a value. Bytes after it are ignored, except in canonical form.</summary>
     /// <param name="input">The bytes.</param>
     /// <param name="value">The value.</param>
-    /// <param name="form">Whether only the canonical image is accepted.</param>
+    /// <param name="form">How strictly the bytes are read.</param>
     /// <returns>The outcome; malformed input is not an exception.</returns>
     public PostcardResult TryDecode(
         ReadOnlySpan<byte> input, out T? value, PostcardForm form = PostcardForm.Lenient) =>
@@ -123,7 +123,7 @@ public abstract class PostcardConverter<T> : PostcardConverter
 
     /// <summary>Decodes a value, or throws.</summary>
     /// <param name="input">The bytes.</param>
-    /// <param name="form">Whether only the canonical image is accepted.</param>
+    /// <param name="form">How strictly the bytes are read.</param>
     /// <returns>The value.</returns>
     /// <exception cref="PostcardDecodeException">The bytes are malformed; says why and where.</exception>
     public T Decode(ReadOnlySpan<byte> input, PostcardForm form = PostcardForm.Lenient)
@@ -149,6 +149,9 @@ public abstract class PostcardConverter<T> : PostcardConverter
         }
     }
 
+    /// <summary>Reads a value that ends where the input ends, as <see cref="PostcardForm.Delimited"/> describes.</summary>
+    internal virtual bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) => TryRead(ref reader, out value);
+
     // A converter builds the members that use it, so that those of plain values need no second virtual call.
     internal virtual MemberWriter<TOwner> CreateMemberWriter<TOwner>(Getter<TOwner, T> getter) =>
         new ConverterMemberWriter<TOwner, T>(getter, this);
@@ -162,7 +165,8 @@ public abstract class PostcardConverter<T> : PostcardConverter
         var reader = new PostcardReader(input, form);
         try
         {
-            if (TryRead(ref reader, out value) && (form == PostcardForm.Lenient || reader.TryReadEnd()))
+            var isRead = form == PostcardForm.Delimited ? TryReadOutermost(ref reader, out value) : TryRead(ref reader, out value);
+            if (isRead && (form != PostcardForm.Canonical || reader.TryReadEnd()))
                 return new PostcardResult(PostcardError.None, reader.Position);
         }
         catch (Exception e) when (e is not (OutOfMemoryException or InsufficientExecutionStackException))

@@ -12,7 +12,7 @@ internal sealed partial class ConverterBuilder
     // One that may be either is tried when values are written.
     public override object? VisitObject<T>(IObjectTypeShape<T> objectShape, object? state = null)
     {
-        if (typeof(T).IsGenericType && typeof(T).GetGenericTypeDefinition() == typeof(Optional<>))
+        if (IsOptional(typeof(T)))
             return objectShape.Properties.Single(p => p.Name == nameof(Optional<int>.Value)).Accept(this, OptionalValue);
         if (IsUnmapped(typeof(T)))
             throw Refuse<T>("postcard has no form for this type");
@@ -101,6 +101,7 @@ internal sealed partial class ConverterBuilder
         var reader = member.Parameter is { } parameter
             ? parameter.Accept(this, isOption)! // VisitParameter returns a reader
             : CreateReader(propertyShape.GetSetter(), converter, isOption);
+        writer.Default = DefaultOf(propertyShape, member.Parameter, writer, converter, isOption);
         return (writer, reader);
     }
 
@@ -119,6 +120,40 @@ internal sealed partial class ConverterBuilder
         isOption
             ? new NullableMemberReader<TOwner, T>(setter, converter)
             : converter.CreateMemberReader(setter);
+
+    private static MemberDefault<TOwner>? DefaultOf<TOwner, T>(
+        IPropertyShape<TOwner, T> property, IParameterShape? parameter, MemberWriter<TOwner> member, PostcardConverter<T> converter,
+        bool isOption)
+    {
+        if (property.DeclaringType.IsTupleType)
+            return null;
+        if (parameter is { Kind: ParameterKind.MethodParameter, HasDefaultValue: true })
+        {
+            var value = parameter.DefaultValue is T given ? given : default;
+            return (ref writer, _) =>
+            {
+                if (isOption)
+                    writer.WriteOption(value is not null);
+                if (!isOption || value is not null)
+                    converter.Write(ref writer, in value!); // a converter refuses a null that it cannot write
+            };
+        }
+
+        // A nullable member that an old value lacks is null whatever its initializer says, which needs no constructor to run.
+        if (isOption)
+            return static (ref writer, _) => writer.WriteOption(false);
+        if (property.PropertyType is IOptionalTypeShape || IsOptional(typeof(T)))
+            return (ref writer, _) => converter.Write(ref writer, default!); // the default of an option type is "none"
+        if (parameter is { Kind: ParameterKind.MethodParameter } or { IsRequired: true })
+            return null;
+        return (ref writer, createBlank) =>
+        {
+            var blank = createBlank();
+            member.Write(ref writer, ref blank);
+        };
+    }
+
+    private static bool IsOptional(Type type) => type.IsGenericType && type.GetGenericTypeDefinition() == typeof(Optional<>);
 
     // Annotations of type arguments are not part of a runtime type, and shape providers disagree on those of type
     // parameters. So the elements of a tuple, and members declared as T (or T?) of a generic type, are never options.

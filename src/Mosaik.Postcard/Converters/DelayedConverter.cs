@@ -13,6 +13,9 @@ internal sealed class DelayedConverter<T>(DelayedValue<PostcardConverter<T>> sel
 
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) =>
         self.Result.TryRead(ref reader, out value);
+
+    internal override bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) =>
+        self.Result.TryReadOutermost(ref reader, out value);
 }
 
 /// <summary>Makes <see cref="DelayedConverter{T}"/> where the type graph closes a circle.</summary>

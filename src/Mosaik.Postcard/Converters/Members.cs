@@ -8,6 +8,9 @@ internal abstract class MemberWriter<TOwner>
     /// <summary>Its name in the type, for errors.</summary>
     public string Name { get; set; } = "";
 
+    /// <summary>Where the member's value comes from when the input lacks it; null for a required member.</summary>
+    public MemberDefault<TOwner>? Default { get; set; }
+
     public abstract int MinimumSize { get; }
 
     public abstract void Write(ref PostcardWriter writer, ref TOwner owner);

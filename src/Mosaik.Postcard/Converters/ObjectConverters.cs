@@ -14,8 +14,12 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
     private static ObjectConverter<T>? InComputation;
 
     private int _minimumSize = Unknown;
+    private MemberDefaults? _defaults;
 
     public sealed override int MinimumSize => _minimumSize != Unknown ? _minimumSize : ComputeMinimumSize();
+
+    // Evaluated at first use, when all converters of the type graph exist.
+    private MemberDefaults Defaults => _defaults ??= MemberDefaults.Of(members, CreateBlank);
 
     public sealed override void Write(ref PostcardWriter writer, in T value)
     {
@@ -40,6 +44,32 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
         }
 
         writer.Leave();
+    }
+
+    /// <summary>Creates an object without setting any member.</summary>
+    protected abstract T CreateBlank();
+
+    /// <summary>Reads the members of the outermost object; those that the input lacks get their defaults.</summary>
+    protected bool TryReadOrDefault<TOwner>(ref PostcardReader reader, MemberReader<TOwner>[] readers, ref TOwner owner)
+    {
+        if (!reader.TryEnter())
+            return false;
+        for (var i = 0; i < readers.Length; i++)
+        {
+            if (!(reader.IsAtEnd ? TryReadAtEnd(ref reader, readers[i], i, ref owner) : readers[i].TryRead(ref reader, ref owner)))
+                return false;
+        }
+
+        reader.Leave();
+        return true;
+    }
+
+    private bool TryReadAtEnd<TOwner>(ref PostcardReader reader, MemberReader<TOwner> member, int index, ref TOwner owner)
+    {
+        if (Defaults[index] is not { } bytes)
+            return member.TryRead(ref reader, ref owner); // fails, unless the member takes no bytes
+        var substitute = new PostcardReader(bytes);
+        return member.TryRead(ref substitute, ref owner) || reader.Fail(substitute.Error);
     }
 
     private void WriteExplaining(ref PostcardWriter writer, ref T owner)
@@ -101,6 +131,14 @@ internal sealed class MutableObjectConverter<T>(
         value = result;
         return true;
     }
+
+    internal override bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out T value)
+    {
+        value = create();
+        return TryReadOrDefault(ref reader, readers, ref value);
+    }
+
+    protected override T CreateBlank() => create();
 }
 
 /// <summary>An object whose members are arguments of its constructor or initializers.</summary>
@@ -125,5 +163,21 @@ internal sealed class ConstructedObjectConverter<T, TArguments>(
         reader.Leave();
         value = create(ref arguments);
         return true;
+    }
+
+    internal override bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out T value)
+    {
+        value = default;
+        var arguments = createArguments();
+        if (!TryReadOrDefault(ref reader, readers, ref arguments))
+            return false;
+        value = create(ref arguments);
+        return true;
+    }
+
+    protected override T CreateBlank()
+    {
+        var arguments = createArguments();
+        return create(ref arguments);
     }
 }

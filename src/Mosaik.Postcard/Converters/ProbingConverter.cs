@@ -28,6 +28,10 @@ internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProb
     /// <inheritdoc/>
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) => inner.TryRead(ref reader, out value);
 
+    /// <inheritdoc/>
+    internal override bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) =>
+        inner.TryReadOutermost(ref reader, out value);
+
     private void Try(GetterProbe<T> probe, int size, ReadOnlySpan<byte> image)
     {
         // An image that the type itself refuses is told where it is read.

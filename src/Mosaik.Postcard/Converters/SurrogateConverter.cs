@@ -17,11 +17,17 @@ internal sealed class SurrogateConverter<T, TSurrogate>(
         converter.Write(ref writer, in surrogate);
     }
 
-    public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T value)
+    public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) =>
+        TryRead(ref reader, isOutermost: false, out value);
+
+    internal override bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) =>
+        TryRead(ref reader, isOutermost: true, out value);
+
+    private bool TryRead(ref PostcardReader reader, bool isOutermost, [MaybeNullWhen(false)] out T value)
     {
         value = default;
         var start = reader.Position;
-        if (!converter.TryRead(ref reader, out var surrogate))
+        if (!(isOutermost ? converter.TryReadOutermost(ref reader, out var surrogate) : converter.TryRead(ref reader, out surrogate)))
             return false;
         value = marshaler.Unmarshal(surrogate);
         return value is not null || reader.Fail(PostcardError.InvalidValue, start);

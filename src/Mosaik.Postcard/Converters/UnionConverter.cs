@@ -13,7 +13,7 @@ internal abstract class UnionCase<TUnion>(int tag)
 
     public abstract void Write(ref PostcardWriter writer, in TUnion value);
 
-    public abstract bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out TUnion value);
+    public abstract bool TryRead(ref PostcardReader reader, bool isOutermost, [MaybeNullWhen(false)] out TUnion value);
 }
 
 /// <summary>One variant of a union, held by its own type.</summary>
@@ -25,10 +25,10 @@ internal sealed class UnionCase<TCase, TUnion>(
     public override void Write(ref PostcardWriter writer, in TUnion value) =>
         converter.Write(ref writer, marshaler.Unmarshal(value)!); // the case index says that it is one
 
-    public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out TUnion value)
+    public override bool TryRead(ref PostcardReader reader, bool isOutermost, [MaybeNullWhen(false)] out TUnion value)
     {
         value = default;
-        if (!converter.TryRead(ref reader, out var read))
+        if (!(isOutermost ? converter.TryReadOutermost(ref reader, out var read) : converter.TryRead(ref reader, out read)))
             return false;
         value = marshaler.Marshal(read)!; // not null, because what was read is not
         return true;
@@ -58,14 +58,20 @@ internal sealed class UnionConverter<TUnion>(Getter<TUnion, int> getCaseIndex, U
         unionCase.Write(ref writer, in value);
     }
 
-    public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out TUnion value)
+    public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out TUnion value) =>
+        TryRead(ref reader, isOutermost: false, out value);
+
+    internal override bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out TUnion value) =>
+        TryRead(ref reader, isOutermost: true, out value);
+
+    private bool TryRead(ref PostcardReader reader, bool isOutermost, [MaybeNullWhen(false)] out TUnion value)
     {
         var start = reader.Position;
         value = default;
         if (!reader.TryReadVariant((uint)_byTag.Length, out var tag))
             return false;
         return _byTag[tag] is { } unionCase
-            ? unionCase.TryRead(ref reader, out value)
+            ? unionCase.TryRead(ref reader, isOutermost, out value)
             : reader.Fail(PostcardError.InvalidVariant, start);
     }
 

@@ -23,14 +23,14 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
 
     /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum) =>
-        _converter.TryDecode(payload, out datum).IsSuccess;
+        _converter.TryDecode(payload, out datum, PostcardForm.Delimited).IsSuccess;
 
     /// <summary>Why a payload is not accepted.</summary>
     internal string Explain(ReadOnlySpan<byte> payload)
     {
         try
         {
-            _converter.Decode(payload);
+            _converter.Decode(payload, PostcardForm.Delimited);
             return "it was refused once and accepted when tried again.";
         }
         catch (PostcardDecodeException error)
