@@ -14,6 +14,9 @@ public sealed partial class LocalNode
     /// <summary>Its last events.</summary>
     internal Chronicle Chronicle { get; } = new();
 
+    /// <summary>The wrong keys, peer names and identities that currently keep it from working with other nodes.</summary>
+    internal ContactFaults Faults { get; }
+
     /// <summary>Called when a connection was opened for gossip, a stream or a group. On any thread. Quick, must not throw.</summary>
     internal Action<PeerId>? PartnerMet { get; set; }
 
@@ -49,6 +52,8 @@ public sealed partial class LocalNode
 
     private void NoteClosed(ITransportConnection connection)
     {
+        if (Guarded == Endpoint && connection.CloseInfo?.RemoteCode == CloseCode.WrongKey) // with a key, KeyedTransport reports it
+            Faults.Report(new ContactFault(ContactFaultKind.KeyRequired, connection.RemoteAddress.ToString()) { Peer = connection.RemoteId });
         if (connection.CloseInfo?.Kind == TransportCloseKind.TimedOut && TryGetRtt(connection.RemoteId) is null)
             Note(new Happening(HappeningKind.Silent, connection.RemoteId));
     }

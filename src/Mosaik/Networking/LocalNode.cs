@@ -1,4 +1,5 @@
 using System.Net;
+using Mosaik.Diagnostics;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
 using Mosaik.Networking.Transport;
@@ -51,7 +52,8 @@ public sealed partial class LocalNode
         _online = new ConditionSource(false, context.Scheduler);
         _epoch = context.TimeProvider.GetTimestamp();
         _loopbackOnly = transport.LocalEndPoints.All(static e => IPAddress.IsLoopback(e.Address));
-        Guarded = key is null ? transport : new KeyedTransport(transport, key, context, _watches);
+        Faults = new ContactFaults(() => Now);
+        Guarded = key is null ? transport : new KeyedTransport(transport, key, context, _watches, Faults);
         Router = new ProtocolRouter(
             Guarded,
             context,

@@ -25,6 +25,10 @@ internal sealed partial class DiscoveryDriver
     private void OnTwinNews(TwinNews news)
     {
         Twins.Publish(news.Twin);
+        if (news.Verdict.IsOver)
+            Node.Faults.Clear(static fault => fault.IsAboutIdentity);
+        else if (news.Twin is not null || news.Verdict.Report)
+            Node.Faults.Report(new ContactFault(Twins.MustYield ? ContactFaultKind.IdentityTaken : ContactFaultKind.IdentityCopied, news.Twin?.Where ?? news.LookedAt));
         if (news.Verdict.Report && news.Twin is { WasFirst: true } first)
             DiscoveryLog.IdentityTaken(Logger, first.Where);
         else if (news.Verdict.Report)

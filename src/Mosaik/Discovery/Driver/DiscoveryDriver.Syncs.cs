@@ -1,3 +1,4 @@
+using Mosaik.Diagnostics;
 using Mosaik.Discovery.Protocol;
 using Mosaik.Discovery.Protocol.Syncing;
 using Mosaik.Networking;
@@ -81,8 +82,24 @@ internal sealed partial class DiscoveryDriver
     {
         _core.OnInboundSync(peer, completed, now);
         if (completed)
-            Contacts.OnHeard(peer);
+            OnHeard(peer);
     });
+
+    private void OnHeard(PeerId peer)
+    {
+        var at = Node.PathTo(peer)?.ToString();
+        Node.Faults.Clear(fault => fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == at));
+        Contacts.OnHeard(peer);
+    }
+
+    /// <summary>A sync has failed. That is a fault if the peer is configured by its id, and no more specific cause is known.</summary>
+    private void ReportUnanswered(PeerId peer)
+    {
+        if (_options.BootstrapPeers.FirstOrDefault(p => p.Id == peer) is not { } configured || Node.Faults.Current.Any(f => f.Peer == peer && f.Kind != ContactFaultKind.NoAnswer))
+            return;
+        IEnumerable<TransportAddress> tried = configured.Addresses.IsEmpty ? Node.ResolveKnown(peer) : configured.Addresses;
+        Node.Faults.Report(new ContactFault(ContactFaultKind.NoAnswer, $"{peer:S}@{string.Join(',', tried)}".TrimEnd('@')) { Peer = peer });
+    }
 
     private bool Enlist(PeerId peer, SyncWaiter waiter)
     {
@@ -161,7 +178,9 @@ internal sealed partial class DiscoveryDriver
         };
         _core.OnSyncFinished(start, outcome, now);
         if (outcome == SyncOutcome.Succeeded)
-            Contacts.OnHeard(start.Peer);
+            OnHeard(start.Peer);
+        else if (outcome == SyncOutcome.Failed && error is MosaikException and not NetworkClosedException)
+            ReportUnanswered(start.Peer);
         if (error is not (OperationCanceledException or NetworkClosedException))
             _metrics.OnSync(outcome is SyncOutcome.Succeeded or SyncOutcome.LeftToOthers);
         var isFirst = _untried.Remove(start.Peer);

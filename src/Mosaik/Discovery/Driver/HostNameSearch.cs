@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
+using Mosaik.Diagnostics;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
@@ -99,6 +100,11 @@ internal sealed partial class HostNameSearch(
         IPAddress[]? before;
         lock (_lock)
             (before, host.Addresses) = (host.Addresses, found);
+        var target = $"{host.At.Host}:{host.At.Port}";
+        if (found.Length == 0)
+            node.Faults.Report(new ContactFault(ContactFaultKind.NameNotResolved, target) { Peer = host.Peer, Detail = problem.TrimEnd('.') });
+        else
+            node.Faults.Clear(fault => fault.Kind == ContactFaultKind.NameNotResolved && fault.Target == target);
         if (found.Length == 0 && before is not [])
             LogNotFound(logger, host.At.Host, host.Peer, problem);
         return found.Except(before ?? []).Any();

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
+using Mosaik.Diagnostics;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
@@ -71,6 +72,8 @@ internal sealed partial class SharedNameSearch(
         }
     }
 
+    private static string TargetOf(DnsEndPoint name) => name.Host.Contains(':', StringComparison.Ordinal) ? $"dns:[{name.Host}]:{name.Port}" : $"dns:{name.Host}:{name.Port}";
+
     private async Task FollowAsync(DnsEndPoint name, CancellationToken end)
     {
         var clock = new Signal(discovery.Scheduler, discovery.TimeProvider);
@@ -80,14 +83,17 @@ internal sealed partial class SharedNameSearch(
         {
             while (true)
             {
-                var problem = await MeetAsync(name, dialled, end).ConfigureAwait(false);
+                var fault = await MeetAsync(name, dialled, end).ConfigureAwait(false);
+                _node.Faults.Clear(known => known.Target == TargetOf(name) && known.Kind != fault?.Kind);
+                if (fault is not null)
+                    _node.Faults.Report(fault);
                 if (!IsAlone)
                 {
                     (inCompanyAt, isTold) = (_node.Now, false);
                 }
-                else if (problem is not null && !isTold && _node.Now - inCompanyAt >= AloneTooLong)
+                else if (fault is not null && !isTold && _node.Now - inCompanyAt >= AloneTooLong)
                 {
-                    LogNobody(discovery.Logger, name.Host, name.Port, problem);
+                    LogNobody(discovery.Logger, name.Host, name.Port, fault.Detail);
                     isTold = true;
                 }
 
@@ -107,7 +113,7 @@ internal sealed partial class SharedNameSearch(
 
     /// <summary>Asks those addresses of a name at which no member is known.</summary>
     /// <returns>Why nobody was found; null if somebody was, or nobody else is there.</returns>
-    private async Task<string?> MeetAsync(DnsEndPoint name, Dictionary<IPEndPoint, PeerId> dialled, CancellationToken end)
+    private async Task<ContactFault?> MeetAsync(DnsEndPoint name, Dictionary<IPEndPoint, PeerId> dialled, CancellationToken end)
     {
         IPAddress[] found;
         try
@@ -116,18 +122,24 @@ internal sealed partial class SharedNameSearch(
         }
         catch (Exception error) when (error is SocketException or ArgumentException)
         {
-            return error.Message.TrimEnd('.');
+            return new ContactFault(ContactFaultKind.NameNotResolved, TargetOf(name)) { Detail = error.Message.TrimEnd('.') };
         }
+
+        if (found.Length == 0)
+            return new ContactFault(ContactFaultKind.NameNotResolved, TargetOf(name)) { Detail = "it has no address" };
 
         List<IPEndPoint> places = [.. found.Select(a => new IPEndPoint(a, name.Port)).Distinct()];
         foreach (var gone in dialled.Keys.Except(places).ToList())
             dialled.Remove(gone);
         var known = IsAlone ? [] : discovery.Catalog.SignedPeers.SelectMany(static p => p.Entry.Address.EndPoints).ToHashSet();
+        var hasMember = places.Exists(at => !IsOwn(at) && known.Contains(at));
         places.RemoveAll(at => IsOwn(at) || known.Contains(at));
         while (places.Count > MaxAsked)
             places.RemoveAt(discovery.Random.NextBelow(places.Count));
         var problems = await Task.WhenAll(places.Select(at => AskAsync(at, dialled, end))).ConfigureAwait(false);
-        return found.Length == 0 ? "it has no address" : problems.Length == 0 || problems.Contains(null) ? null : string.Join("; ", problems);
+        return hasMember || problems.Length == 0 || problems.Contains(null)
+            ? null
+            : new ContactFault(ContactFaultKind.NoAnswer, TargetOf(name)) { Detail = string.Join("; ", problems) };
     }
 
     private async Task<string?> AskAsync(IPEndPoint at, Dictionary<IPEndPoint, PeerId> dialled, CancellationToken end)

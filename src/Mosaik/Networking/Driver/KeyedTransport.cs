@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
+using Mosaik.Diagnostics;
 using Mosaik.Networking.Protocol;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
@@ -15,7 +16,8 @@ namespace Mosaik.Networking.Driver;
 /// <param name="key">What both ends prove.</param>
 /// <param name="context">Of the node.</param>
 /// <param name="tasks">Waited for when the node stops.</param>
-internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, LinkContext context, TaskSet tasks) : ITransport
+/// <param name="faults">Records who is refused.</param>
+internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, LinkContext context, TaskSet tasks, ContactFaults faults) : ITransport
 {
     /// <summary>Inbound connections that have not proved the key yet. One more ends the oldest: members need a round trip, strangers linger.</summary>
     internal const int MaxUnproven = 1024;
@@ -89,7 +91,7 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
             var stream = await connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, token).ConfigureAwait(false);
             await stream.WriteAsync(key.Offer(binding), completeWrites: true, token).ConfigureAwait(false);
             if (await ReadLastAsync(stream, answer, token).ConfigureAwait(false) && key.Accepts(binding, answer))
-                return connection;
+                return Proven(connection);
         }
         catch (TransportException e) when (e.CloseInfo?.RemoteCode is { } code && (code == CloseCode.WrongKey || code == CloseCode.ProtocolViolation))
         {
@@ -147,7 +149,7 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
         {
             if (await CheckAsync(connection, deadline.Token).ConfigureAwait(false) is { } problem)
                 Refuse(connection, problem);
-            else if (!await _proven.PostAsync(connection, deadline.Token).ConfigureAwait(false))
+            else if (!await _proven.PostAsync(Proven(connection), deadline.Token).ConfigureAwait(false))
                 connection.Abort(CloseCode.None, "");
         }
         catch (Exception e) when (e is TransportException or OperationCanceledException)
@@ -203,6 +205,13 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
             : NetworkKey.Binding(exported, connection.RemoteId, LocalId);
     }
 
+    /// <summary>A node that was restarted with the right key may have a new identity at the same address.</summary>
+    private ITransportConnection Proven(ITransportConnection connection)
+    {
+        faults.Clear(fault => fault.IsAboutKey && (fault.Peer == connection.RemoteId || fault.Target == connection.RemoteAddress.ToString()));
+        return connection;
+    }
+
     private TransportException Failure(ITransportConnection connection, string problem)
     {
         Refuse(connection, problem);
@@ -214,6 +223,8 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
     {
         connection.Abort(CloseCode.WrongKey, "the network has a key, and all its nodes need the same one");
         context.Metrics.OnRefused("wrong key");
+        var kind = !connection.IsDialler ? ContactFaultKind.CallerRefused : problem == NoKey ? ContactFaultKind.PeerHasNoKey : ContactFaultKind.DifferentKey;
+        faults.Report(new ContactFault(kind, connection.RemoteAddress.ToString()) { Peer = connection.RemoteId });
         if (_limiter.TryPass(problem, out var suppressed))
             LogRefused(context.Logger, connection.RemoteId, connection.RemoteAddress, problem, suppressed);
     }

@@ -1,0 +1,47 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Diagnostics;
+
+/// <summary>A condition that currently keeps a node from working with another one, usually a wrong setting.</summary>
+/// <param name="Kind">What is wrong.</param>
+/// <param name="Target">The address of the other node, or the configured peer as it was written.</param>
+internal sealed record ContactFault(ContactFaultKind Kind, string Target)
+{
+    /// <summary>The other node; null if it has not identified itself.</summary>
+    public PeerId? Peer { get; init; }
+
+    /// <summary>What the resolver or the connection attempt reported, without a final period; may be empty.</summary>
+    public string Detail { get; init; } = "";
+
+    /// <summary>The node's uptime when the fault first occurred.</summary>
+    public TimeSpan FirstAt { get; init; }
+
+    /// <summary>The node's uptime when the fault last occurred.</summary>
+    public TimeSpan LastAt { get; init; }
+
+    /// <summary>Whether the two nodes do not have the same network key.</summary>
+    public bool IsAboutKey => Kind is >= ContactFaultKind.DifferentKey and <= ContactFaultKind.CallerRefused;
+
+    /// <summary>Whether another process uses this node's identity.</summary>
+    public bool IsAboutIdentity => Kind is ContactFaultKind.IdentityCopied or ContactFaultKind.IdentityTaken;
+
+    /// <summary>Whether a configured peer cannot be found.</summary>
+    public bool IsAboutPeerSetting => Kind is ContactFaultKind.NameNotResolved or ContactFaultKind.NoAnswer;
+
+    private string InParentheses => Detail.Length > 0 ? $" ({Detail})" : "";
+
+    /// <summary>The cause and the fix as full sentences, from the point of view of the node that has the fault.</summary>
+    public string Describe() => Kind switch
+    {
+        ContactFaultKind.DifferentKey => $"The node at {Target} has a different network key. Set the same Mosaik:Key on all nodes.",
+        ContactFaultKind.PeerHasNoKey => $"The node at {Target} has no network key, and this node has one. Set the same Mosaik:Key on all nodes.",
+        ContactFaultKind.KeyRequired => $"The node at {Target} requires a network key, and this node has none. Set the same Mosaik:Key on all nodes.",
+        ContactFaultKind.CallerRefused => $"This node refused a connection from {Target}, which does not have the same network key (Mosaik:Key).",
+        ContactFaultKind.NameNotResolved => $"The peer name {Target} does not resolve{InParentheses}. Correct Mosaik:Peers or the DNS record.",
+        ContactFaultKind.NoAnswer => $"No node answers at the configured peer {Target}{InParentheses}. Check the port in Mosaik:Peers, and that UDP is allowed.",
+        ContactFaultKind.DifferentNetwork => $"The node at {Target} uses a different network name. Use the same name on all nodes, or correct Mosaik:Peers.",
+        ContactFaultKind.IdentityCopied => $"A process at {Target} that started later uses this node's identity. Give that process an empty data directory, or its own Mosaik:Secret.",
+        _ => $"A process at {Target} that started earlier uses this node's identity, so this node stays out of all groups. "
+            + "If the data directory is a copy, restart this node with an empty one; otherwise give it its own Mosaik:Secret.",
+    };
+}

@@ -1,0 +1,32 @@
+namespace Mosaik.Diagnostics;
+
+/// <summary>Why a node cannot work with another one. The numbers are sent to watchers (docs/protocol/figures.md#configuration).</summary>
+internal enum ContactFaultKind : byte
+{
+    /// <summary>This node connected to a peer that has a different network key.</summary>
+    DifferentKey = 1,
+
+    /// <summary>This node has a network key, and connected to a peer that has none.</summary>
+    PeerHasNoKey = 2,
+
+    /// <summary>This node has no network key, and connected to a peer that requires one.</summary>
+    KeyRequired = 3,
+
+    /// <summary>A client with a different network key, or with none, connected to this node. It may be anyone who can reach the port.</summary>
+    CallerRefused = 4,
+
+    /// <summary>The host name of a configured peer does not resolve.</summary>
+    NameNotResolved = 5,
+
+    /// <summary>No node answers at the addresses of a configured peer.</summary>
+    NoAnswer = 6,
+
+    /// <summary>This node connected to a peer that uses a different network name.</summary>
+    DifferentNetwork = 7,
+
+    /// <summary>A process that started later uses this node's identity. This node keeps working.</summary>
+    IdentityCopied = 8,
+
+    /// <summary>A process that started earlier uses this node's identity. This node stays out of all groups.</summary>
+    IdentityTaken = 9,
+}
