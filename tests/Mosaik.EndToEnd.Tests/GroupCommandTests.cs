@@ -175,11 +175,19 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         var whole = await File.ReadAllBytesAsync(segment);
         var torn = Flipped(whole, (2 * Block) + 20);
         using var overtaken = new Filling(torn, whole);
-        Assert.Equal(2 * Block, FrozenFolder.Settle(new FrozenFile(overtaken.Bytes)).Length);
+        Assert.Equal([.. whole[..(2 * Block)], .. new byte[whole.Length - (2 * Block)]], FrozenFolder.Settle(new FrozenFile(overtaken.Bytes)).ReadAll());
         await File.WriteAllBytesAsync(segment, torn);
         Assert.Contains("damaged: batch 2", await SucceedAsync("group", "list", "--data", data), StringComparison.Ordinal);
         await FailAsync("damaged: batch 2", "group", "inspect", Name, "--data", data);
         await FailAsync("damaged: batch 2", "group", "backup", Name, PathOf("second"), "--data", data);
+        foreach (var length in (int[])[2 * Block, (2 * Block) + 50, whole.Length / 2])
+        {
+            await File.WriteAllBytesAsync(segment, whole[..length]);
+            await FailAsync($"is truncated to {length} bytes", "group", "inspect", Name, "--data", data);
+        }
+
+        File.Delete(segment);
+        await FailAsync($"{Path.GetFileName(segment)} is missing", "group", "inspect", Name, "--data", data);
 
         string Text(string name) => listed.RootElement.GetProperty(name).GetString()!;
     }

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
 using System.Text;
+using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Primitives;
 using Mosaik.Storage;
 using Mosaik.Storage.Driver;
@@ -154,12 +155,20 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
             foreach (var (_, piece) in file.Pieces(cancellation))
                 sum.Append(piece.Span);
             source.Read(at += FileHeadBytes + length, head.AsSpan(0, SumBytes));
-            if (BinaryPrimitives.ReadUInt64LittleEndian(head) != sum.GetCurrentHashAsUInt64() || !files.TryAdd(name, file))
+            if (BinaryPrimitives.ReadUInt64LittleEndian(head) != sum.GetCurrentHashAsUInt64() || !files.TryAdd(name, WithUnusedBlocks(file)))
                 throw Damaged(path, $"in its copy of '{name}'");
             at += SumBytes;
         }
 
         return files;
+    }
+
+    /// <summary>A backup omits the zeros after the last batch of a segment. Without them the segment would count as truncated.</summary>
+    private static FrozenFile WithUnusedBlocks(FrozenFile file)
+    {
+        var block = new byte[JournalBlock.Size];
+        file.Read(0, block);
+        return SegmentHeader.TryRead(block, out var header) && header.Length > file.Length ? new FrozenFile(file, 0, header.Length) : file;
     }
 
     private static ToolException NoFile(string path) => new($"'{path}' is a pipe, and a backup is read twice: put it into a file first");

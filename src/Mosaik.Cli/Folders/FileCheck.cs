@@ -48,7 +48,8 @@ internal sealed record FileCheck(string Name, long Bytes, bool IsWhole, string C
 
         // Only the next segment tells whether the last batch of this one is missing.
         var isShort = SegmentHeader.TryRead(block, out var following) && following.Number == scan.Header.Number + 1 && following.FirstBatch != scan.NextBatch;
-        return scan.HasGap || isShort ? (false, $"damaged: batch {scan.NextBatch}, at byte {scan.End}")
+        return scan.IsTruncated ? (false, "damaged: the file is truncated")
+            : scan.HasGap || isShort ? (false, $"damaged: batch {scan.NextBatch}, at byte {scan.End}")
             : scan.NextBatch == scan.Header.FirstBatch ? (true, "no batch yet")
             : (true, $"batches {scan.Header.FirstBatch} to {scan.NextBatch - 1}");
     }

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Storage;
 using Mosaik.Storage.Driver;
 
@@ -120,13 +121,17 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     internal static FrozenFile Settle(FrozenFile segment)
     {
         var bytes = segment.ReadAll();
-        return SegmentScan.Of(bytes) is { HasGap: true } first && SegmentScan.Of(segment.ReadAll())?.End > first.End
-            ? new FrozenFile(bytes.AsMemory(0, (int)first.End))
-            : new FrozenFile(bytes);
+        if (SegmentScan.Of(bytes) is { HasGap: true } first && SegmentScan.Of(segment.ReadAll())?.End > first.End)
+            bytes.AsSpan((int)first.End).Clear();
+        return new FrozenFile(bytes);
     }
 
+    /// <summary>The marker and the prepared segment show whether the last segment is missing or truncated.</summary>
+    private static bool IsReadAtStart(string name) =>
+        IsOfJournal(name) || name == JournalFiles.Prepared || name.EndsWith(JournalFiles.NewestEnding, StringComparison.Ordinal);
+
     private static string[] NamesIn(string path) =>
-        [.. Directory.EnumerateFiles(path).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsOfJournal).Order(StringComparer.Ordinal)];
+        [.. Directory.EnumerateFiles(path).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsReadAtStart).Order(StringComparer.Ordinal)];
 
     private static FrozenFile? ReadText(string path, string name)
     {

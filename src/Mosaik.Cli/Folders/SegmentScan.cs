@@ -7,7 +7,8 @@ namespace Mosaik.Cli.Folders;
 /// <param name="End">Where the last good batch ends.</param>
 /// <param name="NextBatch">The number of the batch behind that one.</param>
 /// <param name="HasGap">Whether there are good ones further on.</param>
-internal sealed record SegmentScan(SegmentHeader Header, long End, ulong NextBatch, bool HasGap)
+/// <param name="IsTruncated">Whether the file is shorter than it was created.</param>
+internal sealed record SegmentScan(SegmentHeader Header, long End, ulong NextBatch, bool HasGap, bool IsTruncated)
 {
     /// <summary>Checks every sum; null when the first block is damaged.</summary>
     /// <exception cref="JournalFormatException">A later version has written it.</exception>
@@ -21,6 +22,6 @@ internal sealed record SegmentScan(SegmentHeader Header, long End, ulong NextBat
             // To the end.
         }
 
-        return new SegmentScan(header, reader.Position, reader.Expected, reader.HasLaterBatch());
+        return new SegmentScan(header, reader.Position, reader.Expected, reader.HasLaterBatch(), reader.IsTruncated());
     }
 }

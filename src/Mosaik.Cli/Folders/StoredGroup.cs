@@ -31,6 +31,7 @@ internal sealed record StoredGroup(GroupId Id, GroupFile About, Safety Safety, I
         var about = GroupFile.Read(folder) ?? throw new JournalDamagedException($"the file '{AboutName}' is missing");
         if (about.Condition == FolderCondition.Damaged)
             throw new JournalDamagedException("found by an earlier start");
+        JournalFiles.CheckNewest(folder);
         var (log, random) = (new InMemoryLogStore(), RandomSource.Cryptographic);
         using var files = JournalFiles.Open(folder, id, Incarnation.Random(random), random, log, out var restored);
         return files.SegmentNumber > 0

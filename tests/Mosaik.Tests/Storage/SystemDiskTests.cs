@@ -1,4 +1,5 @@
 using Mosaik.Storage.Driver;
+using Mosaik.Storage.Driver.Apple;
 
 namespace Mosaik.Tests.Storage;
 
@@ -56,6 +57,44 @@ public sealed class SystemDiskTests : IDisposable
 
         await renaming;
         Assert.Equal(["new"], disk.List());
+    }
+
+    [Fact]
+    public async Task A_deletion_waits_for_a_program_that_has_the_file_open()
+    {
+        var disk = new SystemDisk(_folder);
+        disk.CreateFile("old").Dispose();
+        Task deleting;
+        using (File.OpenHandle(Path.Combine(_folder, "old"), share: FileShare.Read))
+        {
+            deleting = Task.Run(() => disk.Delete("old"));
+            await Task.WhenAny(deleting, Task.Delay(100)); // Windows refuses it meanwhile
+        }
+
+        await deleting;
+        Assert.Empty(disk.List());
+    }
+
+    [Fact]
+    public void A_file_system_that_cannot_flush_directories_is_usable()
+    {
+        if (!OperatingSystem.IsLinux())
+            return; // procfs answers EINVAL
+        SystemFiles.Calls.FlushNames("/proc");
+        Assert.Throws<IOException>(() => SystemFiles.Calls.FlushNames(Path.Combine(_folder, "missing")));
+    }
+
+    [Fact]
+    public void The_calls_of_macOS_fall_back_to_fsync()
+    {
+        if (!OperatingSystem.IsLinux())
+            return; // Linux does not know F_FULLFSYNC, like some file systems of macOS
+        using var file = File.OpenHandle(Path.Combine(_folder, "one"), FileMode.Create, FileAccess.Write);
+        using var full = File.OpenHandle("/dev/full", FileMode.Open, FileAccess.Write);
+        FileCalls calls = new AppleFiles();
+
+        calls.Flush(file, "one");
+        Assert.Throws<IOException>(() => calls.Flush(full, "/dev/full"));
     }
 
     [Fact]

@@ -20,6 +20,9 @@ internal abstract class FileCalls
     /// <summary>Gives a file another name, in place of one that has it.</summary>
     public abstract void Rename(string from, string to);
 
+    /// <summary>Deletes a file, if it exists.</summary>
+    public abstract void Delete(string path);
+
     /// <summary>Opens a file that nobody else has locked, and locks it until it is closed; null when somebody has.</summary>
     public abstract SafeFileHandle? TryLock(string path);
 

@@ -44,7 +44,7 @@ internal sealed class SystemDisk : IDisk
     public void Rename(string from, string to) => SystemFiles.Calls.Rename(Of(from), Of(to));
 
     /// <inheritdoc/>
-    public void Delete(string name) => File.Delete(Of(name));
+    public void Delete(string name) => SystemFiles.Calls.Delete(Of(name));
 
     /// <inheritdoc/>
     public void FlushNames() => SystemFiles.Calls.FlushNames(Path);

@@ -14,6 +14,9 @@ namespace Mosaik.Storage.Driver;
 [UnsupportedOSPlatform("windows")]
 internal abstract class UnixFiles : FileCalls
 {
+    /// <summary>EINVAL.</summary>
+    protected const int InvalidArgument = 22;
+
     private const int Interrupted = 4;
     private const int NoSpace = 28;
     private const int ExclusiveWithoutWaiting = 2 | 4;
@@ -47,11 +50,15 @@ internal abstract class UnixFiles : FileCalls
         using var handle = OpenFolder(folder);
         if (handle.IsInvalid)
             throw Error(folder);
-        while (FlushFolder(handle) < 0)
+
+        // Some file systems cannot flush a directory, and answer EINVAL. They offer no other way to make a name durable.
+        while (FlushFolder(handle) < 0 && Marshal.GetLastPInvokeError() != InvalidArgument)
             ThrowUnlessInterrupted(folder);
     }
 
     public override void Rename(string from, string to) => File.Move(from, to, overwrite: true);
+
+    public override void Delete(string path) => File.Delete(path);
 
     public override SafeFileHandle? TryLock(string path)
     {

@@ -151,6 +151,25 @@ public sealed class StoredGroupTests : IDisposable
     });
 
     [Fact]
+    public void A_corrupt_snapshot_is_skipped_with_a_warning() => _stored.Run(async () =>
+    {
+        var (hosts, one) = (await _stored.StartAsync(1), GroupOptions.Replicas(1));
+        var groups = await _stored.JoinAsync(hosts, one, saves: true);
+        await _stored.CompleteAsync(groups);
+        await WriteAsync(groups[0], 60);
+        await _stored.StopAsync(hosts[0]);
+        var folder = hosts[0].FolderOf(groups[0].Id);
+        var newest = folder.List().Last(static name => name.EndsWith(".state", StringComparison.Ordinal));
+        using (var file = folder.OpenFile(newest))
+            file.Write(JournalBlock.Size + 20, "corrupt"u8);
+
+        await _stored.StartAsync(hosts[0]);
+
+        await _stored.HasAsync(_written, await _stored.JoinAsync(hosts, one, saves: true));
+        Assert.Contains(newest, Assert.Single(hosts[0].Log.Lines, static line => line.Id == 4250).Text, StringComparison.Ordinal);
+    });
+
+    [Fact]
     public void Damaged_members_never_begin_the_group_anew() => _stored.Run(async () =>
     {
         var (hosts, groups) = await ClusterAsync();

@@ -72,6 +72,8 @@ internal sealed class GroupKeeper
             StorageLog.PutAside(_context.Logger, _context.GroupId, Path, damage);
         else if (!opened.IsNew)
             StorageLog.Restored(_context.Logger, _context.GroupId, Log.Last, opened.Memory.Committed, opened.Memory.Term);
+        foreach (var name in opened.Files.SkippedStates)
+            StorageLog.SnapshotSkipped(_context.Logger, _context.GroupId, name, Path);
         settings.MayFound &= !opened.IsRenewed;
 
         // Available flushes late: it may have forgotten a term that it has led, and so is another member at every start.

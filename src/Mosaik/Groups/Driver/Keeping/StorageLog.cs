@@ -14,6 +14,11 @@ internal static partial class StorageLog
         "others, and waits for them: it never begins the group anew, unless the folder is deleted.")]
     public static partial void PutAside(ILogger logger, GroupId group, string folder, string damage);
 
+    [LoggerMessage(4250, LogLevel.Warning,
+        "Group {Group:N}: the snapshot '{File}' in '{Folder}' is corrupt and was deleted. The state was rebuilt from older files, so no " +
+        "data is lost. Check the disk.")]
+    public static partial void SnapshotSkipped(ILogger logger, GroupId group, string file, string folder);
+
     [LoggerMessage(4103, LogLevel.Warning,
         "Group {Group:N}: the state could not be saved in '{Folder}', so its log goes on growing there; it is tried again.")]
     public static partial void StateNotSaved(ILogger logger, Exception error, GroupId group, string folder);

@@ -69,6 +69,12 @@ internal readonly record struct BatchHeader(
         return header.Covers > 0;
     }
 
+    /// <summary>Whether a batch of this segment with this number starts here and extends past the end of the bytes.</summary>
+    public static bool Overruns(ReadOnlySpan<byte> bytes, ulong salt, ulong number) =>
+        bytes.Length >= Length && bytes.StartsWith(Magic) && BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..]) == salt
+        && BinaryPrimitives.ReadUInt64LittleEndian(bytes[16..]) == number
+        && BinaryPrimitives.ReadInt32LittleEndian(bytes[24..]) > bytes.Length - Length;
+
     private static GroupMember? ReadVote(ReadOnlySpan<byte> bytes) => bytes.ContainsAnyExcept((byte)0)
         ? new GroupMember(
             Primitives.PeerId.FromRawUnchecked(bytes[..Primitives.PeerId.Length]),

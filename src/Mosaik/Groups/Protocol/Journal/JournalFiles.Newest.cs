@@ -5,7 +5,8 @@ namespace Mosaik.Groups.Protocol.Journal;
 // Without its last segment a journal looks whole, and has forgotten what was promised last. So an empty file names that segment.
 internal sealed partial class JournalFiles
 {
-    private const string NewestEnding = ".newest";
+    /// <summary>The ending of the marker that names the last segment.</summary>
+    public const string NewestEnding = ".newest";
 
     private ulong _named;
 

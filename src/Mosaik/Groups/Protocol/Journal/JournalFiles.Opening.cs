@@ -37,10 +37,11 @@ internal sealed partial class JournalFiles
 
     private RestoredLog Read(ILogStore log)
     {
+        var segments = ReadHeaders();
+        CheckUnrecordedLength(segments);
+        var restored = ReplayFromNewest(segments, log, out var useless) ?? ReplayAll(segments, log);
         foreach (var name in _disk.List().Where(n => n.EndsWith(Unfinished, StringComparison.Ordinal)))
             _disk.Delete(name);
-        var segments = ReadHeaders();
-        var restored = ReplayFromNewest(segments, log, out var useless) ?? ReplayAll(segments, log);
 
         // A state that the journal does not go on from must not be taken for that of the next batch with its number.
         foreach (var name in useless)
@@ -59,12 +60,15 @@ internal sealed partial class JournalFiles
         {
             // The last one: one before it is empty, made by a process that came no further.
             var begin = segments.FindLastIndex(s => s.Header.FirstBatch == firstBatch);
-            if (begin >= 0 && IsBegun(segments[begin]) && StoredState.Read(_disk, name) is { } state)
+            var isUsed = begin >= 0 && IsBegun(segments[begin]);
+            if (isUsed && StoredState.Read(_disk, name) is { } state)
             {
                 CheckGroup(name, state.Header.Group);
                 return Replay(CollectionsMarshal.AsSpan(segments)[begin..], new RestoredLog(log, state));
             }
 
+            if (isUsed)
+                SkippedStates.Add(name);
             useless.Add(name);
         }
 
@@ -157,6 +161,8 @@ internal sealed partial class JournalFiles
                     throw new JournalFormatException($"batch {batch.Number} of {segment.Name}");
             }
 
+            if (reader.IsTruncated())
+                throw new JournalDamagedException($"{segment.Name} is truncated to {bytes.Length} bytes");
             if (reader.HasLaterBatch())
                 throw new JournalDamagedException($"batch {reader.Expected} in {segment.Name}");
             _nextBatch = reader.Expected;
@@ -175,7 +181,9 @@ internal sealed partial class JournalFiles
     private void GoOnWith(Segment segment, byte[] bytes, long lastBatch, long end)
     {
         _file = _disk.OpenFile(segment.Name);
-        (_segment, _position, _length, WantedSegment) = (segment.Header, end, bytes.Length, null);
+
+        // A segment that does not record its length takes no more batches: the next segment then proves where it ends.
+        (_segment, _position, _length, WantedSegment) = (segment.Header, end, segment.Header.Length > 0 ? bytes.Length : end, null);
         if (lastBatch == 0)
             return;
         _file.Write(lastBatch, bytes.AsSpan((int)lastBatch, (int)(end - lastBatch)));

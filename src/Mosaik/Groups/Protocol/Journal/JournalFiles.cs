@@ -21,11 +21,13 @@ namespace Mosaik.Groups.Protocol.Journal;
 /// </remarks>
 internal sealed partial class JournalFiles : IDisposable
 {
+    /// <summary>The name of the next segment while it is being prepared.</summary>
+    public const string Prepared = "next" + Unfinished;
+
     private const int ZerosAtOnce = 1 << 20;
     private const string SegmentEnding = ".log";
     private const string StateEnding = ".state";
     private const string Unfinished = ".tmp";
-    private const string Prepared = "next" + Unfinished;
 
     private readonly IDisk _disk;
     private readonly GroupId _group;
@@ -58,6 +60,9 @@ internal sealed partial class JournalFiles : IDisposable
 
     /// <summary>Bytes of the segments that a start has to read.</summary>
     public long Size { get; private set; }
+
+    /// <summary>The damaged snapshots that the start has skipped in favor of older files.</summary>
+    public List<string> SkippedStates { get; } = [];
 
     /// <summary>Where the last batch ends: the segment, and the block that begins there.</summary>
     public (string Name, int Block) End => (NameOf(_segment.Number, SegmentEnding), (int)(_position / JournalBlock.Size));
@@ -139,7 +144,7 @@ internal sealed partial class JournalFiles : IDisposable
         }
 
         if (_position > _length / 2)
-            WantedSegment ??= Math.Min(_length * 2, _sizes.Largest);
+            WantedSegment ??= _sizes.After(_length);
     }
 
     /// <summary>
@@ -203,11 +208,11 @@ internal sealed partial class JournalFiles : IDisposable
     private void BeginSegment(long batch)
     {
         var least = JournalBlock.Size + batch;
-        if (!_disk.List().Contains(Prepared, StringComparer.Ordinal) || LengthOfPrepared() < least)
+        if (!_disk.List().Contains(Prepared, StringComparer.Ordinal) || LengthOf(Prepared) < least)
             PrepareNow(Math.Max(WantedSegment ?? _sizes.Smallest, least), Math.Max(_sizes.Smallest, least));
         _file?.Dispose();
         _file = null;
-        var segment = new SegmentHeader(_group, Incarnation, _segment.Number + 1, _nextBatch, NewSalt());
+        var segment = new SegmentHeader(_group, Incarnation, _segment.Number + 1, _nextBatch, NewSalt(), checked((int)LengthOf(Prepared)));
         var block = new byte[JournalBlock.Size];
         segment.Write(block);
         using (var file = _disk.OpenFile(Prepared))
@@ -236,9 +241,9 @@ internal sealed partial class JournalFiles : IDisposable
         }
     }
 
-    private long LengthOfPrepared()
+    private long LengthOf(string name)
     {
-        using var file = _disk.OpenFile(Prepared);
+        using var file = _disk.OpenFile(name);
         return file.Length;
     }
 

@@ -11,9 +11,10 @@ namespace Mosaik.Groups.Protocol.Journal;
 /// <param name="Number">Of the segment, from 1, without gaps.</param>
 /// <param name="FirstBatch">The number of the batch that the segment begins with.</param>
 /// <param name="Salt">Random. Batches carry it too: no bytes of a command can be taken for a batch of the segment that they lie in.</param>
+/// <param name="Length">The length of the file, which never changes; 0 in segments of releases that did not record it.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct SegmentHeader(
-    GroupId Group, Incarnation Incarnation, ulong Number, ulong FirstBatch, ulong Salt)
+    GroupId Group, Incarnation Incarnation, ulong Number, ulong FirstBatch, ulong Salt, int Length)
 {
     private const int SumAt = JournalBlock.Size - sizeof(ulong);
 
@@ -31,6 +32,7 @@ internal readonly record struct SegmentHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(block[64..], Number);
         BinaryPrimitives.WriteUInt64LittleEndian(block[72..], FirstBatch);
         BinaryPrimitives.WriteUInt64LittleEndian(block[80..], Salt);
+        BinaryPrimitives.WriteInt32LittleEndian(block[88..], Length);
         BinaryPrimitives.WriteUInt64LittleEndian(block[SumAt..], XxHash3.HashToUInt64(block[..SumAt]));
     }
 
@@ -50,7 +52,8 @@ internal readonly record struct SegmentHeader(
             Incarnation.FromRaw(block.Slice(48, Incarnation.Length)),
             BinaryPrimitives.ReadUInt64LittleEndian(block[64..]),
             BinaryPrimitives.ReadUInt64LittleEndian(block[72..]),
-            BinaryPrimitives.ReadUInt64LittleEndian(block[80..]));
+            BinaryPrimitives.ReadUInt64LittleEndian(block[80..]),
+            BinaryPrimitives.ReadInt32LittleEndian(block[88..]));
         return true;
     }
 }

@@ -30,6 +30,14 @@ internal ref struct SegmentReader(ReadOnlySpan<byte> bytes, SegmentHeader header
     }
 
     /// <summary>
+    /// After the last batch was read: whether the file is shorter than it was created. A segment has its final length before it gets its
+    /// name, and a batch is written only where it fits, so no crash has this effect.
+    /// </summary>
+    public readonly bool IsTruncated() => header.Length > 0
+        ? _bytes.Length < header.Length
+        : _bytes.Length % JournalBlock.Size != 0 || BatchHeader.Overruns(_bytes[(int)Position..], header.Salt, Expected);
+
+    /// <summary>
     /// Whether a whole batch lies behind the place where reading has ended. A batch is written only after the one before it was
     /// flushed, so what is missing there was on the disk once: it is damaged, not unfinished.
     /// </summary>

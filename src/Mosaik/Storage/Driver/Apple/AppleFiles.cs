@@ -13,6 +13,9 @@ internal sealed partial class AppleFiles : UnixFiles
     // F_FULLFSYNC: fsync leaves it to the drive when to write (fsync(2)).
     private const int FullFsync = 51;
 
+    // ENOTTY, ENOTSUP and EOPNOTSUPP.
+    private const int NoSuchControl = 25, NotSupported = 45, OperationNotSupported = 102;
+
     protected override int WouldBlock => 35;
 
     protected override int OverQuota => 69;
@@ -22,11 +25,26 @@ internal sealed partial class AppleFiles : UnixFiles
         ? new SafeFileHandle(number, ownsHandle: true)
         : new SafeFileHandle(-1, ownsHandle: false);
 
-    protected override int FlushContent(SafeFileHandle file) => Control(file, FullFsync);
+    protected override int FlushContent(SafeFileHandle file) => FlushFully(file);
 
-    protected override int FlushFolder(SafeFileHandle folder) => Control(folder, FullFsync);
+    protected override int FlushFolder(SafeFileHandle folder) => FlushFully(folder);
 
     protected override int Lock(SafeFileHandle file, int operation) => LockFile(file, operation);
+
+    /// <summary>
+    /// Falls back to fsync on file systems that lack F_FULLFSYNC. It does not after an I/O error: a second flush may report success for
+    /// data that is lost.
+    /// </summary>
+    private static int FlushFully(SafeFileHandle file)
+    {
+        var result = Control(file, FullFsync);
+        return result < 0 && Marshal.GetLastPInvokeError() is InvalidArgument or NoSuchControl or NotSupported or OperationNotSupported
+            ? Sync(file)
+            : result;
+    }
+
+    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
+    private static partial int Sync(SafeFileHandle file);
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Open(string path, int flags);

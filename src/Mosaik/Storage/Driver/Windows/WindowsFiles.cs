@@ -13,8 +13,8 @@ internal sealed partial class WindowsFiles : FileCalls
     private const int HandleDiskFull = unchecked((int)0x80070027);
     private const int DiskFull = unchecked((int)0x80070070);
 
-    /// <summary>How long a rename waits for a program that has one of the files open, as virus scanners have with every new one.</summary>
-    private static readonly TimeSpan RenamePatience = TimeSpan.FromSeconds(5);
+    /// <summary>How long a rename or a deletion waits for a program that has the file open, such as a virus scanner.</summary>
+    private static readonly TimeSpan SharingTimeout = TimeSpan.FromSeconds(5);
 
     public override void CreateFolder(string path) => Directory.CreateDirectory(path);
 
@@ -32,7 +32,7 @@ internal sealed partial class WindowsFiles : FileCalls
     {
         var (source, target) = (OfAnyLength(from), OfAnyLength(to));
         var (error, result) = (0, 0);
-        SpinWait.SpinUntil(IsSettled, RenamePatience);
+        SpinWait.SpinUntil(IsSettled, SharingTimeout);
         if (error != 0)
             throw new IOException($"{Marshal.GetPInvokeErrorMessage(error)}: '{to}'", result);
 
@@ -40,6 +40,26 @@ internal sealed partial class WindowsFiles : FileCalls
         {
             (error, result) = MoveFile(source, target, ReplaceAndWriteThrough) ? (0, 0) : (Marshal.GetLastPInvokeError(), Marshal.GetHRForLastWin32Error());
             return result is not (AccessDenied or SharingViolation);
+        }
+    }
+
+    public override void Delete(string path)
+    {
+        // After the timeout one more attempt reports the error.
+        if (!SpinWait.SpinUntil(TryDelete, SharingTimeout))
+            File.Delete(path);
+
+        bool TryDelete()
+        {
+            try
+            {
+                File.Delete(path);
+                return true;
+            }
+            catch (Exception error) when (error.HResult is AccessDenied or SharingViolation)
+            {
+                return false;
+            }
         }
     }
 
