@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Bootstrap;
 
-/// <summary>What the node tells at its start.</summary>
+/// <summary>The messages that the node logs when it starts.</summary>
 internal static partial class Log
 {
     [LoggerMessage(1, LogLevel.Information, "Bootstrap node started: {Address}, network {Network}, tags {Tags}, bootstrap peers [{Peers}], relays [{Relays}]")]
@@ -15,4 +15,7 @@ internal static partial class Log
 
     [LoggerMessage(3, LogLevel.Warning, "No network is set: this one is random: {Network}")]
     public static partial void RandomNetwork(ILogger logger, string network);
+
+    [LoggerMessage(4, LogLevel.Warning, "No network key is set: anyone who can reach this node can join. Set MOSAIK_BOOTSTRAP_KEY.")]
+    public static partial void NoKey(ILogger logger);
 }

@@ -13,6 +13,16 @@ internal static partial class Options
         Description = "The node's identity, any text.", // without a default from the environment, which the help would show
     };
 
+    public static readonly Option<string?> Key = new("--network-key")
+    {
+        Description = "The network key that all nodes share. Prefer the variable MOSAIK_BOOTSTRAP_KEY or MOSAIK_BOOTSTRAP_KEY_FILE.",
+    };
+
+    public static readonly Option<string?> PreviousKey = new("--previous-network-key")
+    {
+        Description = "The old network key during a key rotation. Prefer the variable MOSAIK_BOOTSTRAP_PREVIOUS_KEY or its _FILE form.",
+    };
+
     public static readonly Option<string?> Network = new("--network-id", "-n")
     {
         Description = "The network.",
@@ -27,7 +37,7 @@ internal static partial class Options
 
     public static readonly Option<string[]> Tags = new("--tags", "-t")
     {
-        Description = "The node's roles.",
+        Description = "The node's tags.",
         DefaultValueFactory = _ => [Variable("TAGS") ?? "bootstrap"],
     };
 
@@ -82,6 +92,10 @@ internal static partial class Options
         [.. lists.SelectMany(list => list.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))];
 
     public static string[] PeersOf(string[] lists) => [.. BeforeId().Split(string.Join(',', ItemsOf(lists))).Where(peer => peer.Length > 0)];
+
+    /// <summary>Reads a secret from the command line, from its variable, or from the file that the variable's _FILE form names.</summary>
+    public static async Task<string?> ReadSecretAsync(ParseResult given, Option<string?> option, string variable, CancellationToken stop) =>
+        given.GetValue(option) ?? Variable(variable) ?? (Variable(variable + "_FILE") is { } file ? await File.ReadAllTextAsync(file, stop) : null);
 
     public static string? Variable(string name) =>
         Environment.GetEnvironmentVariable("MOSAIK_BOOTSTRAP_" + name)?.Trim() is { Length: > 0 } text ? text : null;

@@ -1,5 +1,4 @@
-// A node that only stays, so that others have somebody to contact first. It is an ordinary node that opens no stream, group or
-// collection.
+// A seed node: an ordinary node with a fixed address, through which other nodes join. It opens no stream, group or collection.
 using System.CommandLine;
 using System.Runtime.InteropServices;
 using Bootstrap;
@@ -9,20 +8,22 @@ using Mosaik.Discovery;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 
-var command = new RootCommand("Runs a node for others to contact first. Every option can be set as MOSAIK_BOOTSTRAP_<OPTION>.")
+var command = new RootCommand("Runs a seed node through which other nodes join. Every option has a MOSAIK_BOOTSTRAP_* variable.")
 {
-    Options.Secret, Options.Network, Options.Peers, Options.Tags, Options.Listen, Options.Relays, Options.NoRelay,
-    Options.Verbose, Options.Quiet,
+    Options.Secret, Options.Key, Options.PreviousKey, Options.Network, Options.Peers, Options.Tags, Options.Listen, Options.Relays,
+    Options.NoRelay, Options.Verbose, Options.Quiet,
 };
 command.Validators.Add(Options.RefuseBoth);
 command.SetAction(async (given, end) =>
 {
     using var logging = LoggerFactory.Create(log => log.SetMinimumLevel(Options.LevelOf(given)).AddSimpleConsole(line => line.SingleLine = true));
     var log = logging.CreateLogger("Bootstrap");
-    var secret = given.GetValue(Options.Secret) ?? Options.Variable("SECRET")
-        ?? (Options.Variable("SECRET_FILE") is { } file ? await File.ReadAllTextAsync(file, end) : null);
+    var secret = await Options.ReadSecretAsync(given, Options.Secret, "SECRET", end);
     if (secret is null)
         Log.RandomSecret(log);
+    var key = await Options.ReadSecretAsync(given, Options.Key, "KEY", end);
+    if (key is null)
+        Log.NoKey(log);
     if (given.GetValue(Options.Network) is not { } id)
         Log.RandomNetwork(log, id = Guid.NewGuid().ToString());
     var peers = Options.PeersOf(given.GetRequiredValue(Options.Peers));
@@ -33,6 +34,8 @@ command.SetAction(async (given, end) =>
     await using var network = await Network.StartAsync(SettingText.Read(id), new NetworkOptions
     {
         SecretKey = secret is null ? null : SecretKey.FromText(secret),
+        Key = key,
+        PreviousKey = await Options.ReadSecretAsync(given, Options.PreviousKey, "PREVIOUS_KEY", end),
         BindAddresses = [NetworkOptions.ParseBindAddress(given.GetRequiredValue(Options.Listen))],
         Peers = peers,
         Discovery = new DiscoveryOptions { Tags = [.. tags.Select(SettingText.Read).Select(Tag.From)] },
@@ -43,7 +46,7 @@ command.SetAction(async (given, end) =>
     await network.Completion.WaitAsync(end);
 });
 
-// Ctrl+C, and systemd and containers by SIGTERM, have the node say goodbye.
+// Ctrl+C and SIGTERM (systemd, containers) shut the node down gracefully.
 using var stop = new CancellationTokenSource();
 using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Leave);
 using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Leave);
