@@ -8,9 +8,8 @@ namespace GroupChat;
 /// A room as one of its participants sees it.
 /// </summary>
 /// <remarks>
-/// Two who open a room at the same time do not know each other yet: each begins a room of their own. When they meet the two
-/// become one, with the content of one of them, and what the other one had written is gone. So the entry in the list is
-/// not written once, but whenever it is missing.
+/// Two users who open a room before their nodes have met each create their own copy of it. The copies are merged when the nodes
+/// meet, but Rust members do not merge their changes. This class therefore adds its user to the list whenever the entry is missing.
 /// </remarks>
 internal sealed class Room(Network network, UserInfo me) : IAsyncDisposable
 {

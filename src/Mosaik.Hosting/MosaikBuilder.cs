@@ -25,17 +25,18 @@ public sealed partial class MosaikBuilder
     public IServiceCollection Services { get; }
 
     /// <summary>
-    /// Adds a service that runs on one node at a time: where the group's leader is. It is made anew, with a scope of its own, each time
-    /// this node becomes the leader, and stopped when it no longer is.
+    /// Adds a singleton service that runs only on the leader of a group. A new instance is created in its own scope each time this node
+    /// becomes the leader, and is stopped when the node loses leadership.
     /// </summary>
     /// <remarks>
-    /// <para>A service that throws is logged and made anew after a pause, which grows from a second to a minute; the host goes on. When the
-    /// host stops the service, the node gives the leadership away.</para>
-    /// <para>A leader that is cut off learns of its successor late. For a moment two nodes can run the service: what must not happen twice
-    /// belongs into a command of the group.</para>
+    /// <para>Set <c>Mosaik:Replicas</c> so that the leader needs a quorum. Without it the group uses <c>Safety.Available</c>, where every side
+    /// of a network partition elects a leader and runs the service until the partition heals. With a quorum, an isolated leader steps down
+    /// after the election timeout, so two instances can still overlap briefly: record work that must not happen twice as a group command.</para>
+    /// <para>If the service throws, the exception is logged and the service is recreated after a delay that grows from a second to a minute.
+    /// The host keeps running. When the host stops the service, the node transfers leadership.</para>
     /// </remarks>
     /// <example>
-    /// <code>builder.Services.AddMosaik("shop").AddGroup("jobs").AddLeaderOnly&lt;NightlyReport&gt;("jobs");</code>
+    /// <code>builder.Services.AddMosaik("shop", options => options with { Replicas = 3 }).AddGroup("jobs").AddLeaderOnly&lt;NightlyReport&gt;("jobs");</code>
     /// </example>
     /// <param name="group">The name of the group, as given to <c>AddGroup</c>.</param>
     /// <typeparam name="TService">The service, mostly a <see cref="BackgroundService"/>.</typeparam>
