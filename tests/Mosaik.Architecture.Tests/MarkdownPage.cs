@@ -26,6 +26,7 @@ internal sealed partial class MarkdownPage
                 var times = used[anchor] = used.GetValueOrDefault(anchor) + 1;
                 anchors.Add(times == 1 ? anchor : $"{anchor}-{times - 1}");
             }
+            anchors.UnionWith(HtmlAnchor().Matches(line).Select(static match => match.Groups[1].Value));
             links.AddRange(Link().Matches(line).Select(match => (number, match.Groups[1].Value)));
         }
         (Anchors, Links) = (anchors, links);
@@ -56,6 +57,9 @@ internal sealed partial class MarkdownPage
 
     [GeneratedRegex(@"^#{1,6}\s+(.+?)\s*#*$")]
     private static partial Regex Heading();
+
+    [GeneratedRegex("""<a id="([\w-]+)">""")]
+    private static partial Regex HtmlAnchor();
 
     [GeneratedRegex(@"\]\(([^)\s]+)\)")]
     private static partial Regex Link();
