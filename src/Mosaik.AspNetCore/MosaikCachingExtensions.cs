@@ -4,10 +4,10 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.Caching.Memory;
 using Microsoft.Extensions.DependencyInjection.Extensions;
-using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Mosaik.AspNetCore;
 using Mosaik.AspNetCore.Caching;
 using Mosaik.Collections;
+using Mosaik.Hosting.Driver;
 
 // Where every program that has services to add already looks.
 #pragma warning disable IDE0130
@@ -46,8 +46,7 @@ public static class MosaikCachingExtensions
         services.AddSingleton<IDistributedCache>(static provider => provider.GetRequiredService<MosaikDistributedCache>());
         services.AddSingleton<IBufferDistributedCache>(static provider => provider.GetRequiredService<MosaikDistributedCache>());
         services.AddHostedService<Opening<MosaikDistributedCache>>();
-        services.AddHealthChecks().Add(new HealthCheckRegistration(
-            "mosaik-cache", static provider => provider.GetRequiredService<MosaikDistributedCache>(), null, ["ready", "mosaik"]));
+        services.AddHealthChecks().Add(NodeHealth.OfPart("mosaik-cache", "cache", name));
         return services;
     }
 
@@ -71,6 +70,7 @@ public static class MosaikCachingExtensions
             Method,
             (provider, inner) => new MosaikHybridCache(inner, provider.GetRequiredService<IMemoryCache>(), new Removals(provider, Method, $"hybrid-cache/1/{name}")),
             GuardedSecondLevel.Among);
+        cache.Services.AddHostedService<Opening<MosaikHybridCache>>();
         return cache;
     }
 

@@ -1,6 +1,5 @@
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
-using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Mosaik.AspNetCore;
 using Mosaik.AspNetCore.Keys;
 using Mosaik.Collections;
@@ -22,7 +21,7 @@ public static class MosaikDataProtectionExtensions
     /// <para>Keys are secrets, so the host does not start without <c>Mosaik:Key</c>, a secret or tickets of the map, or one of the methods
     /// <c>ProtectKeysWith…</c>.</para>
     /// <para>Servers that start together agree on one first key. A key that is added or revoked counts on all servers at once. The health
-    /// check <c>mosaik-keys</c>, with the tag <c>ready</c>, fails while a server has no keys and cannot get any.</para>
+    /// check <c>mosaik-keys</c>, with the tag <c>ready</c>, reports the readiness of the map.</para>
     /// </remarks>
     /// <example>
     /// <code>
@@ -46,8 +45,7 @@ public static class MosaikDataProtectionExtensions
         services.AddSingleton(provider => new KeyRepository(provider, name, configure));
         services.AddOptions<KeyManagementOptions>().Configure<KeyRepository>(static (options, keys) => options.XmlRepository = keys);
         services.AddHostedService(static provider => provider.GetRequiredService<KeyRepository>());
-        services.AddHealthChecks().Add(
-            new HealthCheckRegistration("mosaik-keys", static provider => provider.GetRequiredService<KeyRepository>(), null, ["ready", "mosaik"]));
+        services.AddHealthChecks().Add(NodeHealth.OfPart("mosaik-keys", "map", name));
         return protection;
     }
 }

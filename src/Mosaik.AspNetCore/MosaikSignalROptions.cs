@@ -26,6 +26,9 @@ public sealed class MosaikSignalROptions
     /// </summary>
     public TimeSpan AnswerTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>Whether the backplane counts for the readiness and liveness of the node. The default is true.</summary>
+    public bool AffectsReadiness { get; set; } = true;
+
     internal void Validate()
     {
         if (MaxBytesPerClient < 1)

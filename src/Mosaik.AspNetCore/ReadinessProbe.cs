@@ -15,18 +15,21 @@ internal sealed class ReadinessProbe(RequestDelegate others)
 
     public async Task InvokeAsync(HttpContext context)
     {
-        var reasons = new List<string?>();
+        var (isReady, sentences) = (true, new List<string>());
         foreach (var check in context.RequestServices.GetRequiredService<IOptions<HealthCheckServiceOptions>>().Value.Registrations)
         {
             if (!check.Tags.Contains("ready") || IsOfOthers(check))
                 continue;
             var result = await check.Factory(context.RequestServices)
                 .CheckHealthAsync(new HealthCheckContext { Registration = check }, context.RequestAborted).ConfigureAwait(false);
-            if (result.Status == HealthStatus.Unhealthy)
-                reasons.Add(result.Description);
+            isReady &= result.Status != HealthStatus.Unhealthy;
+
+            // The checks of single parts repeat sentences of the node's check.
+            if (result.Status == HealthStatus.Unhealthy && result.Description is { } text)
+                sentences.AddRange(text.TrimEnd('.').Split(". ").Except(sentences, StringComparer.Ordinal).ToArray());
         }
 
-        if (reasons.Count == 0)
+        if (isReady)
         {
             await others(context).ConfigureAwait(false);
             return;
@@ -35,6 +38,6 @@ internal sealed class ReadinessProbe(RequestDelegate others)
         context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
         context.Response.ContentType = "text/plain; charset=utf-8";
         context.Response.Headers.CacheControl = "no-store, no-cache";
-        await context.Response.WriteAsync($"Unhealthy: {string.Join(' ', reasons)}", context.RequestAborted).ConfigureAwait(false);
+        await context.Response.WriteAsync($"Unhealthy: {string.Join(". ", sentences)}.", context.RequestAborted).ConfigureAwait(false);
     }
 }

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Mvc;
@@ -24,7 +25,7 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
         {
             await next(context).ConfigureAwait(false);
         }
-        catch (MosaikException error) when (IsUnavailability(error) && !context.Response.HasStarted)
+        catch (Exception thrown) when (CauseOf(thrown) is { } error && IsUnavailability(error) && !context.Response.HasStarted)
         {
             LogRefused(logger, error.Message);
             var isSafe = IsIdempotent(context.Request.Method) || error.IsSafeToRepeat;
@@ -40,6 +41,10 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
     private static bool IsUnavailability(MosaikException error) =>
         error is { IsTransient: true } or GroupTerminatedException or GroupDivergedException or CollectionClosedException or NetworkClosedException
             or GroupOfflineException { Reason: OfflineReason.Diverged };
+
+    /// <summary>Data Protection wraps the exceptions of its key repository.</summary>
+    private static MosaikException? CauseOf(Exception? error) =>
+        error is CryptographicException or AggregateException { InnerExceptions.Count: 1 } ? CauseOf(error.InnerException) : error as MosaikException;
 
     // RFC 9110, 9.2.2.
     private static bool IsIdempotent(string method) =>

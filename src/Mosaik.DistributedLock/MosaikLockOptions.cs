@@ -20,6 +20,9 @@ public sealed class MosaikLockOptions
     /// </summary>
     public Safety? Safety { get; set; }
 
+    /// <summary>Whether the group that keeps the locks counts for the readiness and liveness of the node. The default is true.</summary>
+    public bool AffectsReadiness { get; set; } = true;
+
     /// <summary>For <c>AddMosaikLocks</c>: the key of a node that <c>AddKeyedMosaik</c> has added; null (the default) = the node of <c>AddMosaik</c>.</summary>
     public string? NodeKey { get; set; }
 }

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik;
@@ -34,6 +35,8 @@ public static class MosaikFusionCacheExtensions
                 "WithMosaikBackplane needs a node: call services.AddMosaik(\"name of the network\"), before or after it."),
             provider.GetService<TimeProvider>() ?? TimeProvider.System,
             provider.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.FusionCache") ?? NullLogger.Instance));
+
+        cache.Services.AddSingleton<IHostedService>(provider => new CacheOpening(provider.GetRequiredService<IFusionCacheProvider>(), cache.CacheName));
 
         // Subscribing waits for nobody. In the background, a cache could have entries before it hears of their removal.
         return cache

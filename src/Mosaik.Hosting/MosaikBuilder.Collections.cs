@@ -62,14 +62,7 @@ public sealed partial class MosaikBuilder
     /// <returns>This builder.</returns>
     public MosaikBuilder AddCache<TKey, TValue>(string name, Func<CacheOptions, CacheOptions>? configure = null)
         where TKey : notnull =>
-        Add(
-            "cache",
-            name,
-            starter => starter.Network.Collections.Cache<TKey, TValue>(name, configure?.Invoke(new CacheOptions())),
-            static (part, find) => part with
-            {
-                Obstacle = provider => find(provider).IsWarm ? null : "is looking for the other nodes, or copying what they have",
-            });
+        Add("cache", name, starter => starter.Network.Collections.Cache<TKey, TValue>(name, configure?.Invoke(new CacheOptions())));
 
     private MosaikBuilder AddCollection<T>(
         string kind,
@@ -77,25 +70,13 @@ public sealed partial class MosaikBuilder
         Func<CollectionOptions, CollectionOptions>? configure,
         Func<NetworkCollections, StoreId, CollectionOptions, T> open)
         where T : CollectionReader =>
-        Add(
-            kind,
-            name,
-            starter => open(starter.Network.Collections, StoreId.From(name), OptionsOf(starter, name, configure)),
-            static (part, find) => part with
-            {
-                Obstacle = provider => find(provider) switch
-                {
-                    { Completion: { IsCompleted: true } end } => ObstacleText.OfEnded(end),
-                    var collection when collection.When.Online().IsMet => collection.HasSettled ? null : ObstacleText.Unsettled,
-                    var collection => ObstacleText.OfMissing(collection.MissingVoters) ?? "is catching up, or has no leader",
-                },
-            });
+        Add(kind, name, starter => open(starter.Network.Collections, StoreId.From(name), OptionsOf(starter, name, configure)));
 
     /// <summary>The options of a collection: those of the settings, after the program has had its say.</summary>
     internal static CollectionOptions OptionsOf(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
     {
         var section = starter.Section.Section("Collections").Section(name);
-        section.Expect("Secret", "Safety", "Stored", "MayFound");
+        section.Expect("Secret", "Safety", "Stored", "MayFound", "AffectsReadiness");
         var options = new CollectionOptions();
         options = options with
         {
@@ -103,6 +84,7 @@ public sealed partial class MosaikBuilder
             Safety = section.Value("Safety", SafetyText.Parse, starter.DefaultSafety),
             IsStored = IsStored(starter, section),
             MayFound = section.Value("MayFound", SwitchText.Parse, options.MayFound),
+            AffectsReadiness = section.Value("AffectsReadiness", SwitchText.Parse, options.AffectsReadiness),
         };
         return configure?.Invoke(options) ?? options;
     }

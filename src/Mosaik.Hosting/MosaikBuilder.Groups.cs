@@ -61,13 +61,6 @@ public sealed partial class MosaikBuilder
     private static NodePart Describe<TCommand, TQuery, TResult>(
         NodePart part, Func<IServiceProvider, Group<TCommand, TQuery, TResult>> find) => part with
         {
-            Obstacle = provider => find(provider) switch
-            {
-                { IsOnline: true } group => group.HasSettled ? null : ObstacleText.Unsettled,
-                { State: GroupState.Terminated } group => ObstacleText.OfEnded(group.Completion),
-                { State: GroupState.Diverged } => "has a state that cannot be rebuilt after a partition",
-                var group => ObstacleText.OfMissing(group.MissingVoters) ?? (group.Leader is null ? "has no leader" : "is catching up"),
-            },
             Lead = provider => new GroupLead(find(provider).When, find(provider).StepDownAsync),
         };
 
@@ -87,6 +80,7 @@ public sealed partial class MosaikBuilder
             Safety = section.Value("Safety", SafetyText.Parse, starter.DefaultSafety),
             IsStored = IsStored(starter, section),
             MayFound = section.Value("MayFound", SwitchText.Parse, options.MayFound),
+            AffectsReadiness = section.Value("AffectsReadiness", SwitchText.Parse, options.AffectsReadiness),
         };
         return configure?.Invoke(options) ?? options;
     }
@@ -102,7 +96,7 @@ public sealed partial class MosaikBuilder
     private static SettingsSection SectionOf(NodeStarter starter, string name)
     {
         var section = starter.Section.Section("Groups").Section(name);
-        section.Expect("Key", "Safety", "Stored", "MayFound");
+        section.Expect("Key", "Safety", "Stored", "MayFound", "AffectsReadiness");
         return section;
     }
 }

@@ -15,7 +15,7 @@ public static class MosaikConfigurationExtensions
     /// needs <c>services.AddMosaik("name")</c>, before or after.
     /// </summary>
     /// <remarks>
-    /// The host starts with the values of its other sources, and has those of the map as soon as the node has. Keys below <c>Mosaik</c> are left
+    /// The host starts with the values of its other sources, and is not ready until it has applied those of the map. Keys below <c>Mosaik</c> are left
     /// out. The map is changed by <c>mosaik map set</c>, or by a program that adds it with <c>AddMap&lt;string, string&gt;</c>.
     /// </remarks>
     /// <example>

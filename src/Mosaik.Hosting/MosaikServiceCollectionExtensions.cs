@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Mosaik;
 using Mosaik.Hosting;
@@ -79,10 +78,7 @@ public static class MosaikServiceCollectionExtensions
             services.AddHostedService<LiveSettingsService>();
         services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(
             provider => new NodeDeparture(provider, provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey))));
-        services.AddHealthChecks()
-            .Add(new HealthCheckRegistration(plan.HealthName, provider => new NodeHealth(provider, plan, isReadiness: false), null, ["live", "mosaik"]))
-            .Add(new HealthCheckRegistration(
-                plan.HealthName + "-ready", provider => new NodeHealth(provider, plan, isReadiness: true), null, ["ready", "mosaik"]));
+        services.AddHealthChecks().Add(NodeHealth.Liveness(plan)).Add(NodeHealth.Readiness(plan));
         return new MosaikBuilder(services, plan);
     }
 }

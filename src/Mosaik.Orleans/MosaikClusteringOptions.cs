@@ -14,6 +14,9 @@ public sealed class MosaikClusteringOptions
     /// <summary>How long a read or write waits for that majority before it throws <see cref="TimeoutException"/>; default 10 s.</summary>
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(10);
 
+    /// <summary>Whether the group that keeps the table counts for the readiness and liveness of the node. The default is true.</summary>
+    public bool AffectsReadiness { get; set; } = true;
+
     /// <summary>The key of a node that <c>AddKeyedMosaik</c> has added; null (the default) = the node of <c>AddMosaik</c>.</summary>
     public string? NodeKey { get; set; }
 }

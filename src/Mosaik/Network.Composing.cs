@@ -33,6 +33,8 @@ public sealed partial class Network
 
     private IEnumerable<DnsEndPoint> SharedNames => _options.Peers.Select(PeerSetting.HostOf).OfType<DnsEndPoint>().Distinct();
 
+    private bool HasSockets => _options is { TransportFactory: null, SocketFactory: null, RelayOnly: false };
+
     private static ITransport Bind(NetworkOptions options, SecretKey secretKey, ILoggerFactory? loggers)
     {
         var transport = new TransportOptions
@@ -98,6 +100,10 @@ public sealed partial class Network
         var driver = new DiscoveryDriver(Local, options, _options.Random, meter, logger, gossip);
         _discovery = new NetworkDiscovery(driver);
         ExpectOthers(driver.Contacts);
+        driver.Seeds.IsSearching = _options.Mdns || _options.DhtNodes.Count > 0;
+        driver.Seeds.IsPortClosed = _options.PortProbe ?? (HasSockets ? static (at, end) => PortKnock.IsClosedAsync(at, static () => true, end) : null);
+        foreach (var name in SharedNames)
+            driver.Seeds.Expect(name);
         return driver;
     }
 
@@ -197,8 +203,7 @@ public sealed partial class Network
     {
         var acquaintances = new Acquaintances(Local);
         var source = new FiguresSource(Discovery, Streams, Groups, Collections, acquaintances);
-        var hasSockets = _options is { TransportFactory: null, SocketFactory: null, RelayOnly: false };
-        _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, hasSockets ? PortKnock.IsClosedAsync : null));
+        _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, HasSockets ? PortKnock.IsClosedAsync : null));
         if (_options.Name is not null)
             Local.PartnerMet = acquaintances.Meet;
         if (_options.SharesFigures)

@@ -213,6 +213,9 @@ public sealed record NetworkOptions
     /// <summary>How names of hosts are looked up. Tests have names of their own.</summary>
     internal Func<string, CancellationToken, Task<IPAddress[]>> HostLookup { get; init; } = Dns.GetHostAddressesAsync;
 
+    /// <summary>Replaces the probe for closed ports, for tests whose nodes have no sockets.</summary>
+    internal Func<IPEndPoint, CancellationToken, Task<bool>>? PortProbe { get; init; }
+
     /// <summary>Tests have disks in memory, and small limits.</summary>
     internal DiskSetup Disk { get; init; } = new();
 

@@ -92,7 +92,9 @@ public sealed class HostTests
         await Assert.ThrowsAsync<GroupTerminatedException>(() => group.Completion);
 
         var ready = await Hosts.CheckAsync(host, "ready");
-        Assert.Equal("The group \"counter\" has ended on this node.", ready.Entries["mosaik-ready"].Description);
+        Assert.StartsWith(
+            "The group \"counter\" has stopped on this node: its state machine failed with ", ready.Entries["mosaik-ready"].Description, StringComparison.Ordinal);
+        Assert.Equal(HealthStatus.Healthy, (await Hosts.CheckAsync(host, "live")).Status); // a restart would apply the same command
         await Hosts.EndAsync(host);
     }
 

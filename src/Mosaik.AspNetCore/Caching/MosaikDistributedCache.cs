@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Caching.Distributed;
-using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Mosaik.Collections;
 
 namespace Mosaik.AspNetCore.Caching;
@@ -9,7 +8,7 @@ namespace Mosaik.AspNetCore.Caching;
 /// <summary><see cref="IDistributedCache"/> on a cache of strings and bytes, and whether it is ready.</summary>
 /// <remarks>The synchronous methods promise what the asynchronous ones do, and so block where those wait.</remarks>
 [SuppressMessage("Usage", "VSTHRD002", Justification = "the interface has them, and the node needs no synchronization context")]
-internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimeProvider time) : IBufferDistributedCache, IHealthCheck, IAsyncDisposable
+internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimeProvider time) : IBufferDistributedCache, IAsyncDisposable
 {
     public byte[]? Get(string key) => Wait(cache.GetAsync(key)).Value;
 
@@ -59,11 +58,6 @@ internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimePr
 
     public Task RemoveAsync(string key, CancellationToken token = default) =>
         token.IsCancellationRequested ? Task.FromCanceled(token) : cache.RemoveAsync(key, token).AsTask();
-
-    public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default) =>
-        Task.FromResult(cache.IsWarm
-            ? HealthCheckResult.Healthy()
-            : HealthCheckResult.Unhealthy($"The cache \"{cache.Name}\" is looking for the other servers, or copying what they have."));
 
     public ValueTask DisposeAsync() => cache.DisposeAsync();
 

@@ -5,7 +5,6 @@ using System.Xml.Linq;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.AspNetCore.DataProtection.Repositories;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -24,9 +23,11 @@ namespace Mosaik.AspNetCore.Keys;
 /// </remarks>
 [SuppressMessage("Usage", "VSTHRD002", Justification = "Data Protection is synchronous, and the node needs no synchronization context")]
 internal sealed partial class KeyRepository(IServiceProvider provider, string name, Func<CollectionOptions, CollectionOptions>? configure)
-    : IDeletableXmlRepository, IHostedLifecycleService, IHealthCheck, IAsyncDisposable
+    : IDeletableXmlRepository, IHostedLifecycleService, IAsyncDisposable
 {
     private const string First = "first";
+
+    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _lock = new();
     private readonly ILogger _logger = provider.Logger;
@@ -86,11 +87,6 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         return true;
     }
 
-    public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default) =>
-        Task.FromResult(HasKeys || Map.When.Online().IsMet
-            ? HealthCheckResult.Healthy()
-            : HealthCheckResult.Unhealthy($"The map \"{name}\" has no keys of Data Protection yet, and no leader. {Map.MissingVoters}".TrimEnd()));
-
     /// <summary>Before Data Protection's own service, which would only log what is wrong with the settings.</summary>
     public Task StartingAsync(CancellationToken cancellationToken)
     {
@@ -140,22 +136,22 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
     private async Task WaitForKeysAsync()
     {
-        var map = Map;
-        if (HasKeys || map.When.Online().IsMet)
-            return;
-        using var limit = new CancellationTokenSource(_patience, TimeProvider.System);
-        using var changed = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, Changed);
-        try
+        var (map, start) = (Map, TimeProvider.System.GetTimestamp());
+        while (!HasKeys && !map.When.Online().IsMet)
         {
-            if (!HasKeys)
-                await map.When.Online().WaitAsync(changed.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException e)
-        {
-            if (!HasKeys)
+            // During a roll-out this would hold up the start of the host, and then a thread for every request.
+            if (NodeHealth.IsAwaitingReplicas(map))
+                throw new KeysUnavailableException($"The map \"{name}\" has no Data Protection keys, because too few replicas have opened it: {map.MissingVoters}.");
+            if (TimeProvider.System.GetElapsedTime(start) >= _patience)
+                throw new TimeoutException($"The map \"{name}\" has no keys of Data Protection, and has had no leader for {_patience}. {map.MissingVoters}".TrimEnd());
+            using var pause = new CancellationTokenSource(LookInterval, TimeProvider.System);
+            try
             {
-                throw new TimeoutException(
-                    $"The map \"{name}\" has no keys of Data Protection, and has had no leader for {_patience}. {map.MissingVoters}".TrimEnd(), e);
+                await map.When.Online().WaitAsync(pause.Token).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (pause.IsCancellationRequested)
+            {
+                // The map is still offline, but it may have loaded keys from the disk.
             }
         }
     }

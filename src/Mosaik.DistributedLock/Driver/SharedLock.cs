@@ -26,7 +26,9 @@ internal sealed class SharedLock(LockDriver driver, string name) : IDistributedL
     public async ValueTask<IDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         await TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false)
         ?? throw new TimeoutException($"The lock \"{name}\" was not taken within {timeout}: "
-            + (driver.Group.IsOnline ? "another holds it." : "this server reaches no majority of the others."));
+            + (driver.Group.IsOnline ? "another holds it."
+                : driver.Group.IsAwaitingReplicas ? $"too few replicas run a release with locks ({driver.Group.MissingVoters})."
+                : "this server reaches no majority of the others."));
 
     public async ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default)
     {
@@ -35,8 +37,8 @@ internal sealed class SharedLock(LockDriver driver, string name) : IDistributedL
         ArgumentOutOfRangeException.ThrowIfLessThan(timeout, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(timeout, TimeSpan.FromMilliseconds(int.MaxValue));
 
-        // However short the time-out is, a lock that is free is taken.
-        var (start, patience) = (driver.Time.GetTimestamp(), timeout > driver.Lease ? timeout : driver.Lease);
+        // However short the time-out is, a lock that is free is taken. But no answer can come while too few replicas have the locks.
+        var (start, patience) = (driver.Time.GetTimestamp(), timeout > driver.Lease || driver.Group.IsAwaitingReplicas ? timeout : driver.Lease);
         var (handle, isAnswered) = await RequestAsync(waits: false, patience, cancellationToken).ConfigureAwait(false);
         if (!isAnswered)
             LocksLog.NoAnswer(driver.Logger, name, patience);

@@ -6,6 +6,11 @@ namespace Mosaik.Hosting.Driver;
 /// <summary>A source of configuration that a map fills. It is added before there is a node; <see cref="LiveSettingsService"/> finds it.</summary>
 internal sealed class LiveSettings(string name, Func<CollectionOptions, CollectionOptions>? configure) : ConfigurationProvider, IConfigurationSource
 {
+    private readonly Lock _lock = new();
+    private Map<string, string>? _map;
+    private Revision _applied;
+    private bool _hasCaughtUp;
+
     /// <summary>The name of the map.</summary>
     public string Name => name;
 
@@ -14,8 +19,35 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
 
     public IConfigurationProvider Build(IConfigurationBuilder builder) => this;
 
-    public Map<string, string> Open(NodeStarter starter) =>
-        starter.Network.Collections.Map<string, string>(name, MosaikBuilder.OptionsOf(starter, name, configure));
+    public Map<string, string> Open(NodeStarter starter)
+    {
+        var options = MosaikBuilder.OptionsOf(starter, name, configure);
+        var map = starter.Network.Collections.Map<string, string>(name, options);
+        lock (_lock)
+            (_map, _hasCaughtUp) = (map, !options.AffectsReadiness);
+        return map;
+    }
+
+    /// <summary>Whether the configuration lags behind the map, and has never caught up with it while the map was online.</summary>
+    public bool IsPending()
+    {
+        lock (_lock)
+        {
+            if (_map is null || _hasCaughtUp)
+                return !_hasCaughtUp;
+            var isOnline = _map.When.Online().IsMet;
+            var isBehind = _map.Revision > _applied;
+            _hasCaughtUp = isOnline && !isBehind;
+            return isBehind;
+        }
+    }
+
+    /// <summary>The entries of this revision are in the configuration.</summary>
+    public void OnApplied(Revision revision)
+    {
+        lock (_lock)
+            _applied = revision;
+    }
 
     /// <summary>Takes the entries of the map, and tells who listens if they are other ones.</summary>
     /// <exception cref="AggregateException">A listener has thrown; the entries are taken.</exception>

@@ -1,44 +1,56 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Mosaik.Collections;
 using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>
-/// Live: the node runs. Ready: it can be reached, and all groups and collections have a leader and a state that is up to date, so that
-/// requests are answered rather than refused.
-/// </summary>
-internal sealed class NodeHealth(IServiceProvider provider, NodePlan plan, bool isReadiness) : IHealthCheck
+/// <summary>The health checks of a node. They report <see cref="Network.CheckReadiness()"/>, and add what only a host knows.</summary>
+internal sealed class NodeHealth(NodeStarter starter, Func<NodeStarter, Network, (bool IsHealthy, IEnumerable<string> Reasons)> check) : IHealthCheck
 {
-    /// <inheritdoc/>
-    public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
+    /// <summary>The check that fails when a restart of the process is the fix.</summary>
+    public static HealthCheckRegistration Liveness(NodePlan plan) => Register(plan.HealthName, "live", plan.ServiceKey, static (_, network) =>
     {
-        var starter = provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey);
-        var network = await starter.StartAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
-        if (network.Local.Termination.IsCancellationRequested)
-            return new HealthCheckResult(context.Registration.FailureStatus, "The node has stopped.");
-        string[] obstacles = isReadiness ? [.. ObstaclesOf(network)] : [];
+        var result = network.CheckReadiness();
+        return (!result.NeedsRestart, result.RestartReasons);
+    });
+
+    /// <summary>The check that fails while the replica must not receive requests.</summary>
+    public static HealthCheckRegistration Readiness(NodePlan plan) => Register(plan.HealthName + "-ready", "ready", plan.ServiceKey, (starter, network) =>
+    {
+        var result = network.CheckReadiness();
+        string[] pending = plan.Key is not null ? [] :
+            [.. LiveSettings.Of(starter.Services).Where(static s => s.IsPending()).Select(static s => $"The live settings \"{s.Name}\" have not been applied yet.")];
 
         // Replicas that reach each other directly serve without their relay.
         var lacksRelay = starter.Options?.Relay != RelayMode.Disabled && !network.Local.Address.Relays.Any();
-        string[] remarks = isReadiness && lacksRelay ? ["No relay is connected."] : [];
-        var description = string.Join(' ', [.. obstacles, .. remarks]) is { Length: > 0 } text ? text : null;
+        return (result.IsReady && pending.Length == 0, [.. result.Reasons, .. pending, .. lacksRelay ? ["No relay is connected."] : (string[])[]]);
+    });
+
+    /// <summary>A check under a name of its own for one part of the main node, which <see cref="Readiness"/> covers as well.</summary>
+    public static HealthCheckRegistration OfPart(string checkName, string kind, string name) => Register(checkName, "ready", MosaikBuilder.RootSection, (_, network) =>
+    {
+        var result = network.CheckReadiness(part => part.Kind == kind && part.Name == name);
+        return (result.IsReady, result.Reasons);
+    });
+
+    /// <summary>Whether too few replicas have opened a collection, so that waiting for its leader is in vain.</summary>
+    public static bool IsAwaitingReplicas(CollectionReader collection) => collection.IsAwaitingReplicas;
+
+    /// <inheritdoc/>
+    public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
+    {
+        var network = await starter.StartAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+        var (isHealthy, reasons) = check(starter, network);
         var facts = new Dictionary<string, object>(StringComparer.Ordinal)
         {
             ["node"] = network.Local.Id.ToString(null, null),
             ["peers"] = network.Discovery.Catalog.PeersCount,
         };
-        return new HealthCheckResult(obstacles.Length == 0 ? HealthStatus.Healthy : context.Registration.FailureStatus, description, data: facts);
+        var description = string.Join(' ', reasons) is { Length: > 0 } text ? text : null;
+        return new HealthCheckResult(isHealthy ? HealthStatus.Healthy : context.Registration.FailureStatus, description, data: facts);
     }
 
-    private IEnumerable<string> ObstaclesOf(Network network)
-    {
-        if (!network.Local.IsOnline)
-            yield return "The node has no address at which others reach it.";
-        foreach (var part in plan.Parts)
-        {
-            if (part.Obstacle(provider) is { } obstacle)
-                yield return $"The {part} {obstacle}.";
-        }
-    }
+    private static HealthCheckRegistration Register(string name, string tag, string node, Func<NodeStarter, Network, (bool, IEnumerable<string>)> check) =>
+        new(name, provider => new NodeHealth(provider.GetRequiredKeyedService<NodeStarter>(node), check), null, [tag, "mosaik"]);
 }

@@ -51,9 +51,6 @@ internal sealed class NodePlan(string? key, string section, string? network, Fun
 /// <param name="Open">Opens it, or finds it when it is open.</param>
 internal sealed record NodePart(string Kind, string Name, Type Type, Func<IServiceProvider, object> Open)
 {
-    /// <summary>What keeps it from answering requests; null = nothing.</summary>
-    public Func<IServiceProvider, string?> Obstacle { get; init; } = static _ => null;
-
     /// <summary>The leadership of a group; null for everything else.</summary>
     public Func<IServiceProvider, GroupLead>? Lead { get; init; }
 

@@ -52,6 +52,7 @@ internal sealed class TableGroup : IAsyncDisposable
                 Role = role,
                 IsStored = role == GroupRole.Learner ? false : null,
                 RepeatableCalls = true,
+                AffectsReadiness = options.AffectsReadiness,
                 MaxCommandBytes = MaxCommandBytes,
             });
     }

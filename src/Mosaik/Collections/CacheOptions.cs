@@ -36,6 +36,12 @@ public sealed record CacheOptions
     /// <summary>Tickets that other nodes must have to share the cache with this one, one for each validator; by default none.</summary>
     public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
 
+    /// <summary>
+    /// Whether the cache counts for <see cref="Network.CheckReadiness()"/> and the health checks of a host. The default is true.
+    /// The first handle that this node opens decides.
+    /// </summary>
+    public bool AffectsReadiness { get; init; } = true;
+
     /// <summary>Checks every value.</summary>
     /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
     public void Validate()

@@ -1,5 +1,6 @@
 using Mosaik.Discovery;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 
@@ -56,6 +57,12 @@ public sealed record CollectionOptions
     public bool MayFound { get; init; } = true;
 
     /// <summary>
+    /// Whether the collection counts for <see cref="Network.CheckReadiness()"/> and the health checks of a host. The default is true.
+    /// The first handle that this node opens decides.
+    /// </summary>
+    public bool AffectsReadiness { get; init; } = true;
+
+    /// <summary>
     /// <see cref="Safety.Available"/> with a data directory: how long a restarted member waits for a majority of those that were there at
     /// its last write, before it leads without them; default 30 s, infinite = for ever. They may have newer data.
     /// </summary>
@@ -71,8 +78,9 @@ public sealed record CollectionOptions
     /// <summary>
     /// How long a write waits for a leader, be it the first one or the next; default 15 s, zero = it fails at once. Meanwhile it is sent
     /// again if it is known to be lost, in its place among the writes of this node. It does not limit a write that moves.
+    /// Unless it is longer than the default, a write fails at once when it is evident that too few replicas have opened the collection.
     /// </summary>
-    public TimeSpan WriteTimeout { get; init; } = TimeSpan.FromSeconds(15);
+    public TimeSpan WriteTimeout { get; init; } = Patience.Default;
 
     /// <summary>For tests and the simulation: a member that neither sends nor reads extensions, as one of Rust.</summary>
     internal bool IsPlain { get; init; }

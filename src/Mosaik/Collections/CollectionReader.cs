@@ -55,6 +55,9 @@ public abstract class CollectionReader : IAsyncDisposable
     /// </summary>
     public Task Completion => Instance.Group.Completion;
 
+    /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.IsAwaitingReplicas"/>
+    internal bool IsAwaitingReplicas => Instance.Group.IsAwaitingReplicas;
+
     private protected CollectionInstance Instance => _handle.Instance;
 
     /// <summary>Whether a write that two parts of a divided network have is there twice when they are merged.</summary>

@@ -88,6 +88,7 @@ public sealed partial class NetworkCollections
             IsPlain = options.IsPlain,
             IsStored = options.IsStored,
             MayFound = options.MayFound,
+            AffectsReadiness = options.AffectsReadiness,
             ReunionTimeout = options.ReunionTimeout,
             Label = $"{kind.Name} {store} of {string.Join(", ", names)}",
             Collection = (store.Name, IsTold: options.Secret is null),

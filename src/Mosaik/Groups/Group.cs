@@ -91,6 +91,9 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     /// <summary>Whether this node has been online in the group, now or before.</summary>
     internal bool HasBeenOnline => Status.Arrivals > 0;
 
+    /// <inheritdoc cref="GroupReadiness.IsAwaitingReplicas"/>
+    internal bool IsAwaitingReplicas => _instance.Readiness.IsAwaitingReplicas;
+
     /// <summary>The loop that owns the machine.</summary>
     internal GroupLoop Loop => _driver.Loop;
 
@@ -173,6 +176,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
         ThrowIfDisposed();
         if (consistency == Consistency.Weak)
         {
+            if (!Options.AnswersBeforeOnline && IsAwaitingReplicas)
+                return ValueTask.FromException<QueryResultAt<TResult>>(new GroupQueryOfflineException<TQuery>(Id, query, OfflineReason.NotYetOnline, MissingVoters));
             var machine = _instance.Machine;
             var local = new LocalQueryCall<TResult>(
                 () => machine.Query(query),
@@ -238,7 +243,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
         where TCall : CommandCall
     {
         ThrowIfDisposed();
-        call.WaitForLeader(patience, _groups.Context.Now, cancellationToken);
+        if (patience.Time > Patience.Default || !IsAwaitingReplicas)
+            call.WaitForLeader(patience, _groups.Context.Now, cancellationToken);
         return Submit(call);
     }
 

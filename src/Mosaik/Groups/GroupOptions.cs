@@ -59,6 +59,12 @@ public sealed record GroupOptions
     public bool MayFound { get; init; } = true;
 
     /// <summary>
+    /// Whether the group counts for <see cref="Network.CheckReadiness()"/> and the health checks of a host. The default is true.
+    /// The first handle that this node opens decides.
+    /// </summary>
+    public bool AffectsReadiness { get; init; } = true;
+
+    /// <summary>
     /// <see cref="Safety.Available"/> with a data directory: how long a restarted member waits for a majority of those that were there at
     /// its last write, before it leads without them; default 30 s, infinite = for ever. They may have newer data.
     /// </summary>

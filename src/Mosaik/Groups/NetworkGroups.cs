@@ -164,6 +164,7 @@ public sealed class NetworkGroups
         {
             if (--instance.Handles > 0)
                 return;
+            Context.Discovery.Driver.Readiness.Remove(instance.Readiness);
             RemoveUnderLock(instance, isGraceful: true);
         }
 
@@ -237,6 +238,8 @@ public sealed class NetworkGroups
             var instance = Listed(id, () => Create(key, id, machine, adapter, options, sync));
             _groups[id] = instance;
             instance.Handles = 1;
+            instance.Readiness = new GroupReadiness(Context, instance);
+            Context.Discovery.Driver.Readiness.Add(instance.Readiness);
             instance.Driver.Start();
             FirstJoined.TrySetResult();
             return instance;

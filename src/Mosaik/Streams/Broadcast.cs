@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Primitives;
 using Mosaik.Streams.Driver;
 using Mosaik.Streams.Driver.Broadcasting;
@@ -16,10 +17,12 @@ public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsync
 {
     private readonly Speaker<T> _speaker;
     private readonly Listener<T> _listener;
+    private readonly StreamContext _context;
+    private readonly JoiningPart _readiness;
 
     internal Broadcast(NetworkStreams streams, StreamContext context, string name, IDatumCodec<T> codec, BroadcastOptions options)
     {
-        Name = name;
+        (Name, _context) = (name, context);
         var stream = StreamId.From($"broadcast/{name}");
         _speaker = new Speaker<T>(streams, context, stream, codec, options);
         try
@@ -31,6 +34,9 @@ public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsync
             _speaker.Producer.TryComplete();
             throw;
         }
+
+        _readiness = new JoiningPart(context.TimeProvider, () => IsJoining) { Kind = "broadcast", Name = name, AffectsReadiness = options.AffectsReadiness };
+        context.Discovery.Driver.Readiness.Add(_readiness);
     }
 
     /// <summary>The name of the conversation.</summary>
@@ -41,6 +47,10 @@ public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsync
 
     /// <summary>What the nodes that take part list in their entries.</summary>
     internal StreamId StreamId => _speaker.Producer.StreamId;
+
+    /// <summary>Whether a peer that lists the broadcast is not yet connected in both directions.</summary>
+    internal bool IsJoining => _context.Discovery.Catalog.PeersOf(StreamId).Select(static peer => peer.Id)
+        .Except(Listeners.Intersect(_listener.Speakers)).Any(peer => peer != _context.LocalId);
 
     /// <summary>Waits until so many other nodes hear this one.</summary>
     /// <param name="count">How many.</param>
@@ -85,6 +95,7 @@ public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsync
     /// <summary>Sends what was accepted, within <see cref="StreamsOptions.DrainTimeout"/>, and discards what was not read.</summary>
     public async ValueTask DisposeAsync()
     {
+        _context.Discovery.Driver.Readiness.Remove(_readiness);
         _speaker.Producer.TryComplete();
         await _listener.DisposeAsync().ConfigureAwait(false);
         await _speaker.Producer.DisposeAsync().ConfigureAwait(false);

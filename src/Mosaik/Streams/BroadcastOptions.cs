@@ -24,6 +24,11 @@ public sealed record BroadcastOptions
     /// <summary>Tickets that they must have for that, one for each validator; by default none.</summary>
     public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
 
+    /// <summary>
+    /// Whether the broadcast counts for <see cref="Network.CheckReadiness()"/> and the health checks of a host. The default is true.
+    /// </summary>
+    public bool AffectsReadiness { get; init; } = true;
+
     /// <summary>Throws <see cref="MosaikConfigurationException"/>, naming the property, when a value makes no sense.</summary>
     public void Validate()
     {

@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
+using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Discovery.Gossip;
 using Mosaik.Discovery.Protocol;
 using Mosaik.Discovery.Protocol.Announcing;
@@ -82,6 +83,8 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         Verification = new EntryVerification(new SignatureVerifier(SignatureCache.Shared), new SignatureBudget(), Scheduler, TimeProvider);
         Clocks = new PeerClocks(this, options.MaxTimeDrift);
         Twins = new TwinWatch(this);
+        Seeds = new SeedSurvey(this);
+        Readiness = new ReadinessRegistry(Seeds);
         _published = Local.LastSigned;
         _alarm = new Alarm(TimeProvider, () => _mailbox.TryPost(DiscoveryInput.Wake)); // busy if full, and then it looks anyway
     }
@@ -108,6 +111,12 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     /// <summary>Whom it still expects to hear.</summary>
     public FirstContacts Contacts { get; }
+
+    /// <summary>What is known about the addresses of the configured peers.</summary>
+    public SeedSurvey Seeds { get; }
+
+    /// <summary>The parts that decide whether the node is ready.</summary>
+    public ReadinessRegistry Readiness { get; }
 
     /// <summary>Tells of peers whose clocks differ.</summary>
     public PeerClocks Clocks { get; }

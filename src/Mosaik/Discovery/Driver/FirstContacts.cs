@@ -16,11 +16,21 @@ internal sealed class FirstContacts(TimeProvider time)
     private readonly Dictionary<PeerId, TimeSpan> _unheardUntil = [];
     private TimeSpan _searchesUntil;
     private TimeSpan _aloneUntil;
-    private bool _hasMet;
+    private TimeSpan? _metAt;
     private bool _isAwaited;
 
     /// <summary>Told when <see cref="TimeLeft"/> has become shorter than it said. Quick, must not throw.</summary>
     public Action? Changed { get; set; }
+
+    /// <summary>The time since the node received the first catalog of a peer; null if it has received none.</summary>
+    public TimeSpan? SinceFirstContact
+    {
+        get
+        {
+            lock (_lock)
+                return Now - _metAt;
+        }
+    }
 
     private TimeSpan Now => time.GetElapsedTime(_epoch);
 
@@ -30,7 +40,7 @@ internal sealed class FirstContacts(TimeProvider time)
         lock (_lock)
         {
             var now = Now;
-            var until = _hasMet || _aloneUntil < _searchesUntil ? _searchesUntil : _aloneUntil;
+            var until = _metAt is not null || _aloneUntil < _searchesUntil ? _searchesUntil : _aloneUntil;
             foreach (var other in _unheardUntil.Values)
                 until = other > until ? other : until;
             _isAwaited |= until > now;
@@ -77,8 +87,8 @@ internal sealed class FirstContacts(TimeProvider time)
     {
         lock (_lock)
         {
-            var isNews = _unheardUntil.Remove(peer) || !_hasMet;
-            _hasMet = true;
+            var isNews = _unheardUntil.Remove(peer) || _metAt is null;
+            _metAt ??= Now;
             if (!isNews || !_isAwaited)
                 return;
             _isAwaited = false;

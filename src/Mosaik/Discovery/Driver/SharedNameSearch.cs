@@ -129,6 +129,7 @@ internal sealed partial class SharedNameSearch(
             return new ContactFault(ContactFaultKind.NameNotResolved, TargetOf(name)) { Detail = "it has no address" };
 
         List<IPEndPoint> places = [.. found.Select(a => new IPEndPoint(a, name.Port)).Distinct()];
+        discovery.Seeds.OnResolved(name, places.FindAll(at => !IsOwn(at)), listsSelf: places.Exists(IsOwn));
         foreach (var gone in dialled.Keys.Except(places).ToList())
             dialled.Remove(gone);
         var known = IsAlone ? [] : discovery.Catalog.SignedPeers.SelectMany(static p => p.Entry.Address.EndPoints).ToHashSet();
@@ -147,6 +148,7 @@ internal sealed partial class SharedNameSearch(
         var (found, problem) = await IdentifyAsync(_node, at, Patience, end).ConfigureAwait(false);
         if (found is not { } peer)
             return problem;
+        discovery.Seeds.OnAnswered(at, peer);
         if (peer == _node.Id)
             return $"{at} is this node, or shares its secret key";
 

@@ -1,4 +1,5 @@
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Telling;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
@@ -20,6 +21,9 @@ internal abstract class GroupInstance(GroupDriver driver, GroupOptions options)
 
     /// <summary>How many handles are open. Under the lock of the network's groups.</summary>
     public int Handles { get; set; }
+
+    /// <summary>Its part in the node's readiness. Set before anybody sees the instance.</summary>
+    public GroupReadiness Readiness { get; set; } = null!; // see the summary
 }
 
 /// <summary>The same with its types.</summary>

@@ -2,6 +2,7 @@ using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Caching;
+using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Groups.Driver;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
@@ -25,6 +26,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private readonly Signal _toSend, _ended;
     private readonly TaskSet _loops;
     private readonly LogLimiter _logLimiter;
+    private readonly JoiningPart _readiness;
     private bool _isSenderAwake = true;
     private volatile bool _isClosed;
 
@@ -39,11 +41,19 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         (_loops, _logLimiter) = (new TaskSet(context.Scheduler), new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1)));
         Warm = new Completion(context.Scheduler);
         Metrics = new CacheMetrics(context.Meter, context.NetworkId, name);
-        _others = streams.Broadcast(channel, new CacheCodec(values, TellUndecodable), new BroadcastOptions { Tickets = options.Tickets });
+        _others = streams.Broadcast(channel, new CacheCodec(values, TellUndecodable), new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false });
         LookAround();
         CarryOut();
         foreach (var loop in (Func<Task>[])[ReceiveAsync, SendAsync, BeatAsync])
             _loops.Start(() => RunAsync(loop));
+        _readiness = new JoiningPart(context.TimeProvider, IsJoining)
+        {
+            Kind = "cache",
+            Name = name,
+            AffectsReadiness = options.AffectsReadiness,
+            HasData = () => Warm.IsCompletedSuccessfully,
+        };
+        context.Discovery.Driver.Readiness.Add(_readiness);
         CacheLog.Opened(logger, name, channel);
     }
 
@@ -81,6 +91,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     /// <summary>The broadcast is given up before anything is awaited. What was written goes out first, as far as its buffer takes it.</summary>
     public async ValueTask DisposeAsync()
     {
+        _context.Discovery.Driver.Readiness.Remove(_readiness);
         var sending = Task.CompletedTask;
         lock (_sendLock)
         {
@@ -92,6 +103,14 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         await _others.DisposeAsync().ConfigureAwait(false);
         await sending.ConfigureAwait(false);
         await _loops.WhenEmptyAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>A cache that became warm while its node was isolated still has to copy the entries of the peers that it meets.</summary>
+    private bool IsJoining()
+    {
+        var listed = _context.Discovery.Catalog.PeersOf(_others.StreamId).Select(static p => p.Id).Where(peer => peer != _context.LocalId).ToHashSet();
+        lock (_lock)
+            return _core.IsRefilling || !listed.IsSubsetOf(_core.Members);
     }
 
     private bool HasUnsentWrites()

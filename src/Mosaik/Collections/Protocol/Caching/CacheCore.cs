@@ -58,6 +58,9 @@ internal sealed partial class CacheCore
     /// <summary>Whether it has met all and has copied what the others had. It stays so.</summary>
     public bool IsWarm { get; private set; }
 
+    /// <summary>Whether it is copying entries from another node.</summary>
+    public bool IsRefilling => !_refill.IsIdle;
+
     /// <summary>The nodes that this one hears, and that hear it.</summary>
     public IEnumerable<PeerId> Members => _writers.All.Where(static w => w.IsMember).Select(static w => w.Node.GetValueOrDefault());
 

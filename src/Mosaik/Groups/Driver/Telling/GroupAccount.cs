@@ -20,6 +20,9 @@ internal sealed class GroupAccount(GroupsContext node, GroupId group, string? na
 
     public string? Name => name;
 
+    /// <summary>Why the group has terminated. It is set before the last status is published.</summary>
+    public Exception? Failure { get; private set; }
+
     /// <summary>The writes that were timed, and their time in all.</summary>
     public (long Count, TimeSpan Time) Writes
     {
@@ -87,8 +90,11 @@ internal sealed class GroupAccount(GroupsContext node, GroupId group, string? na
         Number = (long)(divergence.From.Index.Value - Math.Min(divergence.To.Index.Value, divergence.From.Index.Value)),
     });
 
-    public void OnFailed(Exception cause) =>
+    public void OnFailed(Exception cause)
+    {
+        Failure = cause;
         Note(new Happening(HappeningKind.GroupEnded) { Number = cause is StorageException storage ? 1 + (int)storage.Problem : 0 });
+    }
 
     private void Note(Happening item) => node.Note(item with { Subject = group, SubjectName = name ?? "" });
 }

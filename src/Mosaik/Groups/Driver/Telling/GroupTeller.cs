@@ -89,6 +89,8 @@ internal sealed class GroupTeller
         var last = Status.Current;
         if (last.IsLeader)
             ChangeLeadership(isLeader: false);
+        if (error.InnerException is { } cause)
+            _context.Account.OnFailed(cause);
         Status.Publish(last.Next(last.Core with
         {
             State = RaftState.Terminated,
@@ -97,8 +99,6 @@ internal sealed class GroupTeller
             IsOnline = false,
             IsRosterComplete = false,
         }));
-        if (error.InnerException is { } cause)
-            _context.Account.OnFailed(cause);
         Status.Fail(error);
         Divergences.End(error);
     }

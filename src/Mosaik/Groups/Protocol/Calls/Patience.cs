@@ -9,4 +9,8 @@ namespace Mosaik.Groups.Protocol.Calls;
 /// not enough then to send it again.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct Patience(TimeSpan Time, bool AddsUp);
+internal readonly record struct Patience(TimeSpan Time, bool AddsUp)
+{
+    /// <summary>The default wait. A call that asks for a longer one also waits for a group that too few replicas have opened.</summary>
+    public static readonly TimeSpan Default = TimeSpan.FromSeconds(15);
+}

@@ -12,6 +12,9 @@ internal sealed class BondTable
     /// <summary>The number of the bond that was made last, whether it still exists or not.</summary>
     public long Newest { get; private set; }
 
+    /// <summary>Whether a bonded member has shown that it has log entries.</summary>
+    public bool AnyHasLog => _bonds.Exists(static bond => bond.HasLog);
+
     public List<BondView>.Enumerator GetEnumerator() => _bonds.GetEnumerator();
 
     public BondView? Find(PeerId peer)

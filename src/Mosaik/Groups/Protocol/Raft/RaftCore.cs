@@ -141,6 +141,7 @@ internal sealed partial class RaftCore
         Voters = Voters,
         IsDurable = IsDurable,
         Attendance = _electorate.Attendance,
+        HasPeerWithLog = _log.Last.Index.IsZero && _bonds.AnyHasLog,
         CommitteeSize = CommitteeSize,
         Committed = Committed,
         Log = _log.Last,

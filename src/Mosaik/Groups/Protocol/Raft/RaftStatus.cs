@@ -46,6 +46,9 @@ internal readonly record struct RaftStatus
     /// <summary>Who is there of those that a leader needs.</summary>
     public Attendance Attendance { get; init; }
 
+    /// <summary>Whether this member has an empty log, and a bonded member has shown that it has entries.</summary>
+    public bool HasPeerWithLog { get; init; }
+
     /// <summary>Members that the leader counts; 0 elsewhere.</summary>
     public int CommitteeSize { get; init; }
 

@@ -37,6 +37,9 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
         });
     }
 
+    /// <summary>The nodes that this one receives from now.</summary>
+    public IEnumerable<PeerId> Speakers => _consumer.Producers.Where(static channel => channel.IsConnected).Select(static channel => channel.ProducerId);
+
     /// <summary>Takes the next message, if one waits.</summary>
     public bool TryRead(out BroadcastMessage<T> message)
     {

@@ -1,0 +1,34 @@
+using Mosaik.Discovery.Protocol.Readiness;
+
+namespace Mosaik.Discovery.Driver.Readiness;
+
+/// <summary>The readiness of a cache or a broadcast: it is ready once it has joined the other replicas, and then stays ready.</summary>
+/// <param name="time">The node's clock.</param>
+/// <param name="isJoining">Whether it is still connecting to peers that list it.</param>
+internal sealed class JoiningPart(TimeProvider time, Func<bool> isJoining) : IReadinessPart
+{
+    private readonly long _openedAt = time.GetTimestamp();
+    private volatile bool _hasJoined;
+
+    public required string Kind { get; init; }
+
+    public required string Name { get; init; }
+
+    public required bool AffectsReadiness { get; init; }
+
+    /// <summary>Whether it has copied the data of the other replicas; null = it has no data.</summary>
+    public Func<bool>? HasData { get; init; }
+
+    public PartVerdict Check(Surroundings node)
+    {
+        if (_hasJoined)
+            return PartVerdict.Ready;
+        var verdict = node.JudgeJoining(time.GetElapsedTime(_openedAt), isJoining());
+        if (verdict.State != PartState.Ready)
+            return verdict;
+        if (HasData?.Invoke() == false)
+            return PartVerdict.NotReady("is looking for the other replicas, or copying their entries");
+        _hasJoined = true;
+        return verdict;
+    }
+}

@@ -1,0 +1,64 @@
+using Mosaik.Discovery.Driver.Readiness;
+using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Groups.Protocol.Readiness;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Telling;
+
+/// <summary>Gathers the facts about a group for the <see cref="ReadinessRule"/>, and remembers its earlier verdicts. Thread-safe.</summary>
+internal sealed class GroupReadiness(GroupsContext context, GroupInstance group) : IReadinessPart
+{
+    private readonly Lock _lock = new();
+    private readonly TimeSpan _openedAt = context.Now;
+    private bool _wasReady;
+    private bool _wasAwaitingReplicas;
+    private TimeSpan? _bootstrappingSince;
+
+    /// <summary>The label of a collection starts with its kind, which for a priority queue is the name that Rust mosaik gives it.</summary>
+    public string Kind => group.Options is { Collection: not null, Label: { } label } ? label.Split(' ')[0].Replace("depq", "queue", StringComparison.Ordinal) : "group";
+
+    public string Name => (group.Options.Collection is { } collection ? collection.Name : group.Options.Name ?? group.Id.Name) ?? $"{group.Id:S}";
+
+    public bool AffectsReadiness => group.Options.AffectsReadiness;
+
+    public bool HasQuorum => group.Driver.Status.Current is { IsOnline: true, Core.Attendance.Needed: > 1 };
+
+    /// <summary>Whether too few replicas have opened the group, so that a call would wait for a leader in vain.</summary>
+    public bool IsAwaitingReplicas => group.Driver.Status.Current is { Arrivals: 0, Core.Attendance.Needed: > 0 }
+        && Check(context.Discovery.Driver.Readiness.Survey()).State == PartState.AwaitingReplicas;
+
+    public PartVerdict Check(Surroundings node)
+    {
+        var facts = Gather();
+        lock (_lock)
+        {
+            var now = context.Now;
+            var verdict = ReadinessRule.Judge(
+                facts with { WasReady = _wasReady, WasAwaitingReplicas = _wasAwaitingReplicas, BootstrappingFor = now - (_bootstrappingSince ?? now) }, node);
+            _wasReady |= verdict.State == PartState.Ready;
+            _wasAwaitingReplicas = verdict.State is PartState.AwaitingReplicas or PartState.Bootstrapping;
+            _bootstrappingSince = verdict.State == PartState.Bootstrapping ? _bootstrappingSince ?? now : null;
+            return verdict;
+        }
+    }
+
+    private GroupFacts Gather()
+    {
+        var (driver, catalog) = (group.Driver, context.Discovery.Catalog);
+        var status = driver.Status.Current;
+        var absent = status.Voters.Select(static voter => voter.PeerId).Where(IsAbsent).ToList();
+        return new GroupFacts(status.Core, context.Now - _openedAt)
+        {
+            CountsVoters = group.Options.Safety.Digest is not null,
+            MayFound = group.Options.MayFound,
+            HasBeenOnline = status.Arrivals > 0,
+            HasSettled = status.HasSettled,
+            Failure = driver.Account.Failure,
+            MissingVoters = AttendanceText.Of(status.Core),
+            HasUnreachedMembers = catalog.PeersOf(group.Id).Any(peer => IsAbsent(peer.Id)),
+            AbsentVotersAreRunning = absent.Count > 0 && absent.TrueForAll(voter => catalog.GetSigned(voter) is not null),
+        };
+
+        bool IsAbsent(PeerId peer) => peer != context.LocalId && !driver.Bonds.Contains(peer);
+    }
+}

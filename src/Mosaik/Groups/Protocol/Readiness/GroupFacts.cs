@@ -1,0 +1,39 @@
+using Mosaik.Groups.Protocol.Raft;
+
+namespace Mosaik.Groups.Protocol.Readiness;
+
+/// <summary>What the readiness of one group depends on.</summary>
+/// <param name="Core">The status that the group has published last.</param>
+/// <param name="Age">How long the group has been open on this node.</param>
+internal sealed record GroupFacts(RaftStatus Core, TimeSpan Age)
+{
+    /// <summary>Whether the group needs a quorum, as opposed to <see cref="Safety.Available"/>.</summary>
+    public bool CountsVoters { get; init; }
+
+    public bool MayFound { get; init; } = true;
+
+    public bool HasBeenOnline { get; init; }
+
+    public bool HasSettled { get; init; }
+
+    /// <summary>Why the group has terminated; null if it has not, or if it was closed.</summary>
+    public Exception? Failure { get; init; }
+
+    /// <summary>Which voters are missing, as a clause; null if enough are present.</summary>
+    public string? MissingVoters { get; init; }
+
+    /// <summary>Whether the catalog has a peer that lists the group and has no bond with this node.</summary>
+    public bool HasUnreachedMembers { get; init; }
+
+    /// <summary>Whether the absent voters are known, and the catalog has all of them.</summary>
+    public bool AbsentVotersAreRunning { get; init; }
+
+    /// <summary>Whether the group has been ready on this node.</summary>
+    public bool WasReady { get; init; }
+
+    /// <summary>Whether the group has been found to await replicas.</summary>
+    public bool WasAwaitingReplicas { get; init; }
+
+    /// <summary>For how long enough voters have been present since then; zero while they are not.</summary>
+    public TimeSpan BootstrappingFor { get; init; }
+}

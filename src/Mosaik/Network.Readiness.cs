@@ -1,0 +1,56 @@
+using Mosaik.Diagnostics;
+using Mosaik.Discovery.Driver.Readiness;
+using Mosaik.Discovery.Protocol.Readiness;
+
+namespace Mosaik;
+
+/// <content>Whether a node can serve requests.</content>
+public sealed partial class Network
+{
+    /// <summary>A node may have thousands of groups, which mostly fail together.</summary>
+    private const int MaxReasons = 16;
+
+    /// <summary>Checks whether every open group, collection, cache and broadcast of this node can serve calls. Does not block.</summary>
+    /// <remarks>
+    /// A node is not ready before it holds its data and has settled as a voter, or while a quorum is lost. A group that has never been
+    /// bootstrapped, because too few replicas have opened it, leaves the node ready so that a roll-out can complete. To exclude a part, set
+    /// <c>AffectsReadiness</c> in its options to false. The health checks of a host use this method.
+    /// </remarks>
+    /// <returns>The state at this moment.</returns>
+    public NodeReadiness CheckReadiness() => CheckReadiness(static _ => true);
+
+    /// <summary>The same for some of the parts.</summary>
+    internal NodeReadiness CheckReadiness(Func<IReadinessPart, bool> isIncluded)
+    {
+        if (Local.Termination.IsCancellationRequested)
+            return new NodeReadiness(isReady: false, ["The node has stopped."], ["The node has stopped."]);
+        var registry = Discovery.Driver.Readiness;
+        var node = registry.Survey();
+        var findings = registry.Parts.Where(part => part.AffectsReadiness && isIncluded(part))
+            .Select(part => (Part: part, Verdict: part.Check(node)))
+            .Where(static finding => finding.Verdict.State != PartState.Ready)
+            .OrderByDescending(static finding => finding.Verdict.State)
+            .Select(static finding => (finding.Verdict.State, Text: $"The {finding.Part.Kind} \"{finding.Part.Name}\" {finding.Verdict.Reason}."))
+            .ToList();
+        if (!Local.IsOnline)
+            findings.Insert(0, (PartState.NotReady, "The node has no address at which other nodes can reach it."));
+        var isReady = findings.TrueForAll(static finding => finding.State < PartState.NotReady);
+        List<string> reasons = [.. findings.Take(MaxReasons).Select(static finding => finding.Text)];
+        if (findings.Count > MaxReasons)
+            reasons.Add($"{findings.Count - MaxReasons} more parts are affected.");
+        if (!isReady)
+            reasons.AddRange(CausesOf(node));
+        return new NodeReadiness(
+            isReady, reasons, [.. findings.Where(static f => f.State == PartState.NeedsRestart).Take(MaxReasons).Select(static f => f.Text)]);
+    }
+
+    /// <summary>The faults of this node's own settings that may explain why it is not ready. Anybody can be a refused caller.</summary>
+    private IEnumerable<string> CausesOf(Surroundings node)
+    {
+        var faults = Local.Faults.Current
+            .Where(static fault => fault.Kind is not (ContactFaultKind.CallerRefused or ContactFaultKind.IdentityCopied or ContactFaultKind.NoAnswer))
+            .DistinctBy(static fault => fault.Kind)
+            .Select(static fault => fault.Describe());
+        return node is { HasQuorum: false, Problem: { } problem } ? faults.DefaultIfEmpty(problem) : faults;
+    }
+}

@@ -1,0 +1,67 @@
+using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Readiness;
+using Mosaik.Tests.Groups.Keeping;
+
+namespace Mosaik.Tests.Readiness;
+
+/// <summary>Readiness and liveness of groups that have a data directory.</summary>
+public sealed class StoredReadinessTests : IDisposable
+{
+    private static readonly GroupOptions Three = new() { Safety = Safety.Majority(3) };
+
+    private readonly StoredWorld _world = new();
+
+    public void Dispose() => _world.Dispose();
+
+    [Theory]
+    [InlineData(StorageProblem.Full, true), InlineData(StorageProblem.Failed, true)]
+    [InlineData(StorageProblem.Damaged, false), InlineData(StorageProblem.OldCopy, false), InlineData(StorageProblem.NewerFormat, false)]
+    public void Only_a_fault_that_a_restart_can_fix_fails_liveness(StorageProblem problem, bool needsRestart)
+    {
+        var facts = new GroupFacts(new RaftStatus { State = RaftState.Terminated }, TimeSpan.Zero)
+        {
+            Failure = new StorageException("/secret/path", problem, new IOException("/secret/path")),
+        };
+        var verdict = ReadinessRule.Judge(facts, new Surroundings(Reach.Complete, TimeSpan.Zero));
+        Assert.Equal(needsRestart ? PartState.NeedsRestart : PartState.NotReady, verdict.State);
+        Assert.DoesNotContain("secret", verdict.Reason, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_rollback_to_a_release_with_a_group_that_the_current_one_has_dropped_completes() => _world.Run(async () =>
+    {
+        var hosts = await _world.StartAsync(3);
+        foreach (var host in hosts)
+            host.Node.Collections.Map<string, int>("stock", new() { Safety = Three.Safety });
+        var groups = await _world.JoinAsync(hosts, Three);
+        await _world.CompleteAsync(groups);
+        await groups[0].ExecuteAsync("kept");
+        await _world.HasAsync(["kept"], groups);
+        foreach (var group in groups)
+            await group.DisposeAsync();
+
+        for (var i = 0; i < hosts.Length; i++)
+        {
+            var node = hosts[i].Node;
+            groups[i] = (await _world.JoinAsync([hosts[i]], Three))[0];
+            await _world.World.UntilAsync(() => node.CheckReadiness().IsReady, 30, "the replica is ready");
+            Assert.Equal(i == 0, node.CheckReadiness().ToString().Contains("is closed on its other voters", StringComparison.Ordinal));
+        }
+
+        await _world.HasAsync(["kept"], groups);
+    });
+
+    [Fact]
+    public void A_replica_that_restarts_alone_with_its_data_is_not_ready() => _world.Run(async () =>
+    {
+        var hosts = await _world.StartAsync(3);
+        await _world.CompleteAsync(await _world.JoinAsync(hosts, Three));
+        await _world.CutAsync(hosts);
+        await _world.StartAsync(hosts[0]);
+        await _world.JoinAsync([hosts[0]], Three);
+        await Task.Delay(TimeSpan.FromMinutes(2), _world.World.Time);
+        Assert.False(hosts[0].Node.CheckReadiness().IsReady);
+    });
+}
