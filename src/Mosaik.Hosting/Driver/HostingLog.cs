@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>Log messages of hosts, event ids 7000–7099.</summary>
+/// <summary>Log messages of hosts, event ids 7000–7099 and 7204–7209.</summary>
 internal static partial class HostingLog
 {
     [LoggerMessage(7001, LogLevel.Warning, "{Section}:{Name} is for nothing in this program; here are {Known}")]
@@ -27,4 +27,12 @@ internal static partial class HostingLog
 
     [LoggerMessage(7007, LogLevel.Information, "{Section}:Network names another network than the program does; the setting counts")]
     public static partial void OtherNetwork(ILogger logger, string section);
+
+    [LoggerMessage(7204, LogLevel.Warning,
+        "The node accepts connections from other hosts and has no network key, so anyone who can reach its port can read and change its data. "
+        + "Set {Section}:Key to the same random value on all replicas, or listen on a loopback address")]
+    public static partial void NoKey(ILogger logger, string section);
+
+    [LoggerMessage(7205, LogLevel.Warning, "The configuration entry {Key} {Problem}")]
+    public static partial void NearMiss(ILogger logger, string key, string problem);
 }

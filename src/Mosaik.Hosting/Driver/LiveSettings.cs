@@ -8,7 +8,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
 {
     private readonly Lock _lock = new();
     private Map<string, string>? _map;
-    private Revision _applied;
+    private IDictionary<string, string?> _applied = new Dictionary<string, string?>(StringComparer.Ordinal);
     private bool _hasCaughtUp;
 
     /// <summary>The name of the map.</summary>
@@ -36,22 +36,36 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
             if (_map is null || _hasCaughtUp)
                 return !_hasCaughtUp;
             var isOnline = _map.When.Online().IsMet;
-            var isBehind = _map.Revision > _applied;
+            var isBehind = _map.Revision != default && !AreEqual(SettingsOf(_map.Snapshot()), _applied);
             _hasCaughtUp = isOnline && !isBehind;
             return isBehind;
         }
     }
 
-    /// <summary>The entries of this revision are in the configuration.</summary>
-    public void OnApplied(Revision revision)
+    /// <summary>Applies the entries of the map, and notifies the listeners if the settings have changed.</summary>
+    /// <exception cref="AggregateException">A listener has thrown; the entries are applied.</exception>
+    public void Take(IEnumerable<KeyValuePair<string, string>> entries)
     {
-        lock (_lock)
-            _applied = revision;
+        var data = SettingsOf(entries);
+        if (AreEqual(data, Data))
+            return;
+        Data = data;
+        try
+        {
+            OnReload();
+        }
+        finally
+        {
+            // Cached options keep their old values until the listeners have run.
+            lock (_lock)
+                _applied = data;
+        }
     }
 
-    /// <summary>Takes the entries of the map, and tells who listens if they are other ones.</summary>
-    /// <exception cref="AggregateException">A listener has thrown; the entries are taken.</exception>
-    public void Take(IEnumerable<KeyValuePair<string, string>> entries)
+    /// <summary>As <c>GetDebugView</c> names it.</summary>
+    public override string ToString() => $"Mosaik map \"{name}\"";
+
+    private static Dictionary<string, string?> SettingsOf(IEnumerable<KeyValuePair<string, string>> entries)
     {
         // Settings know no case. Of keys that differ by it alone the same one wins on all servers, for maps have one order.
         var data = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
@@ -61,14 +75,10 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
                 data[key] = value;
         }
 
-        if (data.Count == Data.Count && !data.Except(Data).Any())
-            return;
-        Data = data;
-        OnReload();
+        return data;
     }
 
-    /// <summary>As <c>GetDebugView</c> names it.</summary>
-    public override string ToString() => $"Mosaik map \"{name}\"";
+    private static bool AreEqual(Dictionary<string, string?> one, IDictionary<string, string?> other) => one.Count == other.Count && !one.Except(other).Any();
 
     private static IEnumerable<LiveSettings> Of(IConfiguration? configuration) => ((configuration as IConfigurationRoot)?.Providers ?? [])
         .SelectMany(static p => p switch

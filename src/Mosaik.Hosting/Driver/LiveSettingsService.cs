@@ -37,8 +37,6 @@ internal sealed partial class LiveSettingsService(IServiceProvider provider) : B
                 {
                     Refused(provider.Logger, e, settings.Name);
                 }
-
-                settings.OnApplied(update.Snapshot.Revision);
             }
         }
         catch (Exception e) when (e is NetworkClosedException || (e is OperationCanceledException && stoppingToken.IsCancellationRequested))

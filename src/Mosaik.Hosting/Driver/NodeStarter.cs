@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using System.Net;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -72,6 +73,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
 
     private async Task<Network> StartOnceAsync()
     {
+        WarnOfNearMisses();
         var settings = Settings;
         TellUnused($"{plan.Section}:Groups", plan.Parts.Where(static p => p.Kind == "group").Select(static p => p.Name));
         TellUnused($"{plan.Section}:Collections", CollectionNames());
@@ -111,7 +113,21 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,
         };
         Options = plan.Configure(options);
+        if (Options.Key is null && IsReachableFromOtherHosts(Options))
+            HostingLog.NoKey(provider.Logger, plan.Section);
         return await Network.StartAsync(name, Options, _end.Token).ConfigureAwait(false);
+    }
+
+    private static bool IsReachableFromOtherHosts(NetworkOptions options) => options.TransportFactory is null
+        && (options.Relay.Urls.Count > 0 || options.BindAddresses.Count == 0 || options.BindAddresses.Any(static at => !IPAddress.IsLoopback(at.Address)));
+
+    /// <summary>The first node of the host checks the settings of all nodes.</summary>
+    private void WarnOfNearMisses()
+    {
+        if (plan.Nodes.Count == 0 || provider.GetService<IConfiguration>() is not { } configuration)
+            return;
+        foreach (var (key, problem) in NearMisses.Find(configuration))
+            HostingLog.NearMiss(provider.Logger, key, problem);
     }
 
     /// <summary>The collections that have settings.</summary>

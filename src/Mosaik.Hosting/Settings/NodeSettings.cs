@@ -10,7 +10,12 @@ namespace Mosaik.Hosting.Settings;
 /// <summary>What the configuration says about a node.</summary>
 internal sealed record NodeSettings
 {
-    private const string Names = "Network, Secret, Listen, Peers, Key, PreviousKey, Replicas, Zone, Mdns, DhtNodes, Relays, RelayToken, RelayOnly, PortMapping, PortGuessing, Tags, ShutdownTimeout, MaxDatagramSize, CongestionControl, DataDirectory, Name, Groups, Collections, Networks";
+    /// <summary>The keys of the section.</summary>
+    public static readonly string[] Names =
+    [
+        "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Mdns", "DhtNodes", "Relays", "RelayToken", "RelayOnly",
+        "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name", "Groups", "Collections", "Networks",
+    ];
 
     /// <summary>The network's name; null = not set.</summary>
     public string? Network { get; init; }
@@ -79,7 +84,7 @@ internal sealed record NodeSettings
     /// <exception cref="MosaikConfigurationException">Names the key and what is wrong with it.</exception>
     public static NodeSettings Read(SettingsSection section)
     {
-        section.Expect(Names.Split(", "));
+        section.Expect(Names);
         return new NodeSettings
         {
             Network = section.Value<string?>(nameof(Network), SettingText.Read, null),

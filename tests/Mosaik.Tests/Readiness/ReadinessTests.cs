@@ -35,10 +35,10 @@ public sealed class ReadinessTests : IDisposable
             if (i == 2)
                 break;
             Assert.Contains($"The map \"orders\" has not been bootstrapped: {i + 1} of the 3", Text(nodes[i]), StringComparison.Ordinal);
-            var start = _world.Time.GetTimestamp();
+            var start = _world.Scheduler.TimeProvider.GetTimestamp();
             var error = await Assert.ThrowsAnyAsync<CollectionOfflineException>(async () => await maps[i].SetAsync("first", 1));
             Assert.True(error is { IsTransient: true, IsSafeToRepeat: true });
-            Assert.InRange(_world.Time.GetElapsedTime(start), TimeSpan.Zero, TimeSpan.FromSeconds(0.1));
+            Assert.InRange(_world.Scheduler.TimeProvider.GetElapsedTime(start), TimeSpan.Zero, TimeSpan.FromSeconds(0.1));
         }
 
         Assert.True(maps[2].When.Online().IsMet);
@@ -85,7 +85,7 @@ public sealed class ReadinessTests : IDisposable
         await StaysUnreadyAsync(late, 300);
         Assert.Contains("has not reached 10.1.0.2:7001, 10.1.0.3:7001", Text(late), StringComparison.Ordinal);
 
-        _world.Links.Heal();
+        _world.Transports.Links.Heal();
         await UntilReadyAsync(late, 30);
         Assert.True(stock.HasSettled);
         Assert.Equal(3, stock["apples"]);
@@ -161,7 +161,7 @@ public sealed class ReadinessTests : IDisposable
         var late = await StartAsync(2);
         var (listener, pages) = (late.Streams.Broadcast<int>("news"), late.Collections.Cache<string, int>("pages"));
         await StaysUnreadyAsync(late, 15);
-        _world.Links.Heal();
+        _world.Transports.Links.Heal();
         await UntilReadyAsync(late, 15);
         Assert.Equal([late.Local.Id], speaker.Listeners);
         Assert.Equal([first.Local.Id], listener.Listeners);
@@ -182,7 +182,7 @@ public sealed class ReadinessTests : IDisposable
     private void Filter(int host)
     {
         _filtered.Add(AddressOf(host));
-        _world.Links.Partition([AddressOf(host)], _running);
+        _world.Transports.Links.Partition([AddressOf(host)], _running);
     }
 
     private Task UntilReadyAsync(Network node, int seconds, Action? meanwhile = null) => _world.UntilAsync(

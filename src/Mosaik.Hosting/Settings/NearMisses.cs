@@ -1,0 +1,82 @@
+using System.Text.RegularExpressions;
+using Microsoft.Extensions.Configuration;
+
+namespace Mosaik.Hosting.Settings;
+
+/// <summary>Finds settings that are legal, and almost certainly not what their author meant.</summary>
+/// <remarks>
+/// They are warnings, because a deployment may depend on them: replicas that all have the same unexpanded key do work together. No finding
+/// quotes a value, which may be a secret.
+/// </remarks>
+internal static partial class NearMisses
+{
+    private const string Root = MosaikBuilder.RootSection;
+
+    /// <summary>The findings, each a key of the configuration and a clause that says what is wrong and what to do.</summary>
+    public static IEnumerable<(string Key, string Problem)> Find(IConfiguration configuration) =>
+        [.. configuration.GetChildren().SelectMany(entry => Misnamed(configuration, entry)), .. Suspicious(configuration.GetSection(Root))];
+
+    private static IEnumerable<(string, string)> Misnamed(IConfiguration configuration, IConfigurationSection entry)
+    {
+        if (entry.Key.Equals(Root, StringComparison.OrdinalIgnoreCase))
+            yield break;
+        var letters = LettersOf(entry.Key);
+
+        // MOSAIK_KEY is also the variable of the command-line tool, so it is no mistake beside the real setting.
+        if (entry.Value is not null && NodeSettings.Names.FirstOrDefault(name => letters == LettersOf(Root + name)) is { } meant && !IsSet(meant))
+            yield return (entry.Key, $"is not read. The setting is {Root}:{meant}, or {Root}__{meant} with two underscores as an environment variable");
+        if (Distance(letters, LettersOf(Root)) <= 2
+            && entry.GetChildren().Any(child => NodeSettings.Names.Contains(child.Key, StringComparer.OrdinalIgnoreCase) && !IsSet(child.Key)))
+        {
+            yield return (entry.Key, $"is not read. The section is called {Root}");
+        }
+
+        bool IsSet(string name) => configuration.GetSection($"{Root}:{name}").Exists();
+    }
+
+    private static IEnumerable<(string, string)> Suspicious(IConfigurationSection section)
+    {
+        foreach (var entry in section.GetChildren())
+        {
+            foreach (var finding in Suspicious(entry))
+                yield return finding;
+            if (ProblemOf(entry) is { } problem)
+                yield return (entry.Path, problem);
+        }
+    }
+
+    private static string? ProblemOf(IConfigurationSection entry) => entry.Value?.Trim() switch
+    {
+        null when !entry.Exists() && LettersOf(entry.Key) is "KEY" or "SECRET" or "REPLICAS" or "PEERS" or "DATADIRECTORY" or "SAFETY" =>
+            "is null, so the default applies. Give it a value, or remove it",
+        null => null,
+        var text when Placeholder().IsMatch(text) => "contains a placeholder such as ${NAME} that nothing has expanded, and is used literally. Supply the value",
+        var text when Comment().IsMatch(text) => "ends with what looks like a # comment, which is part of the value. Move the comment to its own line",
+        var text when text.Any(static c => c is '\e' or '\u00a0' or '\u202f') =>
+            "contains a no-break space or a terminal color code, which is part of the value. Type the value again",
+        _ => null,
+    };
+
+    private static string LettersOf(string text) => string.Concat(text.Where(char.IsLetterOrDigit)).ToUpperInvariant();
+
+    /// <summary>The Levenshtein distance.</summary>
+    private static int Distance(string one, string other)
+    {
+        var row = Enumerable.Range(0, other.Length + 1).ToArray();
+        foreach (var letter in one)
+        {
+            var diagonal = row[0]++;
+            for (var i = 1; i < row.Length; i++)
+                (diagonal, row[i]) = (row[i], Math.Min(Math.Min(row[i], row[i - 1]) + 1, diagonal + (letter == other[i - 1] ? 0 : 1)));
+        }
+
+        return row[^1];
+    }
+
+    // The forms of shells and Compose, Kubernetes, Helm, and Windows.
+    [GeneratedRegex(@"\$\{[^}]+\}|\$\([^)]+\)|\{\{[^}]+\}\}|^\$[A-Za-z_]+\w*$|^%\w+%", RegexOptions.NonBacktracking)]
+    private static partial Regex Placeholder();
+
+    [GeneratedRegex(@"\s#", RegexOptions.NonBacktracking)]
+    private static partial Regex Comment();
+}
