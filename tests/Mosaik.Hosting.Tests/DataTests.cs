@@ -34,8 +34,8 @@ public sealed class DataTests : IDisposable
         await Assert.ThrowsAsync<GroupTerminatedException>(() => older.Services.GetRequiredService<Group<int, Unit, int, int>>().Completion);
         await Assert.ThrowsAsync<GroupTerminatedException>(() => older.Services.GetRequiredService<Map<string, int>>().Completion);
         Assert.Equal(
-            "The group \"counter\" has ended on this node: a later version has written its folder. "
-            + "The map \"stock\" has ended on this node: a later version has written its folder.",
+            "The group \"counter\" has stopped on this node: a newer version of Mosaik has written its directory. Run that version. "
+            + "The map \"stock\" has stopped on this node: a newer version of Mosaik has written its directory. Run that version.",
             (await Hosts.CheckAsync(older, "ready")).Entries["mosaik-ready"].Description);
 
         IHost Build() => Hosts.Build(

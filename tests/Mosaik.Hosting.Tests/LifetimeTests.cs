@@ -16,7 +16,7 @@ public sealed class LifetimeTests
 
     [Theory]
     [InlineData(false, HealthStatus.Healthy, "No relay is connected.")]
-    [InlineData(true, HealthStatus.Unhealthy, "The node has no address at which others reach it. No relay is connected.")]
+    [InlineData(true, HealthStatus.Unhealthy, "The node has no address at which other nodes can reach it. No relay is connected.")]
     public async Task The_start_waits_for_no_relay_and_readiness_says_so(bool isRelayOnly, HealthStatus status, string description)
     {
         using var mute = new TcpListener(IPAddress.Loopback, 0);

@@ -44,8 +44,15 @@ internal sealed class Farm(Action<WebApplicationBuilder> add, Action<WebApplicat
         return this;
     }
 
-    /// <summary>On a thread of its own, for Data Protection blocks a start until it has its keys.</summary>
+    /// <summary>Starts a replica, and waits until it is ready.</summary>
     public async Task StartAsync(int replica)
+    {
+        await LaunchAsync(replica);
+        await BusyMachine.UntilAsync(async () => (await Hosts.CheckAsync(App(replica), "ready")).Status == HealthStatus.Healthy);
+    }
+
+    /// <summary>On a thread of its own, for Data Protection blocks a start until it has its keys.</summary>
+    public async Task LaunchAsync(int replica)
     {
         var (builder, socket) = (WebApplication.CreateEmptyBuilder(new WebApplicationOptions()), _sockets[replica]);
         builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
@@ -58,7 +65,6 @@ internal sealed class Farm(Action<WebApplicationBuilder> add, Action<WebApplicat
         var app = _apps[replica] = builder.Build();
         map?.Invoke(app);
         await Task.Factory.StartNew(() => app.StartAsync(), default, TaskCreationOptions.LongRunning, TaskScheduler.Default).Unwrap();
-        await BusyMachine.UntilAsync(async () => (await Hosts.CheckAsync(app, "ready")).Status == HealthStatus.Healthy);
     }
 
     /// <summary>Ends a replica; one that is killed says no goodbye. It comes back at another port.</summary>

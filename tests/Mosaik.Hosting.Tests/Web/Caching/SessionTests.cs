@@ -59,8 +59,9 @@ public sealed class SessionTests
         await BusyMachine.UntilAsync(() => farm.All<IKeyManager>().All(static keys => keys.GetAllKeys().Count == 1));
         for (var replica = 0; replica < 3; replica++)
             await farm.StopAsync(replica, isKilled: true);
-        await farm.StartAsync(2);
+        await farm.LaunchAsync(2);
         Assert.Equal("ann 1", await farm.GetAsync(2, "/visit"));
+        Assert.False(farm.Service<Network>(2).CheckReadiness().IsReady); // the map of the keys has no quorum
     }
 
     [Fact]
