@@ -30,27 +30,27 @@ public sealed partial class Network
             .Select(part => (Part: part, Verdict: part.Check(node)))
             .Where(static finding => finding.Verdict.State != PartState.Ready)
             .OrderByDescending(static finding => finding.Verdict.State)
-            .Select(static finding => (finding.Verdict.State, Text: $"The {finding.Part.Kind} \"{finding.Part.Name}\" {finding.Verdict.Reason}."))
+            .Select(static finding => (finding.Verdict.State, finding.Verdict.MissesPeers, Text: $"The {finding.Part.Kind} \"{finding.Part.Name}\" {finding.Verdict.Reason}."))
             .ToList();
         if (!Local.IsOnline)
-            findings.Insert(0, (PartState.NotReady, "The node has no address at which other nodes can reach it."));
+            findings.Insert(0, (PartState.NotReady, false, "The node has no address at which other nodes can reach it."));
         var isReady = findings.TrueForAll(static finding => finding.State < PartState.NotReady);
         List<string> reasons = [.. findings.Take(MaxReasons).Select(static finding => finding.Text)];
         if (findings.Count > MaxReasons)
             reasons.Add($"{findings.Count - MaxReasons} more parts are affected.");
         if (!isReady)
-            reasons.AddRange(CausesOf(node));
+            reasons.AddRange(CausesOf(node, findings.Exists(static finding => finding.MissesPeers)));
         return new NodeReadiness(
             isReady, reasons, [.. findings.Where(static f => f.State == PartState.NeedsRestart).Take(MaxReasons).Select(static f => f.Text)]);
     }
 
     /// <summary>The faults of this node's own settings that may explain why it is not ready. Anybody can be a refused caller.</summary>
-    private IEnumerable<string> CausesOf(Surroundings node)
+    private IEnumerable<string> CausesOf(Surroundings node, bool missesPeers)
     {
         var faults = Local.Faults.Current
             .Where(static fault => fault.Kind is not (ContactFaultKind.CallerRefused or ContactFaultKind.IdentityCopied or ContactFaultKind.NoAnswer))
             .DistinctBy(static fault => fault.Kind)
             .Select(static fault => fault.Describe());
-        return node is { HasQuorum: false, Problem: { } problem } ? faults.DefaultIfEmpty(problem) : faults;
+        return missesPeers && node is { HasQuorum: false, Problem: { } problem } ? faults.DefaultIfEmpty(problem) : faults;
     }
 }

@@ -7,5 +7,10 @@ internal sealed record PartVerdict(PartState State, string Reason)
 {
     public static PartVerdict Ready { get; } = new(PartState.Ready, "is ready");
 
+    /// <summary>Whether the part misses other nodes, so that a fault in reaching them may be the cause.</summary>
+    public bool MissesPeers { get; private init; }
+
     public static PartVerdict NotReady(string reason) => new(PartState.NotReady, reason);
+
+    public static PartVerdict WithoutPeers(string reason) => new(PartState.NotReady, reason) { MissesPeers = true };
 }

@@ -35,7 +35,7 @@ internal sealed record Surroundings(Reach Reach, TimeSpan Uptime)
     public PartVerdict JudgeJoining(TimeSpan age, bool isJoining)
     {
         if (SinceFirstContact is null && Reach == Reach.Incomplete && (IsRefused || Uptime < IsolationPatience))
-            return PartVerdict.NotReady("has not reached the other replicas");
+            return PartVerdict.WithoutPeers("has not reached the other replicas");
         return isJoining && TimeToJoin(age) < JoinPatience ? PartVerdict.NotReady("is connecting to the other replicas") : PartVerdict.Ready;
     }
 }

@@ -34,8 +34,12 @@ internal static class ReadinessRule
         if (!core.IsAuthorized)
             return PartVerdict.NotReady("does not admit this node, because the node has no valid ticket");
         if (!core.IsOnline)
-            return OfRollOut(group, node) ?? PartVerdict.NotReady(
-                group.MissingVoters is { } missing ? $"has no leader: {missing}" : core.Leader is null ? "has no leader" : "is catching up");
+        {
+            return OfRollOut(group, node) ?? (group.MissingVoters is { } missing
+                ? PartVerdict.WithoutPeers($"has no leader: {missing}")
+                : PartVerdict.NotReady(core.Leader is null ? "has no leader" : "is catching up"));
+        }
+
         if (!group.HasSettled)
             return PartVerdict.NotReady("has not yet made this node a voter in place of one that is gone");
         return group.CountsVoters || group.WasReady ? PartVerdict.Ready : node.JudgeJoining(group.Age, group.HasUnreachedMembers);
