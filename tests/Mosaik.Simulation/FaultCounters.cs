@@ -55,6 +55,15 @@ internal enum FaultKind
     Move,
     PowerCut,
     FailedFlush,
+    RollingUpdate,
+    BlueGreen,
+    Scaling,
+    FullRestart,
+    ReplicasChanged,
+    StoresChanged,
+    Rollback,
+    ForgottenReplicas,
+    FullDisk,
 }
 
 /// <summary>How often each fault really happened, so that a clean run can be told from an idle one.</summary>

@@ -7,7 +7,10 @@ using Mosaik.Simulation.Disks;
 namespace Mosaik.Simulation;
 
 /// <summary>The data directory of a whole node: slow while there are faults, and with limits so small that states are saved often.</summary>
-internal sealed class NodeDisk(NodeWorld world, int node)
+/// <param name="world">The world.</param>
+/// <param name="node">The number of the node.</param>
+/// <param name="slowestFlush">The longest time that a disk operation takes, in milliseconds.</param>
+internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
 {
     private static readonly JournalLimits Small = new()
     {
@@ -43,7 +46,13 @@ internal sealed class NodeDisk(NodeWorld world, int node)
     /// <summary>Its process crashes: a few more operations reach the cache.</summary>
     public void Crash() => (_disk!.OperationsLeft, _isDying) = (_random.NextBelow(4), true); // it was mounted
 
+    /// <summary>From now on, the files cannot grow.</summary>
+    public void Fill() => _disk!.Capacity = 0; // it was mounted
+
+    /// <summary>The files can grow again.</summary>
+    public void Free() => _disk!.Capacity = long.MaxValue; // it was mounted
+
     private Task WaitAsync(TimeProvider clock) => world.IsQuiet || _isDying
         ? Task.CompletedTask
-        : Task.Delay(TimeSpan.FromMilliseconds(1 + _random.NextBelow(40)), clock);
+        : Task.Delay(TimeSpan.FromMilliseconds(1 + _random.NextBelow(slowestFlush)), clock);
 }

@@ -1,5 +1,6 @@
 using Mosaik.Simulation.Collections;
 using Mosaik.Simulation.Collections.Splits;
+using Mosaik.Simulation.Deployments;
 using Mosaik.Simulation.Discovery;
 using Mosaik.Simulation.Groups;
 using Mosaik.Simulation.Groups.Calm;
@@ -25,6 +26,7 @@ internal static class Worlds
         new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true), new CollectionsWorldKind(CollectionsVariant.Founding),
         new CollectionsWorldKind(CollectionsVariant.Plain),
         new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks),
+        new DeploymentsWorldKind(),
     ];
 
     /// <summary>The world of a name.</summary>
