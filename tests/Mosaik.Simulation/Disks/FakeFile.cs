@@ -46,11 +46,12 @@ internal sealed class FakeFile(FakeDisk disk) : IDiskFile
             throw new IOException("The flush has failed.");
         }
 
+        // The file grows once, and not with every sector.
+        if (_disk.Length < _cache.Length)
+            Array.Resize(ref _disk, _cache.Length);
         foreach (var sector in _dirty)
             Persist(sector, Sector);
         _dirty.Clear();
-        if (_disk.Length < _cache.Length)
-            Array.Resize(ref _disk, _cache.Length);
     }
 
     /// <inheritdoc/>
