@@ -16,7 +16,8 @@ internal sealed class StateWriter : IDisposable
     /// <summary>Stands for a length behind the last piece; the number of pieces follows.</summary>
     public const uint End = uint.MaxValue;
 
-    private const int BufferLength = 1 << 20;
+    // Below the threshold of the large object heap, so that saving a small state does not cause a full garbage collection.
+    private const int BufferLength = 64 * 1024;
 
     private readonly IDiskFile _file;
     private readonly byte[] _buffer = new byte[BufferLength];
