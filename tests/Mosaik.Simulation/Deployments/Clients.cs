@@ -54,7 +54,7 @@ internal sealed class Clients(DeploymentsWorld world)
             var position = await replica.WriteAsync(write);
             world.Record(pod.Index, "wrote", write);
             if (isMisconfigured)
-                world.Fail("a misconfigured replica acknowledges nothing", $"{replica} acknowledges a write without Replicas");
+                world.FailWithState("a misconfigured replica acknowledges nothing", $"{replica} acknowledges a write without Replicas");
 
             // A process that has been stopped in the meantime can no longer be read.
             replica.Store.Acknowledge(replica, write, position, pod.IsTerminating || !pod.Replicas.Contains(replica) ? 0 : earlier);
@@ -75,7 +75,7 @@ internal sealed class Clients(DeploymentsWorld world)
         if (ready.Length == 0)
         {
             if (!ToleratesFailures)
-                world.Fail(Invariant, $"no pod is ready. {world.Cluster}");
+                world.FailWithState(Invariant, "no pod is ready");
             return;
         }
 
@@ -97,7 +97,7 @@ internal sealed class Clients(DeploymentsWorld world)
         _pending--;
         var took = world.Now - began;
         if (error is not null || took > LongestPause)
-            world.Fail(Invariant, $"a write to {replica} took {took.TotalSeconds:f3} s: {error?.Message ?? "acknowledged"} {world.Cluster}");
+            world.FailWithState(Invariant, $"a write to {replica} took {took.TotalSeconds:f3} s: {error?.Message ?? "acknowledged"}");
         Slowest = took > Slowest ? took : Slowest;
     }
 }

@@ -36,6 +36,13 @@ internal sealed partial class DeploymentsWorld : NodeWorld
     /// <summary>The plan and the operations, for the output of a replay.</summary>
     public IReadOnlyList<string> Notes => [Plan.ToString(), .. _notes, $"slowest graceful write: {Clients.Slowest.TotalSeconds:f3} s"];
 
+    /// <summary>Reports a violation together with the operations so far and the state of all pods.</summary>
+    public void FailWithState(string invariant, string detail)
+    {
+        if (Violation is null)
+            Fail(invariant, $"{detail}. {Describe()}");
+    }
+
     public override void OnError(string node, string message, Exception? exception)
     {
         var isPlanned = NodeDisk.IsOfCrash(exception)
@@ -101,7 +108,7 @@ internal sealed partial class DeploymentsWorld : NodeWorld
         {
             replica.Store.IsInTransition = false;
             if (await Clients.TryWriteAsync(pod, replica) is { } error)
-                Fail("a roll-out completes", $"{replica} rejects a write afterwards: {error.Message} {Describe()}");
+                FailWithState("a roll-out completes", $"{replica} rejects a write afterwards: {error.Message}");
         }
 
         await UntilAsync(() => Replicas().All(static r => r.Store.IsCompleteOn(r)), 10, "no acknowledged write is lost", "all pods have all writes");

@@ -111,7 +111,7 @@ internal sealed class Pod(DeploymentsWorld world, int index, Release release)
     private void Pass()
     {
         if (IsMisconfigured)
-            world.Fail("a misconfigured replica is unready", $"{Name} is ready without Replicas");
+            world.FailWithState("a misconfigured replica is unready", $"{Name} is ready without Replicas");
         foreach (var replica in Replicas.Where(static r => !r.Store.IsInTransition))
             replica.Store.CheckHolds(replica, replica.AcknowledgedAtStart, "a ready replica has the data");
         (_passedProbeAt, IsFresh) = (world.Now, false);

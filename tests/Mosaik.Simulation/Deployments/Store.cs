@@ -10,7 +10,7 @@ internal enum StoreKind
 }
 
 /// <summary>A map or a state machine of the service, and the oracle's record of what its clients were told.</summary>
-internal sealed class Store(NodeWorld world, string name, StoreKind kind)
+internal sealed class Store(DeploymentsWorld world, string name, StoreKind kind)
 {
     private readonly List<int> _acknowledged = [];
     private readonly Dictionary<ulong, int> _writeAt = [];
@@ -35,7 +35,7 @@ internal sealed class Store(NodeWorld world, string name, StoreKind kind)
     {
         CheckGroup(replica);
         if (!_writeAt.TryAdd(position, write))
-            world.Fail("one group for a name", $"{replica} acknowledges write {write} at {position}, where write {_writeAt[position]} is");
+            world.FailWithState("one group for a name", $"{replica} acknowledges write {write} at {position}, where write {_writeAt[position]} is");
         CheckHolds(replica, earlier, "no acknowledged write is lost");
         _acknowledged.Add(write);
     }
@@ -44,7 +44,7 @@ internal sealed class Store(NodeWorld world, string name, StoreKind kind)
     public void CheckGroup(StoreReplica replica)
     {
         if (replica.IsOnline && (_group ??= replica.GroupId) != replica.GroupId)
-            world.Fail("one group for a name", $"{replica} is online in group {replica.GroupId:S}, but {_group:S} was bootstrapped before");
+            world.FailWithState("one group for a name", $"{replica} is online in group {replica.GroupId:S}, but {_group:S} was bootstrapped before");
     }
 
     /// <summary>The replica must have the first <paramref name="count"/> acknowledged writes.</summary>
@@ -53,7 +53,7 @@ internal sealed class Store(NodeWorld world, string name, StoreKind kind)
         for (; replica.Verified < count; replica.Verified++)
         {
             if (!replica.Contains(_acknowledged[replica.Verified]))
-                world.Fail(invariant, $"{replica} lacks the acknowledged write {_acknowledged[replica.Verified]}");
+                world.FailWithState(invariant, $"{replica} lacks the acknowledged write {_acknowledged[replica.Verified]}");
         }
     }
 
