@@ -34,6 +34,25 @@ public sealed class SettlingTests : IDisposable
         await _world.HasAsync(["kept"], groups);
     });
 
+    [Fact]
+    public void After_a_power_cut_of_all_a_member_settles_only_when_it_has_the_last_acknowledged_write() => _world.Run(async () =>
+    {
+        var options = new GroupOptions { Safety = Safety.Majority(3) };
+        var hosts = await _world.StartAsync(3);
+        var groups = await _world.JoinAsync(hosts, options);
+        await _world.CompleteAsync(groups);
+        await groups[0].ExecuteAsync("kept");
+        await _world.CutAsync(hosts);
+
+        _world.Latency = 0.2; // the new leader is online for one flush before it commits
+        foreach (var host in hosts)
+            await _world.StartAsync(host);
+        groups = await _world.JoinAsync(hosts, options);
+        await _world.World.UntilAsync(() => groups.Any(static g => g.HasSettled), 60, "a member has settled");
+        Assert.All(groups.Where(static g => g.HasSettled), static g => Assert.Equal(g.LogPosition.Index, g.Committed));
+        Assert.Equal("kept", (await groups.First(static g => g.HasSettled).QueryAsync(default)).Result);
+    });
+
     [Theory, InlineData(3), InlineData(5)]
     public void After_a_power_cut_of_all_the_next_commit_takes_one_election(int voters) => _world.Run(async () =>
     {

@@ -136,7 +136,7 @@ internal sealed partial class RaftCore
         IsOnline = Online,
         IsAuthorized = _authorized,
         IsRosterComplete = IsRosterComplete,
-        IsSettled = Online && _electorate.IsSettled,
+        IsSettled = Online && _electorate.IsSettled && (!_settings.IsMajority || Committed.Term == _term),
         IsVoter = IsEffectiveVoter,
         Voters = Voters,
         IsDurable = IsDurable,

@@ -32,6 +32,7 @@ internal readonly record struct RaftStatus
     public bool IsRosterComplete { get; init; }
 
     /// <summary>Whether it is online, and <see cref="Electorate.IsSettled"/>.</summary>
+    /// <remarks>In Majority an entry of the current term has to be applied too. Until then, acknowledged writes of earlier terms may be missing.</remarks>
     public bool IsSettled { get; init; }
 
     /// <summary>Whether this process counts.</summary>
