@@ -53,6 +53,7 @@ internal sealed class Pod(DeploymentsWorld world, int index, Release release)
             BindAddresses = [new IPEndPoint(Address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult(world.Cluster.Addresses()),
+            PortProbe = (at, _) => Task.FromResult(world.Transports.Find(at) is null && !world.Transports.Links.IsBlocked(Address, at.Address)),
             Disk = Disk.Mount(isEmpty: false, world.Time),
         }, []);
         Replicas = [.. Release.Stores.Select(store => StoreReplica.Open(world, this, network, store))];
@@ -66,7 +67,7 @@ internal sealed class Pod(DeploymentsWorld world, int index, Release release)
             return;
         foreach (var replica in Replicas)
             replica.Store.CheckGroup(replica);
-        if (Obstacle(network) is null)
+        if (network.CheckReadiness().IsReady)
             Pass();
         else if (IsReady && world.Now - _passedProbeAt >= FailureThreshold)
             SetReady(false);
@@ -103,10 +104,8 @@ internal sealed class Pod(DeploymentsWorld world, int index, Release release)
 
     public override string ToString() => Network is not { } network
         ? $"{Name} {Release} down"
-        : $"{Name} {network.Local.Id:S} {Release} {(IsTerminating ? "terminating" : Obstacle(network) ?? "ready")} " + string.Join(' ', Replicas.Select(
+        : $"{Name} {network.Local.Id:S} {Release} {(IsTerminating ? "terminating" : $"{network.CheckReadiness()}")} " + string.Join(' ', Replicas.Select(
             static r => $"[{r.Store} {r.GroupId:S} {(r.IsOnline ? "online" : "offline")} voters {string.Join(',', r.Voters.Select(static v => $"{v.PeerId:S}"))}]"));
-
-    private string? Obstacle(Network network) => Replicas.All(r => r.IsOnline && network.Groups.Find(r.GroupId)!.Status.Current.HasSettled) ? null : "unready";
 
     private void Pass()
     {
