@@ -1,6 +1,7 @@
 using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Groups.Protocol.Readiness;
 using Mosaik.Tests.Groups.Keeping;
 
@@ -52,6 +53,22 @@ public sealed class StoredReadinessTests : IDisposable
 
         await _world.HasAsync(["kept"], groups);
     });
+
+    [Theory]
+    [InlineData(10, true, true), InlineData(9, true, false), InlineData(10, false, false)]
+    public void A_quorum_of_an_outdated_voter_set_does_not_block_a_rollback(int seconds, bool absentVotersAreRunning, bool isReady)
+    {
+        var core = new RaftStatus
+        {
+            State = RaftState.Running,
+            IsAuthorized = true,
+            Log = new LogCursor(new Term(1), new LogIndex(5)),
+            Attendance = new Attendance(3, 2, 2, 0, true),
+        };
+        var facts = new GroupFacts(core, TimeSpan.FromSeconds(seconds)) { CountsVoters = true, AbsentVotersAreRunning = absentVotersAreRunning };
+        var verdict = ReadinessRule.Judge(facts, new Surroundings(Reach.Complete, facts.Age) { HasQuorum = true });
+        Assert.Equal(isReady ? PartState.AwaitingReplicas : PartState.NotReady, verdict.State);
+    }
 
     [Fact]
     public void A_replica_that_restarts_alone_with_its_data_is_not_ready() => _world.Run(async () =>

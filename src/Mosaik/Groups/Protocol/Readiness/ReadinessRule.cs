@@ -51,6 +51,11 @@ internal static class ReadinessRule
         var (core, voters) = (group.Core, group.Core.Attendance);
         if (group.HasBeenOnline || voters.Needed == 0)
             return null;
+
+        // The voter set on this node's disk may be outdated. Its quorum then elects nobody, and the current voters have yet to open the group.
+        if (core.Leader is null && !core.Log.Index.IsZero && voters.Present >= voters.Needed && node.HasQuorum
+            && group is { AbsentVotersAreRunning: true, HasUnreachedMembers: false } && node.TimeToJoin(group.Age) >= Grace)
+            return new(PartState.AwaitingReplicas, "is closed on its other voters. Calls to it fail until enough replicas run a release that opens it");
         if (voters.Present >= voters.Needed || core.Leader is not null)
         {
             return group.WasAwaitingReplicas && group.BootstrappingFor < BootstrapPatience
