@@ -2,6 +2,7 @@ using System.Globalization;
 using Aspire.Hosting.ApplicationModel;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 using Mosaik;
 using Mosaik.Aspire;
 using Mosaik.Aspire.Driver;
@@ -12,7 +13,7 @@ namespace Aspire.Hosting;
 #pragma warning restore IDE0130
 
 /// <summary>Adds Mosaik networks to an Aspire application.</summary>
-public static class MosaikAspireExtensions
+public static partial class MosaikAspireExtensions
 {
     /// <summary>The UDP port of published members.</summary>
     private const string Port = "7001";
@@ -33,6 +34,8 @@ public static class MosaikAspireExtensions
         var resource = new MosaikResource(name, key.Resource, replicas);
         if (builder.ExecutionContext.IsRunMode)
             builder.Services.AddSingleton<IHostedService>(provider => ActivatorUtilities.CreateInstance<ContactService>(provider, resource));
+        else
+            builder.Eventing.Subscribe<BeforeStartEvent>((start, _) => WarnOfTargetsAsync(start, resource));
         return builder.AddResource(resource).ExcludeFromManifest().WithInitialState(
             new CustomResourceSnapshot { ResourceType = "Mosaik", State = KnownResourceStates.Starting, Properties = [] });
     }
@@ -76,6 +79,17 @@ public static class MosaikAspireExtensions
         resource.Members.Add(member);
         return builder.WithReferenceRelationship(resource).WithEnvironment(context => SetAsync(context, resource));
     }
+
+    private static Task WarnOfTargetsAsync(BeforeStartEvent start, MosaikResource network)
+    {
+        var logger = start.Services.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.Aspire");
+        foreach (var warning in PublishTargets.WarningsOf(network, start.Model.Resources))
+            LogTarget(logger, network.Name, warning);
+        return Task.CompletedTask;
+    }
+
+    [LoggerMessage(7206, LogLevel.Warning, "The Mosaik network \"{Network}\" may not work where it is published: {Problem}")]
+    private static partial void LogTarget(ILogger logger, string network, string problem);
 
     private static async Task SetAsync(EnvironmentCallbackContext context, MosaikResource network)
     {

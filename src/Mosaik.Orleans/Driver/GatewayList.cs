@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Options;
 using Mosaik.Groups;
+using Mosaik.Orleans.Protocol;
 using Orleans.Configuration;
 using Orleans.Messaging;
 using Orleans.Runtime;
@@ -18,7 +19,17 @@ internal sealed class GatewayList(TableGroup group, IOptions<GatewayOptions> opt
 
     public async Task<IList<Uri>> GetGateways()
     {
-        var table = await group.ReadAsync(null, Consistency.Weak, CancellationToken.None).ConfigureAwait(false);
+        Table table;
+        try
+        {
+            table = await group.ReadAsync(null, Consistency.Weak, CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            // This client has no copy yet. Orleans retries an empty list, whereas an exception would fail the start of the host.
+            return [];
+        }
+
         return
         [
             .. from row in table.Rows

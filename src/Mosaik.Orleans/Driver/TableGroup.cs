@@ -44,7 +44,7 @@ internal sealed class TableGroup : IAsyncDisposable
         (_network, _stopped) = (network, (Tag)name.Derive("stopped"));
         _group = network.Groups.Join(
             GroupKey.FromSecret(name),
-            new TableMachine(),
+            static () => new TableMachine(), // with a factory, a client can follow silos that have bootstrapped the table again
             new GroupOptions
             {
                 Name = "orleans",

@@ -3,6 +3,8 @@ using Aspire.Hosting.ApplicationModel;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Mosaik.Hosting.Tests;
 using Mosaik.Networking;
 
 namespace Mosaik.Integrations.Tests.AppHost;
@@ -49,6 +51,38 @@ public sealed class AspireTests
         Assert.Equal("dns:shop-nodes:7001", (await VariablesAsync(builder, web.Resource))["Mosaik__Peers"]);
     }
 
+    [Theory]
+    [InlineData("compose", "Set deploy.replicas"), InlineData("kubernetes", "Add a headless Service"), InlineData("apps", "carry no UDP")]
+    [InlineData("headless", null), InlineData("manifest", null)]
+    public async Task Publishing_warns_of_what_the_target_lacks(string target, string? warning)
+    {
+        using var lines = new Lines();
+        var builder = Builder("--operation", "publish", "--publisher", "manifest", "--output-path", Path.GetTempPath());
+        var network = builder.AddMosaik("shop", replicas: 3);
+        builder.AddContainer("web", "shop").WithReference(network);
+        if (target == "headless")
+            network.WithPublishedPeers("dns:shop-nodes:7001");
+        if (target != "manifest")
+        {
+            builder.AddResource<Resource>(target switch
+            {
+                "compose" => new DockerComposeEnvironmentResource(),
+                "apps" => new AzureContainerAppEnvironmentResource(),
+                _ => new KubernetesEnvironmentResource(),
+            });
+        }
+
+        builder.Services.AddSingleton<ILoggerProvider>(lines);
+        await using var app = builder.Build();
+        await builder.Eventing.PublishAsync(new BeforeStartEvent(app.Services, app.Services.GetRequiredService<DistributedApplicationModel>()));
+
+        var warnings = lines.Alarms.Where(static line => line.StartsWith("The Mosaik network", StringComparison.Ordinal));
+        if (warning is null)
+            Assert.Empty(warnings);
+        else
+            Assert.Contains(warning, Assert.Single(warnings), StringComparison.Ordinal);
+    }
+
     [Fact]
     public void What_cannot_work_is_refused_at_once()
     {
@@ -78,4 +112,11 @@ public sealed class AspireTests
         builder.Services.AddMosaik();
         return builder.Build();
     }
+
+    // Stand-ins with the type names of Aspire's targets, whose packages the tests do not have.
+    private sealed class DockerComposeEnvironmentResource() : Resource("target");
+
+    private sealed class KubernetesEnvironmentResource() : Resource("target");
+
+    private sealed class AzureContainerAppEnvironmentResource() : Resource("target");
 }

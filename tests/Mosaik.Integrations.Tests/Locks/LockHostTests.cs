@@ -1,5 +1,6 @@
 using Medallion.Threading;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Mosaik.Hosting.Tests;
 
@@ -8,6 +9,17 @@ namespace Mosaik.Integrations.Tests.Locks;
 /// <summary>Locks of three hosts on loopback, with real threads.</summary>
 public sealed class LockHostTests
 {
+    [Theory, InlineData(true), InlineData(false)]
+    public async Task Locks_without_a_quorum_keep_the_replica_unready_unless_they_opt_out(bool affectsReadiness)
+    {
+        using var host = Hosts.Build(s => s.AddMosaikLocks(options => options.AffectsReadiness = affectsReadiness).AddMosaik("shop", Hosts.Curt), "Replicas=3");
+        await host.StartAsync();
+        var check = (await Hosts.CheckAsync(host, "ready")).Entries["mosaik-ready"];
+        Assert.Equal(affectsReadiness ? HealthStatus.Unhealthy : HealthStatus.Healthy, check.Status);
+        Assert.Equal(affectsReadiness, check.Description?.StartsWith("The group \"locks\" has no leader", StringComparison.Ordinal) == true);
+        await Hosts.EndAsync(host);
+    }
+
     [Fact]
     public async Task Nine_callers_take_turns_and_never_two_are_inside()
     {

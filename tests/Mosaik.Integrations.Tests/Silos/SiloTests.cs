@@ -7,6 +7,7 @@ using Mosaik.Hosting.Tests;
 using Mosaik.Orleans.Driver;
 using Orleans;
 using Orleans.Hosting;
+using Orleans.Messaging;
 using Orleans.Runtime;
 
 namespace Mosaik.Integrations.Tests.Silos;
@@ -41,6 +42,23 @@ public sealed class SiloTests : IDisposable
         // The slowest still has a majority to say that it is dead.
         await Task.WhenAll(silos.Select(Hosts.EndAsync)).WaitAsync(BusyMachine.Patience);
         Assert.DoesNotContain(_log.Alarms, static line => line.Contains("updating status", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_client_that_starts_before_the_silos_waits_for_them()
+    {
+        var client = Build(
+            static services => services.AddOrleansClient(static client => client.UseMosaikClustering(static options => options.Timeout = TimeSpan.FromSeconds(0.5))),
+            "");
+        var starting = client.StartAsync();
+        Assert.Empty(await client.Services.GetRequiredService<IGatewayListProvider>().GetGateways());
+        Assert.False(client.Services.GetRequiredService<Network>().CheckReadiness().IsReady);
+
+        IHost[] silos = [.. Enumerable.Range(0, 3).Select(_ => Silo(Hosts.AddressOf(client)))];
+        await Task.WhenAll([starting, .. silos.Select(static silo => silo.StartAsync())]).WaitAsync(BusyMachine.Patience);
+        Assert.NotEmpty(await client.Services.GetRequiredService<IClusterClient>().GetGrain<IManagementGrain>(0).GetHosts(onlyActive: true));
+        await Hosts.EndAsync(client);
+        await Task.WhenAll(silos.Select(Hosts.EndAsync)).WaitAsync(BusyMachine.Patience);
     }
 
     private static SiloAddress AddressOf(IHost silo) => silo.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;

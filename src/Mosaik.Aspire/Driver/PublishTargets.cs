@@ -1,0 +1,27 @@
+using Aspire.Hosting.ApplicationModel;
+
+namespace Mosaik.Aspire.Driver;
+
+/// <summary>Finds out what a deployment target lacks for a network (docs/web/aspire.md#publishing).</summary>
+/// <remarks>The targets are recognized by the names of their types, so that an AppHost needs only the package of its own target.</remarks>
+internal static class PublishTargets
+{
+    /// <summary>The warnings for a network that is published together with these resources.</summary>
+    public static IEnumerable<string> WarningsOf(MosaikResource network, IEnumerable<IResource> resources)
+    {
+        var targets = resources.Select(static resource => resource.GetType().Name).ToHashSet(StringComparer.Ordinal);
+        if (targets.Contains("AzureContainerAppEnvironmentResource") || targets.Contains("AzureAppServiceEnvironmentResource"))
+            yield return "Azure Container Apps and App Service carry no UDP between replicas, so the replicas will not find each other. Publish to Kubernetes or Compose";
+        if (targets.Contains("DockerComposeEnvironmentResource") && network.Replicas > network.Members.Count)
+        {
+            yield return $"the Compose publisher ignores WithReplicas, and groups need {network.Replicas} running replicas. "
+                + "Set deploy.replicas with PublishAsDockerComposeService, unless you already do";
+        }
+
+        if (targets.Contains("KubernetesEnvironmentResource") && network.PublishedPeers is null)
+        {
+            yield return "a Kubernetes Service does not resolve to the addresses of its pods. Add a headless Service and pass its name to WithPublishedPeers. "
+                + "Also add a readiness probe on /ready, or a rolling update can lose the quorum";
+        }
+    }
+}
