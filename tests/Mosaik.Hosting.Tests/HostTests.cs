@@ -93,7 +93,7 @@ public sealed class HostTests
 
         var ready = await Hosts.CheckAsync(host, "ready");
         Assert.StartsWith(
-            "The group \"counter\" has stopped on this node: its state machine failed with ", ready.Entries["mosaik-ready"].Description, StringComparison.Ordinal);
+            "The group \"counter\" has stopped on this node: it failed with ", ready.Entries["mosaik-ready"].Description, StringComparison.Ordinal);
         Assert.Equal(HealthStatus.Healthy, (await Hosts.CheckAsync(host, "live")).Status); // a restart would apply the same command
         await Hosts.EndAsync(host);
     }

@@ -93,7 +93,7 @@ internal static class ReadinessRule
         StorageException => Stopped(PartState.NotReady, "a newer version of Mosaik has written its directory. Run that version"),
         OutOfMemoryException => Stopped(PartState.NeedsRestart, "the process ran out of memory"),
         MosaikDecodeException => Stopped(PartState.NotReady, "it cannot decode its data, probably because a type has changed. See log event 4003"),
-        _ => Stopped(PartState.NotReady, $"its state machine failed with {failure.GetType().Name}. See log event 4003"),
+        _ => Stopped(PartState.NotReady, $"it failed with {failure.GetType().Name}. See log event 4003"),
     };
 
     private static PartVerdict Stopped(PartState state, string cause) => new(state, $"has stopped on this node: {cause}");
