@@ -104,8 +104,11 @@ internal sealed class Pod(DeploymentsWorld world, int index, Release release)
 
     public override string ToString() => Network is not { } network
         ? $"{Name} {Release} down"
-        : $"{Name} {network.Local.Id:S} {Release} {(IsTerminating ? "terminating" : $"{network.CheckReadiness()}")} " + string.Join(' ', Replicas.Select(
-            static r => $"[{r.Store} {r.GroupId:S} {(r.IsOnline ? "online" : "offline")} voters {string.Join(',', r.Voters.Select(static v => $"{v.PeerId:S}"))}]"));
+        : $"{Name} {network.Local.Id:S} {Release} {(IsTerminating ? "Terminating." : network.CheckReadiness().ToString())} "
+            + string.Join(' ', Replicas.Select(Describe));
+
+    private static string Describe(StoreReplica replica) => $"[{replica.Store} {replica.GroupId:S} {(replica.IsOnline ? "online" : "offline")} "
+        + $"voters {string.Join(',', replica.Voters.Select(static voter => $"{voter.PeerId:S}"))}]";
 
     private void Pass()
     {
