@@ -82,7 +82,8 @@ internal sealed class Orchestrator(DeploymentsWorld world)
     {
         foreach (var pod in _pods.Where(p => p.Release != release).Reverse().Take(limit).ToArray())
         {
-            await WaitAsync(() => IsUp(pod) && _pods.TrueForAll(p => p.Release != release || p.IsReady), $"the pods of {release} are ready");
+            // A StatefulSet goes down from the highest ordinal, and waits only for the pods that it has passed.
+            await WaitAsync(() => IsUp(pod) && _pods.Skip(_pods.IndexOf(pod) + 1).All(static p => p.IsReady), $"the pods after {pod.Name} are ready");
             await StopAsync([pod]);
             pod.Release = release;
             await StartAsync([pod]);
