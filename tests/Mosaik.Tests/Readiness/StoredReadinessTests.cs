@@ -54,6 +54,23 @@ public sealed class StoredReadinessTests : IDisposable
         await _world.HasAsync(["kept"], groups);
     });
 
+    [Fact]
+    public void A_rollback_continues_on_a_replica_that_has_briefly_followed_a_leader_without_a_quorum() => _world.Run(async () =>
+    {
+        var hosts = await _world.StartAsync(4);
+        foreach (var host in hosts)
+            host.Node.Collections.Map<string, int>("stock", new() { Safety = Three.Safety });
+        var groups = await _world.JoinAsync(hosts[..3], Three);
+        await _world.CompleteAsync(groups);
+        await groups[0].ExecuteAsync("kept");
+        foreach (var follower in groups.Where(static g => !g.IsLeader).ToArray())
+            await follower.DisposeAsync();
+
+        var returned = (await _world.JoinAsync([hosts[3]], Three))[0];
+        await _world.World.UntilAsync(() => returned.IsOnline, 30, "the replica follows the last leader");
+        await _world.World.UntilAsync(() => !returned.IsOnline && hosts[3].Node.CheckReadiness().IsReady, 30, "the replica is ready");
+    });
+
     [Theory]
     [InlineData(10, true, true), InlineData(9, true, false), InlineData(10, false, false)]
     public void A_quorum_of_an_outdated_voter_set_does_not_block_a_rollback(int seconds, bool absentVotersAreRunning, bool isReady)

@@ -51,7 +51,6 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         {
             CountsVoters = group.Options.Safety.Digest is not null,
             MayFound = group.Options.MayFound,
-            HasBeenOnline = status.Arrivals > 0,
             HasSettled = status.HasSettled,
             Failure = driver.Account.Failure,
             MissingVoters = AttendanceText.Of(status.Core),

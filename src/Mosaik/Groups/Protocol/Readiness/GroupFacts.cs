@@ -12,8 +12,6 @@ internal sealed record GroupFacts(RaftStatus Core, TimeSpan Age)
 
     public bool MayFound { get; init; } = true;
 
-    public bool HasBeenOnline { get; init; }
-
     public bool HasSettled { get; init; }
 
     /// <summary>Why the group has terminated; null if it has not, or if it was closed.</summary>

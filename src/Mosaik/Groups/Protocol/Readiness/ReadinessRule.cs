@@ -49,7 +49,9 @@ internal static class ReadinessRule
     private static PartVerdict? OfRollOut(GroupFacts group, Surroundings node)
     {
         var (core, voters) = (group.Core, group.Core.Attendance);
-        if (group.HasBeenOnline || voters.Needed == 0)
+
+        // Having been online proves less: a node may follow a leader for a moment after the leader's quorum has closed the group.
+        if (group.HasSettled || voters.Needed == 0)
             return null;
 
         // The voter set on this node's disk may be outdated. Its quorum then elects nobody, and the current voters have yet to open the group.
