@@ -11,7 +11,7 @@ internal static class ReferencePage
     private const string Beginning = """
         # Reference
 
-        Every option with its default, and every error, as the code documents them.
+        The core library's options and exceptions, as the code documents them. Relays and integrations list theirs on their own pages.
         `MOSAIK_RECORD_API=1 dotnet run --project tests/Mosaik.Architecture.Tests -- -class "*CompatibilityTests"` writes this page anew.
 
         Options are records: `new NetworkOptions { Mdns = true }`, and `options with { … }` to change some. What cannot work is refused at the
