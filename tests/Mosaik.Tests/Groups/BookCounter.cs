@@ -30,6 +30,6 @@ internal sealed class BookCounter : IStateMachine<CounterCommand, Unit, long>, I
 
     public long Query(Unit query) => _value;
 
-    // Needed when committed entries are taken back; the alternative is Join(key, () => new BookCounter()).
+    // Needed when committed entries are rolled back; the alternative is Join(key, () => new BookCounter()).
     public void Reset() => _value = 0;
 }
