@@ -1,3 +1,6 @@
+using Mosaik.Postcard.Converters;
+using Mosaik.Postcard.Layouts;
+
 namespace Mosaik.Postcard;
 
 /// <summary>Writes and reads values of one type. Derive from <see cref="PostcardConverter{T}"/>.</summary>
@@ -16,4 +19,16 @@ public abstract class PostcardConverter
     /// <see cref="PostcardReader.MaxEmptyElements"/> elements.
     /// </summary>
     public abstract int MinimumSize { get; }
+
+    /// <summary>The converter that writes all bytes for this one; null if this one writes them itself.</summary>
+    internal virtual PostcardConverter? Inner => null;
+
+    /// <summary>The defaults of an object's members; null for any other type.</summary>
+    internal virtual MemberDefaults? Defaults => null;
+
+    /// <summary>Describes the bytes. Those of an application's converter are unknown.</summary>
+    internal virtual LayoutNode Describe(LayoutBuilder builder) => new(NodeKind.Opaque, LayoutBuilder.NameOf(Type), []);
+
+    /// <summary>Reads a value and discards it.</summary>
+    internal abstract void Skip(ref PostcardReader reader);
 }

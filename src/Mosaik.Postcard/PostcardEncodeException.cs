@@ -1,7 +1,7 @@
 namespace Mosaik.Postcard;
 
 /// <summary>
-/// A value has no postcard image: a lone surrogate, a negative duration, an undefined enum value, null where a value is
+/// A value has no postcard image: a lone surrogate, an undeclared subclass, an undefined enum value, null where a value is
 /// required, or nesting beyond the limit. Nothing was written.
 /// </summary>
 /// <param name="message">What was wrong with the value.</param>

@@ -24,8 +24,8 @@ namespace Mosaik.Postcard;
 /// </para>
 /// <para>
 /// In code without nullable annotations every member of reference type counts as nullable, that is, as an option.
-/// Null elements of collections and tuples, and null members declared as a type parameter, have no image; use
-/// <see cref="Optional{T}"/>.
+/// Null elements of tuples and collections (except strings in lists, arrays and dictionary values), and null members declared as a
+/// type parameter, have no encoding; use <see cref="Optional{T}"/>.
 /// </para>
 /// <para>Thread-safe. Code on a hot path keeps the converter (<see cref="GetConverter{T}()"/>) and uses it
 /// directly.</para>
@@ -122,7 +122,7 @@ public sealed class PostcardSerializer
             return null;
         if (typeof(T).GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is { } named)
             return Activator.CreateInstance(named.ConverterType) as PostcardConverter<T>;
-        return EnumVariants.Count(typeof(T), out _) is var count and >= 0 ? new EnumConverter<T>((uint)count) : null;
+        return new EnumConverter<T>();
     }
 
     [UnconditionalSuppressMessage("Trimming", "IL2026", Justification =

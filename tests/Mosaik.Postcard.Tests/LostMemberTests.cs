@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
-using System.Text.Json;
 using PolyType;
 
 namespace Mosaik.Postcard.Tests;
@@ -16,7 +15,6 @@ public sealed class LostMemberTests
         Refused<PrivateSetter>("'Count'");
         Refused<GetOnly>("'Name'");
         Refused<GetOnlyList>("'Lines'");
-        Refused<GetOnlyMap>("'Prices'");
         Refused<ReadOnlyField>("'Id'");
         Refused<GeneratedPrivateSetter>("'Count'");
         Refused<OtherType>("'lines', System.Collections.Generic.IEnumerable");
@@ -25,10 +23,9 @@ public sealed class LostMemberTests
     [Fact]
     public void Types_without_a_member_that_can_be_set_are_refused()
     {
-        Refused<JsonElement>("JsonElement");
         Refused<Hidden>("Hidden");
         Refused<StringBuilder>("StringBuilder");
-        Refused<WithJson>("WithJson.Payload");
+        Refused<WithHidden>("WithHidden.Payload");
     }
 
     [Fact]
@@ -46,20 +43,19 @@ public sealed class LostMemberTests
     }
 
     [Fact]
-    public void An_object_of_a_derived_class_is_refused_when_it_has_more_to_say()
+    public void An_object_of_a_derived_class_never_arrives_as_its_base_class()
     {
         Assert.Equal([4], Serializer.Encode(new Animal { Legs = 2 }));
-        Assert.Equal([4], Serializer.Encode<Animal>(new Stray { Legs = 2 }));
+        Assert.Throws<PostcardEncodeException>(() => Serializer.Encode<Animal>(new Stray { Legs = 2 }));
         var error = Assert.Throws<PostcardEncodeException>(() => Serializer.Encode<Animal>(new Dog { Legs = 4, Breed = "Collie" }));
-        Assert.Contains("Breed", error.Message, StringComparison.Ordinal);
+        Assert.Contains("Dog", error.Message, StringComparison.Ordinal);
         Assert.Contains("DerivedTypeShape", error.Message, StringComparison.Ordinal);
         Assert.Throws<PostcardEncodeException>(() => Serializer.Encode<List<Animal>>([new Dog()]));
     }
 
     [Fact]
-    public void Elements_that_may_be_null_need_an_option()
+    public void Elements_that_may_be_null_and_are_not_strings_need_an_option()
     {
-        Refused<NullableElements>("'Names'");
         Refused<NullableValues>("'Names'");
         Assert.Equal([2, 1, 1, 97, 0], Serializer.Encode(new OptionalElements(["a", default])));
         Assert.Equal([2], new PostcardSerializer(new CountConverter()).Encode(new NullableElements(["a", null])));
@@ -84,12 +80,7 @@ public sealed class LostMemberTests
     {
         public int Id { get; set; }
 
-        public List<string> Lines { get; } = [];
-    }
-
-    public sealed class GetOnlyMap
-    {
-        public IDictionary<string, decimal> Prices { get; } = new Dictionary<string, decimal>();
+        public IReadOnlyList<string> Lines { get; } = [];
     }
 
     public sealed class OtherType(IEnumerable<string> lines)
@@ -110,7 +101,7 @@ public sealed class LostMemberTests
         public override string ToString() => $"{_value}";
     }
 
-    public sealed record WithJson(int Id, JsonElement Payload);
+    public sealed record WithHidden(int Id, Hidden Payload);
 
     public sealed class Ignored
     {
@@ -150,7 +141,7 @@ public sealed class LostMemberTests
 
     public sealed record NullableElements(List<string?> Names);
 
-    public sealed record NullableValues(Dictionary<int, string?[]> Names);
+    public sealed record NullableValues(Dictionary<int, Uri?[]> Names);
 
     public sealed record OptionalElements(List<Optional<string>> Names);
 

@@ -208,14 +208,12 @@ public sealed class MalformedTests
     {
         Nothing(("x", "\ud800"));
         Nothing(("x", new string('a', 100) + "\udc00"));
-        Nothing(("x", TimeSpan.FromTicks(-1)));
         Nothing(("x", (Side)3));
         Nothing(("x", (Side)(-1)));
         Nothing(("x", default(ImmutableArray<int>)));
-        Nothing(("x", DateTime.SpecifyKind(DateTime.UnixEpoch, DateTimeKind.Local)));
         Nothing<(string, Shape)>(("x", new Shape.Stranger()));
         Nothing<(string, string)>(("x", null!));
-        Nothing<(string, List<string>)>(("x", [null!]));
+        Nothing<(string, List<Order>)>(("x", [null!]));
         Nothing<(string, Order)>(("x", null!));
         Nothing<Order>(null!);
     }

@@ -136,16 +136,13 @@ public sealed class ShapeTests
     }
 
     [Theory]
-    [InlineData(typeof(char))]
     [InlineData(typeof(Half))]
     [InlineData(typeof(object))]
     [InlineData(typeof(Action))]
-    [InlineData(typeof(Stack<int>))]
+    [InlineData(typeof(ImmutableStack<int>))]
     [InlineData(typeof(int[,]))]
     [InlineData(typeof(IAsyncEnumerable<int>))]
     [InlineData(typeof(IDisposable))]
-    [InlineData(typeof(Sparse))]
-    [InlineData(typeof(DayOfWeekPlusOne))]
     [InlineData(typeof(Holder))]
     [InlineData(typeof(NoMatch))]
     [InlineData(typeof(SortedSet<Unit>))]
@@ -167,42 +164,14 @@ public sealed class ShapeTests
     }
 
     [Fact]
-    public void Refusal_names_the_value_at_fault()
-    {
-        Refused<Sparse>("1 is missing");
-        Refused<Signed>("-1 is negative");
-
-        static void Refused<T>(string fault) => Assert.Contains(
-            fault, Assert.Throws<NotSupportedException>(() => Serializer.GetConverter<T>()).Message, StringComparison.Ordinal);
-    }
-
-    [Fact]
     public void Refusal_names_the_way_to_the_type() => Assert.Contains(
         "Holder.Inner → Deep.Id",
         Assert.Throws<NotSupportedException>(() => Serializer.GetConverter<Holder>()).Message,
         StringComparison.Ordinal);
 
-    public enum Sparse
-    {
-        A = 0,
-        B = 2,
-    }
-
-    public enum Signed
-    {
-        Unknown = -1,
-        A = 0,
-        B = 1,
-    }
-
-    public enum DayOfWeekPlusOne
-    {
-        Monday = 1,
-    }
-
     public sealed record Holder(Deep Inner);
 
-    public sealed record Deep(char Id);
+    public sealed record Deep(Half Id);
 
     public sealed class NoMatch(int hidden)
     {

@@ -3,6 +3,8 @@ using System.Collections.Immutable;
 using System.Net;
 using System.Numerics;
 using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
 using Mosaik.Postcard.Converters;
 
 namespace Mosaik.Postcard.Building;
@@ -28,6 +30,7 @@ internal static class BuiltInConverters
         new BlockConverter<float, SingleCodec>(),
         new BlockConverter<double, DoubleCodec>(),
         new ValueConverter<Rune, RuneCodec>(),
+        new ValueConverter<char, CharCodec>(),
         new ValueConverter<string, StringCodec>(),
         new ValueConverter<byte[], ByteArrayCodec>(),
         new ValueConverter<Memory<byte>, MemoryCodec>(),
@@ -45,7 +48,14 @@ internal static class BuiltInConverters
         new ValueConverter<DateTime, DateTimeCodec>(),
         new ValueConverter<IPAddress, IPAddressCodec>(),
         new ValueConverter<IPEndPoint, IPEndPointCodec>(),
+        new ValueConverter<JsonElement, JsonElementCodec>(),
+        new ValueConverter<JsonNode, JsonNodeCodec<JsonNode>>(),
+        new ValueConverter<JsonObject, JsonNodeCodec<JsonObject>>(),
+        new ValueConverter<JsonArray, JsonNodeCodec<JsonArray>>(),
     }.ToFrozenDictionary(static c => c.Type);
+
+    /// <summary>The converter of a string that is an element of a collection and may be null.</summary>
+    public static PostcardConverter NullableString { get; } = new ValueConverter<string?, NullableStringCodec>();
 
     public static PostcardConverter? Find(Type type) => ByType.GetValueOrDefault(type);
 }

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 using Mosaik.Postcard.Converters;
+using PolyType;
 using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Building;
@@ -16,9 +17,13 @@ internal sealed partial class ConverterBuilder
         if (enumerableShape.IsAsyncEnumerable)
             throw Refuse<TEnumerable>("asynchronous sequences have no postcard image");
         if (IsStack(typeof(TEnumerable)))
-            throw Refuse<TEnumerable>("a stack would come back reversed");
+            throw Refuse<TEnumerable>("it would come back reversed; use Stack<T> or a list");
 
-        var element = ConverterOf(enumerableShape.ElementType);
+        var element = enumerableShape.IsSetType
+            ? ConverterOf(enumerableShape.ElementType)
+            : ElementConverterOf<TEnumerable, TElement>(enumerableShape.ElementType, state);
+        if (typeof(TEnumerable) == typeof(Stack<TElement>))
+            return new StackConverter<TElement>(element);
         if (typeof(TEnumerable) == typeof(TElement[]))
             return new ArrayConverter<TElement>(element);
         if (typeof(TEnumerable) == typeof(List<TElement>))
@@ -47,7 +52,7 @@ internal sealed partial class ConverterBuilder
         IDictionaryTypeShape<TDictionary, TKey, TValue> dictionaryShape, object? state = null)
     {
         var key = ConverterOf(dictionaryShape.KeyType);
-        var value = ConverterOf(dictionaryShape.ValueType);
+        var value = ElementConverterOf<TDictionary, TValue>(dictionaryShape.ValueType, state);
         if (typeof(TDictionary) == typeof(Dictionary<TKey, TValue>))
             return new DictionaryConverter<TKey, TValue>(key, value);
         if (dictionaryShape.ConstructionStrategy == CollectionConstructionStrategy.None)
@@ -61,6 +66,33 @@ internal sealed partial class ConverterBuilder
         return new MapConverter<TDictionary, TKey, TValue>(dictionaryShape, key, value, order);
     }
 
+    // The state of a visit to a collection whose annotations say that no element is null.
+    private static readonly object NoNulls = new();
+
+    /// <summary>A collection accepts null strings unless the member that holds it is annotated otherwise.</summary>
+    private PostcardConverter<T> ElementConverterOf<TCollection, T>(ITypeShape<T> element, object? state)
+    {
+        if (!ReferenceEquals(state, NoNulls))
+        {
+            return typeof(T) == typeof(string) && !custom.ContainsKey(typeof(string))
+                ? (PostcardConverter<T>)BuiltInConverters.NullableString
+                : ConverterOf(element);
+        }
+
+        // Annotations reach only as far as type arguments do, which also ends the descent into a collection of itself.
+        var isAnnotated = typeof(TCollection).IsArray || typeof(TCollection).GenericTypeArguments.Contains(typeof(T));
+        return isAnnotated ? ConverterWithoutNulls(element) : ConverterOf(element);
+    }
+
+    // Bypasses the cache, which has one converter per run-time type.
+    private PostcardConverter<T> ConverterWithoutNulls<T>(ITypeShape<T> shape) =>
+        shape is IEnumerableTypeShape or IDictionaryTypeShape && HasStringArgument(typeof(T)) && !HasOwnConverter(shape)
+            ? (PostcardConverter<T>)shape.Accept(this, NoNulls)! // the builder returns converters
+            : ConverterOf(shape);
+
+    private static bool HasStringArgument(Type type) =>
+        (type.GetElementType() is { } element ? [element] : type.GenericTypeArguments).Any(static t => t == typeof(string) || HasStringArgument(t));
+
     private void RequireComparable<TCollection, T>()
     {
         if (!typeof(IComparable<T>).IsAssignableFrom(typeof(T)) && !typeof(IComparable).IsAssignableFrom(typeof(T))
@@ -70,7 +102,7 @@ internal sealed partial class ConverterBuilder
 
     private static bool IsStack(Type type) =>
         type.IsGenericType && type.GetGenericTypeDefinition() is var definition
-        && (definition == typeof(Stack<>) || definition == typeof(ConcurrentStack<>)
+        && (definition == typeof(ConcurrentStack<>)
             || definition == typeof(ConcurrentBag<>) || definition == typeof(ImmutableStack<>)
             || definition == typeof(IImmutableStack<>));
 }

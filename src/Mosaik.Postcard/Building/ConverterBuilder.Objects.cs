@@ -37,7 +37,7 @@ internal sealed partial class ConverterBuilder
                 throw RefuseMember<T>(property.Name);
             if (member is not null && !property.HasGetter)
                 throw Refuse<T>($"the member '{property.Name}' can be set but not read");
-            if (member is { Parameter: null } && parameters.Count > 0)
+            if (member is { Parameter: null, IsLate: false } && parameters.Count > 0)
                 throw Refuse<T>($"the member '{property.Name}' cannot be set while the object is constructed");
         }
 
@@ -66,16 +66,28 @@ internal sealed partial class ConverterBuilder
             _path.Pop();
         }
 
-        return constructorShape.Parameters.Count == 0
-            ? new MutableObjectConverter<TDeclaringType>(
+        if (constructorShape.Parameters.Count == 0)
+        {
+            return new MutableObjectConverter<TDeclaringType>(
                 constructorShape.GetDefaultConstructor(),
                 writers,
-                Array.ConvertAll(readers, static r => (MemberReader<TDeclaringType>)r))
-            : new ConstructedObjectConverter<TDeclaringType, TArgumentState>(
-                constructorShape.GetArgumentStateConstructor(),
-                constructorShape.GetParameterizedConstructor(),
-                writers,
-                Array.ConvertAll(readers, static r => (MemberReader<TArgumentState>)r));
+                Array.ConvertAll(readers, static r => r is LateMember<TDeclaringType> late ? late.Reader() : (MemberReader<TDeclaringType>)r));
+        }
+
+        var (createArguments, create) = (constructorShape.GetArgumentStateConstructor(), constructorShape.GetParameterizedConstructor());
+        if (!members.Exists(static m => m.IsLate))
+        {
+            return new ConstructedObjectConverter<TDeclaringType, TArgumentState>(
+                createArguments, create, writers, Array.ConvertAll(readers, static r => (MemberReader<TArgumentState>)r));
+        }
+
+        return new ConstructedObjectConverter<TDeclaringType, LateArguments<TDeclaringType, TArgumentState>>(
+            () => new() { Arguments = createArguments() },
+            (ref state) => state.Construct(create),
+            writers,
+            Array.ConvertAll(readers, static r => r is LateMember<TDeclaringType> late
+                ? late.Reader<TArgumentState>()
+                : new EarlyMemberReader<TDeclaringType, TArgumentState>((MemberReader<TArgumentState>)r)));
     }
 
     public override object? VisitProperty<TDeclaringType, TPropertyType>(
@@ -83,14 +95,14 @@ internal sealed partial class ConverterBuilder
     {
         if (ReferenceEquals(state, Probe))
             return new GetterProbe<TDeclaringType, TPropertyType>(propertyShape.Name, propertyShape.GetGetter());
-        var converter = ConverterOf(propertyShape.PropertyType);
+        var annotations = ElementAnnotations.Of(propertyShape);
+        var converter = annotations.HasNoNulls ? ConverterWithoutNulls(propertyShape.PropertyType) : ConverterOf(propertyShape.PropertyType);
         if (ReferenceEquals(state, OptionalValue))
             return new OptionalConverter<TPropertyType>(converter);
 
         // A converter of the program's own knows what it does with null.
-        if (converter.GetType().Assembly == typeof(PostcardConverter).Assembly
-            && HiddenState.FindNullableElement(propertyShape) is { } nullable)
-            throw Refuse<TDeclaringType>($"elements of '{propertyShape.Name}' may be null, which postcard writes only for "
+        if (converter.GetType().Assembly == typeof(PostcardConverter).Assembly && annotations.Unsupported is { } nullable)
+            throw Refuse<TDeclaringType>($"elements of '{propertyShape.Name}' may be null, which postcard writes only for strings and "
                 + $"Optional<{nullable.Name}>");
         var member = (WireMember)state!; // given by VisitConstructor
         var isOption = IsOption(propertyShape);
@@ -99,16 +111,20 @@ internal sealed partial class ConverterBuilder
             ? new NullableMemberWriter<TDeclaringType, TPropertyType>(getter, converter)
             : converter.CreateMemberWriter(getter);
         var reader = member.Parameter is { } parameter
-            ? parameter.Accept(this, isOption)! // VisitParameter returns a reader
+            ? parameter.Accept(this, (converter, isOption))! // VisitParameter returns a reader
+            : member.IsLate ? new LateMember<TDeclaringType, TPropertyType>(LateSetters.Of(propertyShape), converter, isOption)
             : CreateReader(propertyShape.GetSetter(), converter, isOption);
+        (writer.Converter, writer.IsOption) = (converter, isOption);
         writer.Default = DefaultOf(propertyShape, member.Parameter, writer, converter, isOption);
         return (writer, reader);
     }
 
     public override object? VisitParameter<TArgumentState, TParameterType>(
-        IParameterShape<TArgumentState, TParameterType> parameterShape, object? state = null) =>
-        CreateReader(
-            parameterShape.GetSetter(), ConverterOf(parameterShape.ParameterType), isOption: state is true);
+        IParameterShape<TArgumentState, TParameterType> parameterShape, object? state = null)
+    {
+        var (converter, isOption) = ((PostcardConverter<TParameterType>, bool))state!; // given by VisitProperty, for the same type
+        return CreateReader(parameterShape.GetSetter(), converter, isOption);
+    }
 
     private static readonly object OptionalValue = new();
     private static readonly object Probe = new();
@@ -175,7 +191,7 @@ internal sealed partial class ConverterBuilder
 
     // Simple types the shape provider knows but postcard does not; their shapes are empty objects.
     private static bool IsUnmapped(Type type) =>
-        type == typeof(object) || type == typeof(char) || type == typeof(Half) || type == typeof(StringBuilder)
+        type == typeof(object) || type == typeof(Half) || type == typeof(StringBuilder)
         || type.IsPointer || type.IsAssignableTo(typeof(Delegate)) || type.IsAssignableTo(typeof(Exception))
         || type.IsAssignableTo(typeof(System.Reflection.MemberInfo));
 }

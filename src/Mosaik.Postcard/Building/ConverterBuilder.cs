@@ -44,13 +44,7 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         new SurrogateConverter<T, TSurrogate>(surrogateShape.Marshaler, ConverterOf(surrogateShape.SurrogateType));
 
     public override object? VisitEnum<TEnum, TUnderlying>(
-        IEnumTypeShape<TEnum, TUnderlying> enumShape, object? state = null)
-    {
-        var count = EnumVariants.Count(typeof(TEnum), out var fault);
-        return count >= 0
-            ? new EnumConverter<TEnum>((uint)count)
-            : throw Refuse<TEnum>($"its values must begin at 0 and have no gaps, and {fault}");
-    }
+        IEnumTypeShape<TEnum, TUnderlying> enumShape, object? state = null) => new EnumConverter<TEnum>();
 
     public override object? VisitUnion<TUnion>(IUnionTypeShape<TUnion> unionShape, object? state = null)
     {
@@ -82,17 +76,21 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
 
     private const int MaxUnionTag = ushort.MaxValue;
 
+    private bool HasOwnConverter(ITypeShape shape) =>
+        custom.ContainsKey(shape.Type) || BuiltInConverters.Find(shape.Type) is not null
+        || shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null;
+
     private PostcardConverter<T> ConverterOf<T>(ITypeShape<T> shape) =>
         (PostcardConverter<T>)self.Invoke(shape, this)!; // the cache and the builder only hold converters of T for T
 
     private NotSupportedException RefuseMember<T>(string member) => new(
         $"{typeof(T)} cannot be encoded as postcard{Place()}: its member '{member}' cannot be set from outside, so it would "
         + "arrive empty. Give it a public 'set' or 'init' or a constructor parameter of the same name and type, put "
-        + "[PropertyShape] on it to have a private 'set' used, or leave it out with [PropertyShape(Ignore = true)].");
+        + "[PropertyShape] or [JsonInclude] on it to have a private 'set' used, or leave it out with [PropertyShape(Ignore = true)].");
 
     private string Place() => _path.Count == 0 ? "" : $" (reached through {string.Join(" → ", _path.Reverse())})";
 
     private NotSupportedException Refuse<T>(string reason) => new(
-        $"{typeof(T)} cannot be encoded as postcard{Place()}: {reason}. Give the serializer a PostcardConverter for it, or "
-        + "use a type of your own that names one with PostcardConverterAttribute.");
+        $"{typeof(T)} cannot be encoded as postcard{Place()}: {reason}. Use a JSON codec instead, give the serializer a "
+        + "PostcardConverter for the type, or use a type of your own that names one with PostcardConverterAttribute.");
 }

@@ -69,43 +69,9 @@ internal static class HiddenState
         return false;
     }
 
-    /// <summary>
-    /// The place in a member's type where a reference may be null although elements never are; null if there is none.
-    /// Code without nullable annotations says nothing about it, nor do members of generic types, whose arguments have none.
-    /// </summary>
-    public static Type? FindNullableElement(IPropertyShape property)
-    {
-        if (AppContext.TryGetSwitch("System.Reflection.NullabilityInfoContext.IsSupported", out var isSupported) && !isSupported)
-            return null;
-        return property.MemberInfo switch
-        {
-            { DeclaringType.IsGenericType: true } => null,
-            PropertyInfo p when MayHaveElements(p.PropertyType) => FindNullable(new NullabilityInfoContext().Create(p)),
-            FieldInfo f when MayHaveElements(f.FieldType) => FindNullable(new NullabilityInfoContext().Create(f)),
-            _ => null,
-        };
-    }
-
     private static bool IsCollection(Type type) => type != typeof(string) && type.IsAssignableTo(typeof(IEnumerable));
 
     /// <summary><c>lines</c> for <c>_lines</c>, <c>m_lines</c>, and the compiler's <c>&lt;lines&gt;P</c>.</summary>
     private static string PlainName(string field) =>
         field.StartsWith('<') ? field[1..].Split('>')[0] : field.StartsWith("m_", StringComparison.Ordinal) ? field[2..] : field.Trim('_');
-
-    private static bool MayHaveElements(Type type) => type.IsArray || type.IsGenericType;
-
-    private static Type? FindNullable(NullabilityInfo member)
-    {
-        if (member.Type.IsGenericType && member.Type.GetGenericTypeDefinition() == typeof(Optional<>))
-            return null;
-        foreach (var element in member.ElementType is { } item ? [item] : member.GenericTypeArguments)
-        {
-            if (!element.Type.IsValueType && element.ReadState == NullabilityState.Nullable)
-                return element.Type;
-            if (FindNullable(element) is { } inner)
-                return inner;
-        }
-
-        return null;
-    }
 }

@@ -8,9 +8,13 @@ namespace Mosaik.Postcard.Building;
 /// <param name="Parameter">What sets it while the object is constructed: a parameter or an initializer; null = its setter.</param>
 internal sealed record WireMember(IPropertyShape Property, IParameterShape? Parameter)
 {
+    /// <summary>Whether the member is set by <see cref="LateSetters"/>.</summary>
+    public bool IsLate => Parameter is null && !Property.HasSetter;
+
     /// <summary>
     /// What is on the wire of an object: every property or field that can be set, by a constructor parameter of the same name and
-    /// type, an initializer or a setter. Order: ascending PropertyShape.Order where one is set; otherwise the parameters of a
+    /// type, an initializer, a setter or <see cref="LateSetters"/>.
+    /// Order: ascending PropertyShape.Order where one is set; otherwise the parameters of a
     /// positional record, then the declaration.
     /// </summary>
     public static List<WireMember> Of(IObjectTypeShape shape)
@@ -29,7 +33,7 @@ internal sealed record WireMember(IPropertyShape Property, IParameterShape? Para
                 continue;
             var initializer = parameters.FirstOrDefault(
                 p => p.Kind == ParameterKind.MemberInitializer && p.Name == property.Name);
-            if (initializer is not null || property.HasSetter)
+            if (initializer is not null || property.HasSetter || LateSetters.CanSet(property))
                 members.Add(new WireMember(property, initializer));
         }
 

@@ -9,6 +9,8 @@ internal sealed class DelayedConverter<T>(DelayedValue<PostcardConverter<T>> sel
 {
     public override int MinimumSize => self.IsCompleted ? self.Result.MinimumSize : 0;
 
+    internal override PostcardConverter Inner => self.Result;
+
     public override void Write(ref PostcardWriter writer, in T value) => self.Result.Write(ref writer, in value);
 
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) =>

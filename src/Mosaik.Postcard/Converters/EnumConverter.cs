@@ -1,52 +1,97 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Numerics;
 using System.Runtime.CompilerServices;
+using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>An enum without payloads: the variant index, which is its value (0 … n−1).</summary>
-/// <typeparam name="TEnum">An enum; not said to the compiler, so that code without that knowledge can make one.</typeparam>
-internal sealed class EnumConverter<TEnum>(uint variants) : PostcardConverter<TEnum>
+/// <summary>
+/// An enum: its value as an unsigned varint, a negative one sign-extended to 64 bits. For the values 0 to n − 1 that is Rust's
+/// variant index. Valid values are the members, 0 (an unset field), and any combination of a <c>[Flags]</c> enum's bits.
+/// </summary>
+/// <typeparam name="TEnum">An enum; not a constraint, so that code without that knowledge can create the converter.</typeparam>
+internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
 {
+    private readonly bool _isSigned = Type.GetTypeCode(typeof(TEnum)) is TypeCode.SByte or TypeCode.Int16 or TypeCode.Int32 or TypeCode.Int64;
+    private readonly bool _isFlags = typeof(TEnum).IsDefined(typeof(FlagsAttribute), inherit: false);
+    private readonly (string Name, ulong Value)[] _members;
+    private readonly ulong[] _values;
+    private readonly ulong _allBits;
+
+    // All values below this are valid, which spares most enums the search.
+    private readonly ulong _denseCount = 1;
+
+    public EnumConverter()
+    {
+        var values = Enum.GetValuesAsUnderlyingType(typeof(TEnum)).Cast<IConvertible>()
+            .Select(value => _isSigned ? (ulong)value.ToInt64(null) : value.ToUInt64(null));
+        _members = [.. Enum.GetNames(typeof(TEnum)).Zip(values).OrderBy(static m => m.Second).ThenBy(static m => m.First, StringComparer.Ordinal)];
+        _values = [.. _members.Select(static m => m.Value).Distinct()];
+        _allBits = _values.Aggregate(0UL, static (all, value) => all | value);
+        while (Array.BinarySearch(_values, _denseCount) >= 0)
+            _denseCount++;
+    }
+
     public override int MinimumSize => 1;
 
     public override void Write(ref PostcardWriter writer, in TEnum value)
     {
-        // The values start at 0, so a negative one becomes a huge unsigned one and is refused as well.
-        ref var raw = ref Unsafe.As<TEnum, byte>(ref Unsafe.AsRef(in value));
-        var variant = Unsafe.SizeOf<TEnum>() switch
-        {
-            1 => raw,
-            2 => Unsafe.ReadUnaligned<ushort>(ref raw),
-            4 => Unsafe.ReadUnaligned<uint>(ref raw),
-            _ => Unsafe.ReadUnaligned<ulong>(ref raw),
-        };
-        if (variant >= variants)
+        var number = ToNumber(value);
+        if (number >= _denseCount && !IsValid(number))
             PostcardWriter.Refuse($"{typeof(TEnum)} has no member with the value {value}.");
-        writer.WriteVariant((uint)variant);
+        writer.WriteUInt64(number);
     }
 
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out TEnum value)
     {
+        var start = reader.Position;
         value = default!; // an enum is never null
-        if (!reader.TryReadVariant(variants, out var variant))
+        if (!reader.TryReadUInt64(out var number))
             return false;
         ref var raw = ref Unsafe.As<TEnum, byte>(ref value);
         switch (Unsafe.SizeOf<TEnum>())
         {
             case 1:
-                raw = (byte)variant;
+                raw = (byte)number;
                 break;
             case 2:
-                Unsafe.WriteUnaligned(ref raw, (ushort)variant);
+                Unsafe.WriteUnaligned(ref raw, (ushort)number);
                 break;
             case 4:
-                Unsafe.WriteUnaligned(ref raw, variant);
+                Unsafe.WriteUnaligned(ref raw, (uint)number);
                 break;
             default:
-                Unsafe.WriteUnaligned(ref raw, (ulong)variant);
+                Unsafe.WriteUnaligned(ref raw, number);
                 break;
         }
 
-        return true;
+        return number < _denseCount || (IsValid(number) && ToNumber(value) == number) || reader.Fail(PostcardError.InvalidVariant, start);
+    }
+
+    private bool IsValid(ulong number) => _isFlags ? (number & ~_allBits) == 0 : Array.BinarySearch(_values, number) >= 0;
+
+    private ulong ToNumber(TEnum value)
+    {
+        ref var raw = ref Unsafe.As<TEnum, byte>(ref value);
+        return Unsafe.SizeOf<TEnum>() switch
+        {
+            1 => _isSigned ? (ulong)(sbyte)raw : raw,
+            2 => _isSigned ? (ulong)Unsafe.ReadUnaligned<short>(ref raw) : Unsafe.ReadUnaligned<ushort>(ref raw),
+            4 => _isSigned ? (ulong)Unsafe.ReadUnaligned<int>(ref raw) : Unsafe.ReadUnaligned<uint>(ref raw),
+            _ => Unsafe.ReadUnaligned<ulong>(ref raw),
+        };
+    }
+
+    // A combination such as All changes its value whenever a flag is added, so a flags enum is described by its bits.
+    internal override LayoutNode Describe(LayoutBuilder builder)
+    {
+        var bits = Enumerable.Range(0, 64).Where(bit => ((_allBits >> bit) & 1) != 0 && Array.BinarySearch(_values, 1UL << bit) < 0);
+        var members = _isFlags
+            ? _members.Where(static m => BitOperations.PopCount(m.Value) <= 1).Concat(bits.Select(static bit => (Name: $"bit {bit}", Value: 1UL << bit)))
+            : _members;
+        return new LayoutNode(
+            _isFlags ? NodeKind.Flags : NodeKind.Enum,
+            LayoutBuilder.NameOf(Type),
+            [.. members.Select(static m => new LayoutMember(LayoutCodec.Shorten(m.Name), LayoutMember.NoType, m.Value))]);
     }
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using Mosaik.Postcard.Layouts;
 using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
@@ -58,6 +59,8 @@ internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> 
         value = map;
         return true;
     }
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Map, key, element);
 }
 
 /// <summary>In which order the entries of a map are written.</summary>
@@ -153,6 +156,8 @@ internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
         value = result;
         return true;
     }
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Map, _key, _value);
 }
 
 /// <summary>Reads the entries of a map and collapses equal keys, of which the last wins.</summary>

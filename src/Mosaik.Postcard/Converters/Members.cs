@@ -8,6 +8,12 @@ internal abstract class MemberWriter<TOwner>
     /// <summary>Its name in the type, for errors.</summary>
     public string Name { get; set; } = "";
 
+    /// <summary>The converter of the member's type, for layouts.</summary>
+    public PostcardConverter Converter { get; set; } = null!; // set by the builder right after construction
+
+    /// <summary>Whether the member is a nullable reference, which is written as an option of its type.</summary>
+    public bool IsOption { get; set; }
+
     /// <summary>Where the member's value comes from when the input lacks it; null for a required member.</summary>
     public MemberDefault<TOwner>? Default { get; set; }
 

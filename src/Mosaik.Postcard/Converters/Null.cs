@@ -7,5 +7,5 @@ internal static class Null
 {
     [DoesNotReturn]
     public static void Refuse<T>() => throw new PostcardEncodeException(
-        $"A null of type {typeof(T)} has no postcard image. Make the member nullable, or use Optional<T>.");
+        $"A null of type {typeof(T)} cannot be encoded. Declare the member as nullable; for an element or a type argument, use Optional<T>.");
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using Mosaik.Postcard.Layouts;
 using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
@@ -19,7 +20,7 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
     public sealed override int MinimumSize => _minimumSize != Unknown ? _minimumSize : ComputeMinimumSize();
 
     // Evaluated at first use, when all converters of the type graph exist.
-    private MemberDefaults Defaults => _defaults ??= MemberDefaults.Of(members, CreateBlank);
+    internal sealed override MemberDefaults Defaults => _defaults ??= MemberDefaults.Of(members, CreateBlank);
 
     public sealed override void Write(ref PostcardWriter writer, in T value)
     {
@@ -28,7 +29,7 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
             if (value is null)
                 Null.Refuse<T>();
             if (value.GetType() != typeof(T))
-                UndeclaredMembers<T>.Check(value.GetType());
+                RefuseSubclass(value.GetType());
         }
 
         writer.Enter();
@@ -45,6 +46,9 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
 
         writer.Leave();
     }
+
+    internal sealed override LayoutNode Describe(LayoutBuilder builder) =>
+        new(NodeKind.Record, LayoutBuilder.NameOf(Type), [.. members.Select(m => builder.Member(m.Name, m.Converter, isOption: m.IsOption))]);
 
     /// <summary>Creates an object without setting any member.</summary>
     protected abstract T CreateBlank();
@@ -63,6 +67,10 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
         reader.Leave();
         return true;
     }
+
+    private static void RefuseSubclass(Type type) => PostcardWriter.Refuse(
+        $"A {type} was given where {typeof(T)} is written, and would arrive as its base class. Put [DerivedTypeShape(typeof("
+        + $"{type.Name}), Tag = …)] on {typeof(T).Name} for each class that is sent in its place.");
 
     private bool TryReadAtEnd<TOwner>(ref PostcardReader reader, MemberReader<TOwner> member, int index, ref TOwner owner)
     {

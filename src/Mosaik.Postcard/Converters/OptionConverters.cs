@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Postcard.Layouts;
 using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
@@ -38,6 +39,8 @@ internal sealed class OptionConverter<TOption, T>(
         value = createSome(inner);
         return true;
     }
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Option, element);
 }
 
 /// <summary><see cref="Optional{T}"/>: 0, or 1 and the value.</summary>
@@ -64,4 +67,6 @@ internal sealed class OptionalConverter<T>(PostcardConverter<T> element) : Postc
         value = new Optional<T>(inner);
         return true;
     }
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Option, element);
 }

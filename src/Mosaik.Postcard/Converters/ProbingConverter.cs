@@ -13,6 +13,8 @@ internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProb
     /// <inheritdoc/>
     public override int MinimumSize => inner.MinimumSize;
 
+    internal override PostcardConverter Inner => inner;
+
     /// <inheritdoc/>
     public override void Write(ref PostcardWriter writer, in T value)
     {

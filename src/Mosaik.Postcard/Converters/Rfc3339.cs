@@ -6,19 +6,18 @@ namespace Mosaik.Postcard.Converters;
 /// </summary>
 internal static class Rfc3339
 {
-    /// <summary>The shortest text: no fraction and <c>Z</c>.</summary>
-    private const int MinLength = 20;
-
     /// <summary>The text up to the seconds.</summary>
     private const int SecondsEnd = 19;
 
     private const int TicksPerMillisecond = (int)TimeSpan.TicksPerMillisecond;
 
-    public static void Write(ref PostcardWriter writer, long utcTicks)
+    public static void Write(ref PostcardWriter writer, long utcTicks) => Write(ref writer, utcTicks, "Z"u8);
+
+    public static void Write(ref PostcardWriter writer, long utcTicks, scoped ReadOnlySpan<byte> offset)
     {
         var time = new DateTime(utcTicks, DateTimeKind.Utc);
         var fraction = (int)(utcTicks % TimeSpan.TicksPerSecond);
-        var length = MinLength + FractionLength(fraction);
+        var length = SecondsEnd + FractionLength(fraction) + offset.Length;
         writer.WriteByte((byte)length);
         var text = writer.Take(length);
         Put(text, 0, 4, time.Year);
@@ -32,8 +31,8 @@ internal static class Rfc3339
         Put(text, 14, 2, time.Minute);
         text[16] = (byte)':';
         Put(text, 17, 2, time.Second);
-        PutFraction(text[SecondsEnd..^1], fraction);
-        text[^1] = (byte)'Z';
+        PutFraction(text[SecondsEnd..^offset.Length], fraction);
+        offset.CopyTo(text[^offset.Length..]);
     }
 
     /// <summary>Reads a text; one without an offset is UTC, if it is allowed to lack it.</summary>

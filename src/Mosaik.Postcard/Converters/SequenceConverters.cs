@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using Mosaik.Postcard.Layouts;
 using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
@@ -29,6 +30,8 @@ internal sealed class ArrayConverter<T>(PostcardConverter<T> element) : Postcard
         reader.Leave();
         return true;
     }
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Sequence, element);
 }
 
 /// <summary>ImmutableArray: count and elements.</summary>
@@ -55,6 +58,8 @@ internal sealed class ImmutableArrayConverter<T>(PostcardConverter<T> element) :
         value = ImmutableCollectionsMarshal.AsImmutableArray(array);
         return true;
     }
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Sequence, element);
 }
 
 /// <summary>List: count and elements.</summary>
@@ -91,6 +96,8 @@ internal sealed class ListConverter<T>(PostcardConverter<T> element) : PostcardC
         value = list;
         return true;
     }
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Sequence, element);
 }
 
 /// <summary>An inline array: its elements, without a count.</summary>
@@ -118,6 +125,8 @@ internal sealed class InlineArrayConverter<TArray, T>(PostcardConverter<T> eleme
 
     private static Span<T> AsSpan(scoped ref TArray array) =>
         MemoryMarshal.CreateSpan(ref Unsafe.As<TArray, T>(ref Unsafe.AsRef(in array)), Length);
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Array, element) with { Size = Length };
 }
 
 /// <summary>
@@ -228,6 +237,9 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
     private bool TryCheckOrder(ref PostcardReader reader, T previous, T current, int offset) =>
         !_isOrderedSet || !reader.IsCanonical || WireOrder<T>.Comparer.Compare(previous, current) < 0
         || reader.Fail(PostcardError.NotCanonical, offset);
+
+    internal override LayoutNode Describe(LayoutBuilder builder) =>
+        builder.Container(_isOrderedSet ? NodeKind.Set : NodeKind.Sequence, _element);
 }
 
 /// <summary>Queue: count and elements from the front.</summary>
@@ -263,4 +275,33 @@ internal sealed class QueueConverter<T>(PostcardConverter<T> element) : Postcard
         value = queue;
         return true;
     }
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Sequence, element);
+}
+
+/// <summary>Stack: count and elements from the top.</summary>
+internal sealed class StackConverter<T>(PostcardConverter<T> element) : PostcardConverter<Stack<T>>
+{
+    private readonly ArrayConverter<T> _array = new(element);
+
+    public override int MinimumSize => 1;
+
+    public override void Write(ref PostcardWriter writer, in Stack<T> value)
+    {
+        if (value is null)
+            Null.Refuse<Stack<T>>();
+        _array.Write(ref writer, value.ToArray());
+    }
+
+    public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out Stack<T> value)
+    {
+        value = null;
+        if (!_array.TryRead(ref reader, out var fromTop))
+            return false;
+        Array.Reverse(fromTop);
+        value = new Stack<T>(fromTop);
+        return true;
+    }
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Sequence, element);
 }

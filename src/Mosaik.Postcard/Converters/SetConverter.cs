@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using Mosaik.Postcard.Layouts;
 using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
@@ -51,6 +52,8 @@ internal sealed class HashSetConverter<T>(PostcardConverter<T> element) : Postca
         value = set;
         return true;
     }
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Set, element);
 }
 
 /// <summary>Any other unordered set: like <see cref="HashSetConverter{T}"/>, through the collection's shape.</summary>
@@ -109,4 +112,6 @@ internal sealed class UnorderedSetConverter<TSet, T> : PostcardConverter<TSet>
 
         return true;
     }
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => _inner.Describe(builder);
 }

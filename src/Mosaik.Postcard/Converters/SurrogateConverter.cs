@@ -9,6 +9,8 @@ internal sealed class SurrogateConverter<T, TSurrogate>(
 {
     public override int MinimumSize => converter.MinimumSize;
 
+    internal override PostcardConverter Inner => converter;
+
     public override void Write(ref PostcardWriter writer, in T value)
     {
         var surrogate = marshaler.Marshal(value);

@@ -81,3 +81,47 @@ internal readonly struct VersionCodec : IValueCodec<Version>
         return Version.TryParse(Encoding.UTF8.GetString(text), out value) || reader.Fail(PostcardError.InvalidValue, start);
     }
 }
+
+/// <summary>char as a text of one scalar value, like <see cref="Rune"/> and Rust's char.</summary>
+internal readonly struct CharCodec : IValueCodec<char>
+{
+    public static int MinimumSize => 2;
+
+    public static void Write(ref PostcardWriter writer, char value) => writer.WriteString([value]);
+
+    public static bool TryRead(ref PostcardReader reader, out char value)
+    {
+        var start = reader.Position;
+        var isRead = reader.TryReadRune(out var rune);
+        value = (char)rune.Value;
+        return isRead && (rune.IsBmp || reader.Fail(PostcardError.InvalidChar, start));
+    }
+}
+
+/// <summary>
+/// A string element that may be null. <c>List&lt;string?&gt;</c> and <c>List&lt;string&gt;</c> are one type at run time, so null cannot
+/// be an option: it is a text that is not valid UTF-8, which a reader that expects no null refuses.
+/// </summary>
+internal readonly struct NullableStringCodec : IValueCodec<string?>
+{
+    public static int MinimumSize => 1;
+
+    private static ReadOnlySpan<byte> NullText => [1, 0xFF];
+
+    public static void Write(ref PostcardWriter writer, string? value)
+    {
+        if (value is null)
+            writer.WriteRaw(NullText);
+        else
+            writer.WriteString(value);
+    }
+
+    public static bool TryRead(ref PostcardReader reader, out string? value)
+    {
+        if (reader.Unread is not [1, 0xFF, ..])
+            return reader.TryReadString(out value);
+        reader.Advance(NullText.Length);
+        value = null;
+        return true;
+    }
+}

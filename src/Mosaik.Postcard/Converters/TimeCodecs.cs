@@ -1,33 +1,44 @@
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// TimeSpan as Duration: seconds u64, nanoseconds u32. Negative ones have no image; Rust's longer ones, which stand for
-/// "no limit", are read as the longest TimeSpan.
+/// TimeSpan as Duration: seconds u64, nanoseconds u32. Rust's longer ones, which stand for "no limit", are read as the
+/// longest TimeSpan. A negative one is its magnitude with bit 32 of the nanoseconds set, which a reader of Duration refuses.
 /// </summary>
 internal readonly struct TimeSpanCodec : IValueCodec<TimeSpan>
 {
     private const uint NanosecondsPerSecond = 1_000_000_000;
+    private const ulong Negative = 1UL << 32;
 
     public static int MinimumSize => 2;
 
     public static void Write(ref PostcardWriter writer, TimeSpan value)
     {
-        if (value < TimeSpan.Zero)
-            PostcardWriter.Refuse("A negative duration has no postcard image.");
         var (seconds, ticks) = Math.DivRem(value.Ticks, TimeSpan.TicksPerSecond);
-        writer.WriteUInt64((ulong)seconds);
-        writer.WriteUInt32((uint)(ticks * TimeSpan.NanosecondsPerTick));
+        writer.WriteUInt64((ulong)Math.Abs(seconds));
+        writer.WriteUInt64((ulong)(Math.Abs(ticks) * TimeSpan.NanosecondsPerTick) | (value < TimeSpan.Zero ? Negative : 0));
     }
 
     public static bool TryRead(ref PostcardReader reader, out TimeSpan value)
     {
         value = default;
-        if (!reader.TryReadUInt64(out var seconds) || !reader.TryReadUInt32(out var nanoseconds))
+        if (!reader.TryReadUInt64(out var seconds))
             return false;
+        var start = reader.Position;
+        if (!reader.TryReadUInt64(out var signed))
+            return false;
+        if (signed >= 2 * Negative)
+            return reader.Fail(PostcardError.VarintRange, start);
+        var nanoseconds = (uint)signed;
 
         // As in Rust, nanoseconds of more than one second carry into the seconds.
         var ticks = (((UInt128)seconds + (nanoseconds / NanosecondsPerSecond)) * (ulong)TimeSpan.TicksPerSecond)
             + ((nanoseconds % NanosecondsPerSecond) / (uint)TimeSpan.NanosecondsPerTick);
+        if (signed >= Negative)
+        {
+            value = new TimeSpan((long)(0 - (ulong)ticks));
+            return (ticks > 0 && ticks <= 1UL << 63) || reader.Fail(PostcardError.InvalidValue, start);
+        }
+
         value = ticks < (ulong)TimeSpan.MaxValue.Ticks ? new TimeSpan((long)(ulong)ticks) : TimeSpan.MaxValue;
         return true;
     }
@@ -49,23 +60,41 @@ internal readonly struct DateTimeOffsetCodec : IValueCodec<DateTimeOffset>
     }
 }
 
-/// <summary>DateTime, which must be UTC or unset, as an RFC 3339 string; reads the other forms of Rust too.</summary>
+/// <summary>
+/// DateTime as an RFC 3339 string whose suffix carries the kind: <c>Z</c> for UTC, <c>+00:00</c> for the UTC instant of a local time,
+/// and <c>-00:00</c>, the standard's "offset unknown", for an unspecified one. Reads the other forms of Rust too, as UTC.
+/// </summary>
 internal readonly struct DateTimeCodec : IValueCodec<DateTime>
 {
     public static int MinimumSize => Instant.MinimumSize;
 
+    private static ReadOnlySpan<byte> Local => "+00:00"u8;
+
+    private static ReadOnlySpan<byte> Unspecified => "-00:00"u8;
+
     public static void Write(ref PostcardWriter writer, DateTime value)
     {
-        if (value.Kind != DateTimeKind.Utc && (value.Kind != DateTimeKind.Unspecified || value.Ticks != 0))
-            PostcardWriter.Refuse("Only a UTC DateTime has a postcard image; use DateTimeOffset for local times.");
-        Rfc3339.Write(ref writer, value.Ticks);
+        // The default value has always been written with Z.
+        if (value.Kind == DateTimeKind.Local)
+            Rfc3339.Write(ref writer, value.ToUniversalTime().Ticks, Local);
+        else if (value.Kind == DateTimeKind.Unspecified && value.Ticks != 0)
+            Rfc3339.Write(ref writer, value.Ticks, Unspecified);
+        else
+            Rfc3339.Write(ref writer, value.Ticks);
     }
 
     public static bool TryRead(ref PostcardReader reader, out DateTime value)
     {
-        var read = Instant.TryRead(ref reader, out var ticks);
-        value = new DateTime(ticks, DateTimeKind.Utc);
-        return read;
+        var start = reader.Position;
+        value = default;
+        if (!Instant.TryRead(ref reader, out var ticks))
+            return false;
+        var text = reader.Slice(start, reader.Position);
+        var isText = text[0] == text.Length - 1;
+        value = new DateTime(ticks, ticks == 0 || (isText && text.EndsWith(Unspecified)) ? DateTimeKind.Unspecified : DateTimeKind.Utc);
+        if (isText && text.EndsWith(Local))
+            value = value.ToLocalTime();
+        return true;
     }
 }
 
@@ -93,7 +122,7 @@ internal static class Instant
         utcTicks = 0;
         if (!TimeSpanCodec.TryRead(ref reader, out var sinceEpoch))
             return false;
-        if (sinceEpoch > DateTime.MaxValue - DateTime.UnixEpoch)
+        if (sinceEpoch < TimeSpan.Zero || sinceEpoch > DateTime.MaxValue - DateTime.UnixEpoch)
             return reader.Fail(PostcardError.InvalidValue, start);
         utcTicks = DateTime.UnixEpoch.Ticks + sinceEpoch.Ticks;
         return true;

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Postcard.Layouts;
 using PolyType;
 using PolyType.Abstractions;
 
@@ -9,7 +10,7 @@ internal abstract class UnionCase<TUnion>(int tag)
 {
     public uint Tag { get; } = (uint)tag;
 
-    public abstract int MinimumSize { get; }
+    public abstract PostcardConverter Converter { get; }
 
     public abstract void Write(ref PostcardWriter writer, in TUnion value);
 
@@ -20,7 +21,7 @@ internal abstract class UnionCase<TUnion>(int tag)
 internal sealed class UnionCase<TCase, TUnion>(
     int tag, IMarshaler<TCase, TUnion> marshaler, PostcardConverter<TCase> converter) : UnionCase<TUnion>(tag)
 {
-    public override int MinimumSize => converter.MinimumSize;
+    public override PostcardConverter Converter => converter;
 
     public override void Write(ref PostcardWriter writer, in TUnion value) =>
         converter.Write(ref writer, marshaler.Unmarshal(value)!); // the case index says that it is one
@@ -82,4 +83,8 @@ internal sealed class UnionConverter<TUnion>(Getter<TUnion, int> getCaseIndex, U
             table[unionCase.Tag] = unionCase;
         return table;
     }
+
+    internal override LayoutNode Describe(LayoutBuilder builder) =>
+        new(NodeKind.Union, LayoutBuilder.NameOf(Type),
+            [.. cases.Select(c => builder.Member(LayoutBuilder.NameOf(c.Converter.Type), c.Converter, c.Tag))]);
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Postcard.Layouts;
 using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
@@ -36,4 +37,6 @@ internal class ValueConverter<T, TCodec> : PostcardConverter<T>
 
     internal sealed override MemberReader<TOwner> CreateMemberReader<TOwner>(Setter<TOwner, T> setter) =>
         new ValueMemberReader<TOwner, T, TCodec>(setter);
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => BuiltInLayouts.Of(typeof(T), builder);
 }

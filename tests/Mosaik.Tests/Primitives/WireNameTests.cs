@@ -25,7 +25,7 @@ public sealed class WireNameTests
     public void Of_type(Type type, string expected) => Assert.Equal(expected, WireNames.Of(type));
 
     [Theory]
-    [InlineData(typeof(char)), InlineData(typeof(char[])), InlineData(typeof(int[,])), InlineData(typeof(List<>))]
+    [InlineData(typeof(int[,])), InlineData(typeof(List<>))]
     [InlineData(typeof(void)), InlineData(typeof(int*)), InlineData(typeof(Dictionary<string, char>))]
     public void Refused(Type type) => Assert.Throws<NotSupportedException>(() => WireNames.Of(type));
 

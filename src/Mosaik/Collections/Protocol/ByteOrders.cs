@@ -36,6 +36,7 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
         new ByteOrder<UInt128>(static (ref w, v) => BinaryPrimitives.WriteUInt128BigEndian(w.Take(16), v)),
         new ByteOrder<Int128>(static (ref w, v) => BinaryPrimitives.WriteUInt128BigEndian(w.Take(16), (UInt128)(v ^ Int128.MinValue))),
         new ByteOrder<Rune>(static (ref w, v) => Write(ref w, (uint)v.Value), IsShort: true),
+        new ByteOrder<char>(static (ref w, v) => Write(ref w, (uint)v), IsShort: true),
         new ByteOrder<TimeSpan>(static (ref w, v) => Write(ref w, v.Ticks), IsShort: true),
         new ByteOrder<DateTimeOffset>(static (ref w, v) => Write(ref w, v.UtcTicks), IsShort: true),
         new ByteOrder<DateOnly>(static (ref w, v) => Write(ref w, (long)v.DayNumber), IsShort: true),
@@ -85,8 +86,11 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
             (ref w, v) =>
             {
                 var reader = new PostcardReader(converter.Encode(in v));
-                _ = reader.TryReadUInt32(out var variant); // was written a moment ago
-                Write(ref w, variant);
+                _ = reader.TryReadUInt64(out var number); // was written a moment ago
+                if (typeof(TUnderlying) == typeof(ulong))
+                    Write(ref w, number);
+                else
+                    Write(ref w, (long)number);
             },
             IsShort: true);
     }

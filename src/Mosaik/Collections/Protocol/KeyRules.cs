@@ -1,5 +1,7 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
+using System.Text.Json;
+using System.Text.Json.Nodes;
 using Mosaik.Postcard;
 using PolyType;
 using PolyType.Abstractions;
@@ -70,7 +72,9 @@ internal static class KeyRules
     };
 
     private static string? WhyNot(Type type) =>
-        type == typeof(float) || type == typeof(double) ? $"{type.Name} has several encodings for equal values, and NaN" : null;
+        type == typeof(float) || type == typeof(double) ? $"{type.Name} has several encodings for equal values, and NaN"
+        : type == typeof(JsonElement) || type.IsAssignableTo(typeof(JsonNode)) ? $"{type.Name} has several encodings for equal values"
+        : null;
 
     private static string? WhyNot(ITypeShape shape, HashSet<Type> seen)
     {

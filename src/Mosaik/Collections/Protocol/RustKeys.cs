@@ -39,6 +39,7 @@ internal static class RustKeys
         [typeof(Int128)] = static (ref v, ref h) =>
             BinaryPrimitives.WriteInt128LittleEndian(h.Take(16), v.TryReadInt128(out var number) ? number : 0),
         [typeof(Rune)] = static (ref v, ref h) => Write(ref h, v.TryReadRune(out var rune) ? (uint)rune.Value : 0, sizeof(uint)),
+        [typeof(char)] = static (ref v, ref h) => Write(ref h, v.TryReadRune(out var rune) ? (uint)rune.Value : 0, sizeof(uint)),
         [typeof(string)] = static (ref v, ref h) =>
         {
             h.WriteRaw(v.TryReadUtf8(out var text) ? text : default);

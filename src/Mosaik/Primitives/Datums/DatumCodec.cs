@@ -15,7 +15,7 @@ public static class DatumCodec
 
     /// <summary>
     /// Postcard with converters of one's own, for members of types that it has no form for, such as
-    /// <see cref="Half"/> and <see cref="char"/>. All sides must use the same.
+    /// <see cref="Half"/>. All sides must use the same.
     /// </summary>
     /// <param name="converters">Used for their types wherever these occur in the datum.</param>
     /// <typeparam name="T">The datum.</typeparam>

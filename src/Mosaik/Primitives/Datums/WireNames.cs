@@ -38,6 +38,7 @@ public static class WireNames
         [typeof(float)] = "f32",
         [typeof(double)] = "f64",
         [typeof(Rune)] = "char",
+        [typeof(char)] = "char",
         [typeof(string)] = "alloc::string::String",
         [typeof(TimeSpan)] = "core::time::Duration",
         [typeof(IPAddress)] = "core::net::ip_addr::IpAddr",
@@ -104,14 +105,14 @@ public static class WireNames
     /// <typeparam name="T">The type.</typeparam>
     /// <returns>The name.</returns>
     /// <exception cref="NotSupportedException">The type (or an argument of it) cannot have one, such as
-    /// <c>char</c>.</exception>
+    /// an array of several dimensions.</exception>
     public static string Of<T>() => Of(typeof(T));
 
     /// <summary>The wire name of a type.</summary>
     /// <param name="type">The type; not an open generic one.</param>
     /// <returns>The name.</returns>
     /// <exception cref="NotSupportedException">The type (or an argument of it) cannot have one, such as
-    /// <c>char</c>.</exception>
+    /// an array of several dimensions.</exception>
     public static string Of(Type type) => Of(type, default(Naming));
 
     /// <summary>
@@ -136,8 +137,6 @@ public static class WireNames
 
     private static void Append(StringBuilder name, Type type, Naming naming)
     {
-        if (type == typeof(char))
-            throw new NotSupportedException("System.Char has no wire name: it is 16 bits wide. Use System.Text.Rune.");
         if (type.IsByRef || type.IsPointer || type.IsFunctionPointer || type.ContainsGenericParameters || type == typeof(void))
             throw new NotSupportedException($"{type} has no wire name.");
         var definition = type.IsGenericType ? type.GetGenericTypeDefinition() : null;

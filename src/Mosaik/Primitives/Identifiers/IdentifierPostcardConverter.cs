@@ -1,4 +1,5 @@
 using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Primitives;
 
@@ -20,4 +21,6 @@ internal sealed class IdentifierPostcardConverter<T> : PostcardConverter<T>
         return reader.TryReadRaw(UniqueId.Length, out var raw)
             && (T.TryFromRaw(raw, out value) || reader.Fail(PostcardError.InvalidValue, start));
     }
+
+    internal override LayoutNode Describe(LayoutBuilder builder) => new(NodeKind.Scalar, "id", []);
 }

@@ -1,0 +1,45 @@
+using System.Reflection;
+using PolyType.Abstractions;
+
+namespace Mosaik.Postcard.Building;
+
+/// <summary>What the nullable annotations of a member say about the elements of its type.</summary>
+/// <param name="Unsupported">A type that may be null in a place where postcard has no encoding for null; null if there is none.</param>
+/// <param name="HasNoNulls">Whether all elements are annotated as not null.</param>
+internal readonly record struct ElementAnnotations(Type? Unsupported, bool HasNoNulls)
+{
+    /// <summary>Code without annotations says nothing, and neither do members of generic types, whose arguments have none.</summary>
+    public static ElementAnnotations Of(IPropertyShape property)
+    {
+        if (AppContext.TryGetSwitch("System.Reflection.NullabilityInfoContext.IsSupported", out var isSupported) && !isSupported)
+            return default;
+        return property.MemberInfo switch
+        {
+            { DeclaringType.IsGenericType: true } => default,
+            PropertyInfo p when MayHaveElements(p.PropertyType) => Of(new NullabilityInfoContext().Create(p)),
+            FieldInfo f when MayHaveElements(f.FieldType) => Of(new NullabilityInfoContext().Create(f)),
+            _ => default,
+        };
+    }
+
+    private static bool MayHaveElements(Type type) => type.IsArray || type.IsGenericType;
+
+    private static ElementAnnotations Of(NullabilityInfo member)
+    {
+        var hasNoNulls = true;
+        if (member.Type.IsGenericType && member.Type.GetGenericTypeDefinition() == typeof(Optional<>))
+            return new ElementAnnotations(null, hasNoNulls);
+        var isCollection = member.Type.IsAssignableTo(typeof(System.Collections.IEnumerable));
+        foreach (var element in member.ElementType is { } item ? [item] : member.GenericTypeArguments)
+        {
+            if (!element.Type.IsValueType && element.ReadState == NullabilityState.Nullable && !(isCollection && element.Type == typeof(string)))
+                return new ElementAnnotations(element.Type, HasNoNulls: false);
+            var inner = Of(element);
+            if (inner.Unsupported is not null)
+                return inner;
+            hasNoNulls &= inner.HasNoNulls && (element.Type.IsValueType || element.ReadState == NullabilityState.NotNull);
+        }
+
+        return new ElementAnnotations(null, hasNoNulls);
+    }
+}

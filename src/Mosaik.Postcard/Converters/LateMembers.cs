@@ -1,0 +1,49 @@
+using PolyType.Abstractions;
+
+namespace Mosaik.Postcard.Converters;
+
+/// <summary>The arguments of a constructor, and the assignments that have to wait until it has run.</summary>
+internal struct LateArguments<TOwner, TArguments>
+{
+    public TArguments Arguments;
+    public LateAssignment<TOwner>? Assignments;
+
+    public TOwner Construct(Constructor<TArguments, TOwner> constructor)
+    {
+        var owner = constructor(ref Arguments);
+        Assignments?.Invoke(ref owner);
+        return owner;
+    }
+}
+
+/// <summary>Sets a member of an object that has been constructed.</summary>
+internal delegate void LateAssignment<TOwner>(ref TOwner owner);
+
+/// <summary>Reads a constructor argument of an object that also has late members.</summary>
+internal sealed class EarlyMemberReader<TOwner, TArguments>(MemberReader<TArguments> inner) : MemberReader<LateArguments<TOwner, TArguments>>
+{
+    public override bool TryRead(ref PostcardReader reader, ref LateArguments<TOwner, TArguments> owner) =>
+        inner.TryRead(ref reader, ref owner.Arguments);
+}
+
+/// <summary>A member that can only be set on an object that exists.</summary>
+internal abstract class LateMember<TOwner>
+{
+    /// <summary>The reader for an object that is created first.</summary>
+    public abstract MemberReader<TOwner> Reader();
+
+    /// <summary>The reader for an object that is created from arguments.</summary>
+    public abstract MemberReader<LateArguments<TOwner, TArguments>> Reader<TArguments>();
+}
+
+/// <inheritdoc/>
+internal sealed class LateMember<TOwner, T>(Setter<TOwner, T> setter, PostcardConverter<T> converter, bool isOption) : LateMember<TOwner>
+{
+    public override MemberReader<TOwner> Reader() => Create(setter);
+
+    public override MemberReader<LateArguments<TOwner, TArguments>> Reader<TArguments>() =>
+        Create<LateArguments<TOwner, TArguments>>((ref state, value) => state.Assignments += (ref owner) => setter(ref owner, value));
+
+    private MemberReader<TState> Create<TState>(Setter<TState, T> set) =>
+        isOption ? new NullableMemberReader<TState, T>(set, converter) : new ConverterMemberReader<TState, T>(set, converter);
+}

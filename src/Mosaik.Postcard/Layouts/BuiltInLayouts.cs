@@ -1,0 +1,41 @@
+using System.Collections.Immutable;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Mosaik.Postcard.Building;
+
+namespace Mosaik.Postcard.Layouts;
+
+/// <summary>The nodes of the built-in types. Types with the same encoding have the same node. The names are stored and sent.</summary>
+internal static class BuiltInLayouts
+{
+    public static LayoutNode Of(Type type, LayoutBuilder builder) =>
+        type == typeof(short) ? Integer(NodeKind.Signed, "short", 16)
+        : type == typeof(int) ? Integer(NodeKind.Signed, "int", 32)
+        : type == typeof(long) || type == typeof(nint) ? Integer(NodeKind.Signed, "long", 64)
+        : type == typeof(Int128) ? Integer(NodeKind.Signed, "Int128", 128)
+        : type == typeof(ushort) ? Integer(NodeKind.Unsigned, "ushort", 16)
+        : type == typeof(uint) ? Integer(NodeKind.Unsigned, "uint", 32)
+        : type == typeof(ulong) || type == typeof(nuint) ? Integer(NodeKind.Unsigned, "ulong", 64)
+        : type == typeof(UInt128) ? Integer(NodeKind.Unsigned, "UInt128", 128)
+        : IsBuffer(type) ? builder.Container(NodeKind.Sequence, BuiltInConverters.Find(typeof(byte))!) // byte is built in
+        : new LayoutNode(NodeKind.Scalar, NameOf(type), []);
+
+    private static LayoutNode Integer(NodeKind kind, string name, int bits) => new(kind, name, [], bits);
+
+    private static bool IsBuffer(Type type) =>
+        type == typeof(byte[]) || type == typeof(Memory<byte>) || type == typeof(ReadOnlyMemory<byte>) || type == typeof(ImmutableArray<byte>);
+
+    private static string NameOf(Type type) =>
+        type == typeof(bool) ? "bool"
+        : type == typeof(byte) ? "byte"
+        : type == typeof(sbyte) ? "sbyte"
+        : type == typeof(float) ? "float"
+        : type == typeof(double) ? "double"
+        : type == typeof(decimal) ? "decimal"
+        : type == typeof(string) ? "string"
+        : type == typeof(char) || type == typeof(Rune) ? "char"
+        : type == typeof(DateTimeOffset) || type == typeof(DateTime) ? "timestamp"
+        : type == typeof(JsonElement) || type.IsAssignableTo(typeof(JsonNode)) ? "JSON"
+        : type.Name;
+}

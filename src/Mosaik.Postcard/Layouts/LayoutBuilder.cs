@@ -1,0 +1,83 @@
+using System.Collections.Immutable;
+
+namespace Mosaik.Postcard.Layouts;
+
+/// <summary>Builds a layout from converters, so that it describes what is really written.</summary>
+internal sealed class LayoutBuilder
+{
+    private readonly Dictionary<PostcardConverter, int> _indexes = new(ReferenceEqualityComparer.Instance);
+    private readonly Dictionary<int, int> _options = [];
+    private readonly List<LayoutNode?> _nodes = [null];
+
+    /// <summary>The converter of each node; null for the root and for the option of a nullable reference.</summary>
+    public List<PostcardConverter?> Converters { get; } = [null];
+
+    public static string NameOf(Type type) => LayoutCodec.Shorten(type.Name.Split('`')[0]);
+
+    public Layout Build(ReadOnlySpan<(string Role, LayoutUse Use, PostcardConverter Converter)> roles)
+    {
+        var members = ImmutableArray.CreateBuilder<LayoutMember>();
+        foreach (var (role, use, converter) in roles)
+        {
+            members.Add(Member(role, converter, (ulong)use));
+            if (use != LayoutUse.Key)
+                AddDefaults(members[^1].Type, []);
+        }
+
+        _nodes[0] = new LayoutNode(NodeKind.Roles, "", members.ToImmutable());
+        return new Layout([.. _nodes.OfType<LayoutNode>()]);
+    }
+
+    public LayoutMember Member(string name, PostcardConverter converter, ulong tag = 0) => new(LayoutCodec.Shorten(name), Add(converter), tag);
+
+    /// <summary>A node whose members are element types.</summary>
+    public LayoutNode Container(NodeKind kind, params PostcardConverter[] elements) => new(kind, "", [.. elements.Select(e => Member("", e))]);
+
+    /// <summary>A member of a record. A nullable reference is an option that has no converter of its own.</summary>
+    public LayoutMember Member(string name, PostcardConverter converter, bool isOption)
+    {
+        var member = Member(name, converter);
+        if (!isOption)
+            return member;
+        if (_options.TryAdd(member.Type, _nodes.Count))
+        {
+            _nodes.Add(new LayoutNode(NodeKind.Option, "", [new LayoutMember("", member.Type)]));
+            Converters.Add(null);
+        }
+
+        return member with { Type = _options[member.Type] };
+    }
+
+    private int Add(PostcardConverter converter)
+    {
+        while (converter.Inner is { } inner)
+            converter = inner;
+        if (_indexes.TryGetValue(converter, out var index))
+            return index;
+
+        // The index is taken first, because a recursive type refers to it while it is described.
+        _indexes[converter] = index = _nodes.Count;
+        _nodes.Add(null);
+        Converters.Add(converter);
+        var node = converter.Describe(this);
+        _nodes[index] = node;
+        return index;
+    }
+
+    // Only outermost records use their defaults, and evaluating them runs constructors of the application.
+    private void AddDefaults(int index, HashSet<int> seen)
+    {
+        if (!seen.Add(index))
+            return;
+        var node = _nodes[index]!; // all nodes are complete
+        if (node.Kind == NodeKind.Union)
+        {
+            foreach (var member in node.Members)
+                AddDefaults(member.Type, seen);
+        }
+        else if (Converters[index]?.Defaults is { } defaults)
+        {
+            _nodes[index] = node with { Members = [.. node.Members.Select((member, i) => member with { Default = defaults[i] })] };
+        }
+    }
+}

@@ -1,0 +1,191 @@
+namespace Mosaik.Postcard.Layouts;
+
+/// <summary>Compares the layouts of two releases by the rules of docs/data.md#changing-a-type, and explains the first conflict.</summary>
+/// <remarks>The other layout may come from anyone, so the walk uses no recursion and its work is bounded.</remarks>
+/// <param name="own">This release.</param>
+/// <param name="other">The recorded layout, or a peer's.</param>
+internal sealed class LayoutCheck(Layout own, Layout other)
+{
+    // Members that are compared. Two honest layouts of the largest size need a small fraction of this.
+    private const int MaxWork = 1 << 18;
+
+    private const string Migrate = "or move the data to a new name.";
+
+    private readonly Queue<Pair> _open = new();
+    private readonly HashSet<(int, int, LayoutUse, bool)> _seen = [];
+
+    public string? Run()
+    {
+        foreach (var role in own.Roles)
+        {
+            if (other.FindRole(role.Name) is { } theirs)
+                Visit(new Pair(role.Type, theirs.Type, (LayoutUse)role.Tag, IsOutermost: true, $"the {role.Name}"));
+        }
+
+        var work = 0;
+        while (_open.TryDequeue(out var pair))
+        {
+            var (mine, theirs) = (own.Nodes[pair.Own], other.Nodes[pair.Other]);
+            work += 1 + mine.Members.Length + theirs.Members.Length;
+            if (work > MaxWork)
+                return $"The types are too complex to compare. Restore the previous types, {Migrate}";
+            if (Compare(pair, mine, theirs) is { } conflict)
+                return conflict;
+        }
+
+        return null;
+    }
+
+    private void Visit(Pair pair)
+    {
+        if (_seen.Add((pair.Own, pair.Other, pair.Use, pair.IsOutermost)))
+            _open.Enqueue(pair);
+    }
+
+    private string? Compare(Pair pair, LayoutNode mine, LayoutNode theirs)
+    {
+        if (mine.Kind != theirs.Kind && !(mine.IsEnum && theirs.IsEnum))
+            return pair.Use == LayoutUse.Message && TryCompareMessage(pair, mine, theirs) ? null : Changed(pair);
+        if (mine.IsTagged)
+            return CompareTagged(pair, mine, theirs);
+        if (mine.Kind == NodeKind.Record)
+            return CompareRecords(pair, mine, theirs);
+        if (mine.Kind == NodeKind.Scalar ? mine.Name != theirs.Name : mine.Size != theirs.Size && (!mine.IsInteger || pair.Use == LayoutUse.Key))
+            return Changed(pair);
+        VisitElements(pair, mine, theirs);
+        return null;
+    }
+
+    private void VisitElements(Pair pair, LayoutNode mine, LayoutNode theirs)
+    {
+        for (var i = 0; i < mine.Members.Length; i++)
+            Visit(pair with { Own = mine.Members[i].Type, Other = theirs.Members[i].Type, IsOutermost = false });
+    }
+
+    // The two ends of a stream may be different programs that declare the same bytes with different types.
+    private bool TryCompareMessage(Pair pair, LayoutNode mine, LayoutNode theirs)
+    {
+        if (mine.Kind == NodeKind.Opaque || theirs.Kind == NodeKind.Opaque)
+            return true;
+        if (mine is { Kind: NodeKind.Record, Members: [var wrapped] })
+            Visit(pair with { Own = wrapped.Type });
+        else if (theirs is { Kind: NodeKind.Record, Members: [var sent] })
+            Visit(pair with { Other = sent.Type });
+        else if (mine.Kind is NodeKind.Sequence or NodeKind.Set && theirs.Kind is NodeKind.Sequence or NodeKind.Set)
+            VisitElements(pair, mine, theirs);
+        else
+            return false;
+        return true;
+    }
+
+    private string Changed(Pair pair) =>
+        $"The type of {pair.Place} is {LayoutText.NameOf(own, pair.Own)} in this release and {LayoutText.NameOf(other, pair.Other)} in the other. "
+        + (pair.Use == LayoutUse.Key ? KeyFix : $"Restore the type and append a new nullable member for the new one, {Migrate}");
+
+    private static string KeyFix => $"A key is compared by its bytes, so only its names may change. Restore the type, {Migrate}";
+
+    private string? CompareRecords(Pair pair, LayoutNode mine, LayoutNode theirs)
+    {
+        var positions = new Dictionary<string, int>(StringComparer.Ordinal);
+        for (var i = theirs.Members.Length - 1; i >= 0; i--)
+            positions[theirs.Members[i].Name] = i;
+        for (var i = 0; i < mine.Members.Length; i++)
+        {
+            var name = mine.Members[i].Name;
+            if (positions.TryGetValue(name, out var position) && (i >= theirs.Members.Length || theirs.Members[i].Name != name))
+                return Moved(mine, theirs, i, position);
+        }
+
+        var shared = Math.Min(mine.Members.Length, theirs.Members.Length);
+        for (var i = 0; i < shared; i++)
+        {
+            var (member, known) = (mine.Members[i], theirs.Members[i]);
+            if (member.Name != known.Name && member.IsRemoved != known.IsRemoved)
+                return Reused(mine, member, known);
+            if ((member.MayBeAbsent || known.MayBeAbsent) && pair is { Use: LayoutUse.Value, IsOutermost: true }
+                && (member.Default is null || known.Default is null || !member.Default.AsSpan().SequenceEqual(known.Default)))
+            {
+                return $"The default of {mine.Name}.{member.Name} differs between the releases, or a required member follows it. Values that "
+                    + $"were written without this member would change their meaning. Restore the default, {Migrate}";
+            }
+
+            Visit(new Pair(member.Type, known.Type, pair.Use, IsOutermost: false, $"{mine.Name}.{member.Name}"));
+        }
+
+        if (mine.Members.Length == theirs.Members.Length)
+            return null;
+        var isOwn = mine.Members.Length > shared;
+        var extra = (isOwn ? mine : theirs).Members[shared..];
+        if (pair.Use == LayoutUse.Key)
+            return $"{Only(extra[0])} {KeyFix}";
+        if (!pair.IsOutermost)
+        {
+            return $"{Only(extra[0])} {mine.Name} is nested in {pair.Place}, and only the outermost record can gain or lose members. "
+                + $"Restore {mine.Name} and append the member to the outermost record, {Migrate}";
+        }
+
+        // A required member takes away the defaults of those before it, so the last one without a default is the cause.
+        if ((pair.Use == LayoutUse.Message && !isOwn) || extra.LastOrDefault(static member => member.Default is null) is not { } required)
+            return null;
+        return $"{Only(required)} It is neither nullable nor has a constant default, so the release that has it could not read the other's values. "
+            + (isOwn ? $"Make it nullable or give it a constant default, {Migrate}" : $"Keep the member, {Migrate}");
+
+        string Only(LayoutMember member) => $"{mine.Name}.{member.Name} exists only in {(isOwn ? "this" : "the other")} release.";
+    }
+
+    private static string Moved(LayoutNode mine, LayoutNode theirs, int here, int there)
+    {
+        var first = Math.Min(here, there);
+        var cause = here < there && !mine.Members.Any(member => member.Name == theirs.Members[first].Name)
+            ? $", which has {theirs.Members[first].Name} before it"
+            : here > there && !theirs.Members.Any(member => member.Name == mine.Members[first].Name)
+            ? $", which lacks {mine.Members[first].Name}"
+            : "";
+        return FormattableString.Invariant(
+            $"{mine.Name}.{mine.Members[here].Name} is member {here + 1} in this release and member {there + 1} in the other{cause}. ")
+            + $"Members are encoded by position, so values would be misread. Restore the order and add members only at the end, {Migrate}";
+    }
+
+    private static string Reused(LayoutNode mine, LayoutMember member, LayoutMember known)
+    {
+        var (removed, added) = member.IsRemoved ? (member, known) : (known, member);
+        return $"{mine.Name}.{added.Name} takes the place of {removed.Name}, which was removed but may still be stored, and would get its values. "
+            + $"Declare {removed.Name} again and add {added.Name} after it, {Migrate}";
+    }
+
+    private string? CompareTagged(Pair pair, LayoutNode mine, LayoutNode theirs)
+    {
+        var known = theirs.Members.ToLookup(static member => member.Tag);
+        var named = theirs.Members.Select(static member => (member.Name, member.Tag)).ToHashSet();
+        var tags = theirs.Members.DistinctBy(static member => member.Name).ToDictionary(static m => m.Name, static m => m.Tag, StringComparer.Ordinal);
+        var kept = mine.Members.Where(member => named.Contains((member.Name, member.Tag))).ToList();
+        var (keptNames, keptTags) = (kept.Select(static m => m.Name).ToHashSet(StringComparer.Ordinal), kept.Select(static m => m.Tag).ToHashSet());
+        foreach (var member in mine.Members)
+        {
+            if (!keptNames.Contains(member.Name) && tags.TryGetValue(member.Name, out var tag))
+            {
+                return $"{mine.Name}.{member.Name} has the number {LayoutText.Number(member.Tag)} in this release and {LayoutText.Number(tag)} in "
+                    + $"the other, so values would be misread. Restore the number and give new members unused numbers, {Migrate}";
+            }
+
+            if (known[member.Tag].FirstOrDefault() is not { } same)
+                continue;
+            if (!keptTags.Contains(member.Tag) && member.IsRemoved != same.IsRemoved)
+                return Reused(mine, member, same);
+            if (mine.Kind == NodeKind.Union)
+                Visit(pair with { Own = member.Type, Other = same.Type });
+        }
+
+        if (pair.Use != LayoutUse.Key)
+            return null;
+        var ownTags = mine.Members.Select(static member => member.Tag).ToHashSet();
+        return mine.Members.FirstOrDefault(member => !known.Contains(member.Tag)) is { } added
+            ? $"{mine.Name}.{added.Name} exists only in this release. {KeyFix}"
+            : theirs.Members.FirstOrDefault(member => !ownTags.Contains(member.Tag)) is { } removed
+            ? $"{mine.Name}.{removed.Name} exists only in the other release. {KeyFix}"
+            : null;
+    }
+
+    /// <summary>A type of each layout in the same place, such as "Order.Lines".</summary>
+    private readonly record struct Pair(int Own, int Other, LayoutUse Use, bool IsOutermost, string Place);
+}

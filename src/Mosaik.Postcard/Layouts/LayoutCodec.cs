@@ -1,0 +1,110 @@
+using System.Collections.Immutable;
+
+namespace Mosaik.Postcard.Layouts;
+
+/// <summary>The bytes of a layout (docs/protocol/layouts.md#encoding). A decoded layout has no dangling index and no misshapen node.</summary>
+internal static class LayoutCodec
+{
+    /// <summary>The largest encoding. It bounds the numbers of types and members too.</summary>
+    public const int MaxBytes = 60 * 1024;
+
+    private const int MaxNameLength = 200;
+    private const byte Version = 1;
+    private const byte HasDefault = 1, MayBeAbsent = 2, IsRemoved = 4;
+
+    /// <summary>Cuts a name to the length that readers accept.</summary>
+    public static string Shorten(string name) =>
+        name.Length <= MaxNameLength ? name : name[..(char.IsHighSurrogate(name[MaxNameLength - 1]) ? MaxNameLength - 1 : MaxNameLength)];
+
+    public static byte[] Encode(Layout layout)
+    {
+        var writer = new PostcardWriter([]);
+        try
+        {
+            writer.WriteByte(Version);
+            writer.WriteCount(layout.Nodes.Length);
+            foreach (var node in layout.Nodes)
+            {
+                writer.WriteByte((byte)node.Kind);
+                writer.WriteString(node.Name);
+                writer.WriteCount(node.Size);
+                writer.WriteCount(node.Members.Length);
+                foreach (var member in node.Members)
+                {
+                    writer.WriteString(member.Name);
+                    writer.WriteCount(member.Type + 1);
+                    writer.WriteUInt64(member.Tag);
+                    writer.WriteByte(
+                        (byte)((member.Default is null ? 0 : HasDefault) | (member.MayBeAbsent ? MayBeAbsent : 0) | (member.IsRemoved ? IsRemoved : 0)));
+                    if (member.Default is { } bytes)
+                        writer.WriteBytes(bytes);
+                }
+            }
+
+            return writer.Written.ToArray();
+        }
+        finally
+        {
+            writer.Dispose();
+        }
+    }
+
+    public static Layout? Decode(ReadOnlySpan<byte> bytes)
+    {
+        var reader = new PostcardReader(bytes, PostcardForm.Canonical);
+        if (bytes.Length > MaxBytes || !reader.TryReadByte(out var version) || version != Version
+            || !reader.TryReadCount(4, out var count) || count == 0)
+            return null;
+        var nodes = ImmutableArray.CreateBuilder<LayoutNode>(count);
+        while (nodes.Count < count)
+        {
+            if (ReadNode(ref reader, count) is not { } node || (node.Kind == NodeKind.Roles) != (nodes.Count == 0))
+                return null;
+            nodes.Add(node);
+        }
+
+        return reader.IsAtEnd ? new Layout(nodes.MoveToImmutable()) : null;
+    }
+
+    private static LayoutNode? ReadNode(ref PostcardReader reader, int nodeCount)
+    {
+        if (!reader.TryReadByte(out var kind) || ReadName(ref reader) is not { } name
+            || !reader.TryReadUInt32(out var size) || size > int.MaxValue || !reader.TryReadCount(4, out var count))
+            return null;
+        var members = ImmutableArray.CreateBuilder<LayoutMember>(count);
+        while (members.Count < count)
+        {
+            var value = ReadOnlySpan<byte>.Empty;
+            if (ReadName(ref reader) is not { } member || !reader.TryReadUInt32(out var type) || type > nodeCount
+                || !reader.TryReadUInt64(out var tag) || !reader.TryReadByte(out var flags) || flags > (HasDefault | MayBeAbsent | IsRemoved)
+                || ((flags & HasDefault) != 0 && !reader.TryReadBytes(out value)))
+                return null;
+            members.Add(new LayoutMember(member, (int)type - 1, tag)
+            {
+                Default = (flags & HasDefault) != 0 ? value.ToArray() : null,
+                MayBeAbsent = (flags & MayBeAbsent) != 0,
+                IsRemoved = (flags & IsRemoved) != 0,
+            });
+        }
+
+        var node = new LayoutNode((NodeKind)kind, name, members.MoveToImmutable(), (int)size);
+        return IsWellFormed(node) ? node : null;
+    }
+
+    // Names reach logs and terminals, so they carry no control characters.
+    private static string? ReadName(ref PostcardReader reader) =>
+        reader.TryReadString(out var name) && name.Length <= MaxNameLength && !name.Any(char.IsControl) ? name : null;
+
+    private static bool IsWellFormed(LayoutNode node) =>
+        node.Members.All(member => node.IsEnum ? member.Type == LayoutMember.NoType : member.Type > 0) && node.Kind switch
+        {
+            NodeKind.Roles => node.Members.Length <= 16 && node.Members.All(static role => role.Tag <= (ulong)LayoutUse.Message),
+            NodeKind.Opaque or NodeKind.Scalar => node.Members.IsEmpty,
+            NodeKind.Signed or NodeKind.Unsigned => node.Members.IsEmpty && node.Size is 16 or 32 or 64 or 128,
+            NodeKind.Option or NodeKind.Sequence or NodeKind.Set or NodeKind.Array => node.Members.Length == 1,
+            NodeKind.Map => node.Members.Length == 2,
+            NodeKind.Union => node.Members.DistinctBy(static member => member.Tag).Count() == node.Members.Length,
+            NodeKind.Record or NodeKind.Enum or NodeKind.Flags => true,
+            _ => false,
+        };
+}

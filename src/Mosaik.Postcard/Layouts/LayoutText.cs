@@ -1,0 +1,52 @@
+using System.Globalization;
+using System.Text;
+
+namespace Mosaik.Postcard.Layouts;
+
+/// <summary>A layout as text for people.</summary>
+internal static class LayoutText
+{
+    private const int MaxShownDepth = 4;
+
+    public static string Of(Layout layout)
+    {
+        var text = new StringBuilder();
+        foreach (var role in layout.Roles)
+            text.Append(CultureInfo.InvariantCulture, $"{role.Name}: {NameOf(layout, role.Type)}\n");
+        foreach (var node in layout.Nodes.Where(static node => node.Kind == NodeKind.Record || node.IsTagged))
+        {
+            text.Append(CultureInfo.InvariantCulture, $"{node.Kind.ToString().ToLowerInvariant()} {node.Name}\n");
+            foreach (var member in node.Members)
+            {
+                text.Append("  ").Append(node.IsTagged ? $"{member.Name} = {Number(member.Tag)}" : $"{NameOf(layout, member.Type)} {member.Name}");
+                if (member.Default is { } bytes)
+                    text.Append(" (default 0x").Append(Convert.ToHexStringLower(bytes)).Append(')');
+                text.Append(member.IsRemoved ? " (removed)\n" : "\n");
+            }
+        }
+
+        return text.ToString();
+    }
+
+    public static string Number(ulong tag) => ((long)tag).ToString(CultureInfo.InvariantCulture);
+
+    /// <summary>A type as C# would write it.</summary>
+    public static string NameOf(Layout layout, int type) => NameOf(layout, type, 0);
+
+    private static string NameOf(Layout layout, int type, int depth)
+    {
+        var node = layout.Nodes[type];
+        return depth == MaxShownDepth ? "…" : node.Kind switch
+        {
+            NodeKind.Option => $"{Element(0)}?",
+            NodeKind.Sequence => $"{Element(0)}[]",
+            NodeKind.Set => $"Set<{Element(0)}>",
+            NodeKind.Array => string.Create(CultureInfo.InvariantCulture, $"{Element(0)}[{node.Size}]"),
+            NodeKind.Map => $"Dictionary<{Element(0)}, {Element(1)}>",
+            NodeKind.Opaque => $"{node.Name} (custom converter)",
+            _ => node.Name,
+        };
+
+        string Element(int index) => NameOf(layout, node.Members[index].Type, depth + 1);
+    }
+}
