@@ -1,12 +1,13 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Primitives;
 
 /// <summary>The default codec: postcard through the shape of the datum.</summary>
 /// <param name="serializer">Where the converter of the type comes from.</param>
-internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDatumCodec<T>
+internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDatumCodec<T>, ILayoutSource
 {
     private readonly PostcardConverter<T> _converter = serializer.GetConverter<T>();
 
@@ -17,6 +18,12 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
         : this(PostcardSerializer.Default)
     {
     }
+
+    /// <summary>The converter of the type.</summary>
+    public PostcardConverter<T> Converter => _converter;
+
+    /// <inheritdoc/>
+    public Layout Layout => field ??= Layout.Of(("datum", LayoutUse.Message, _converter));
 
     /// <inheritdoc/>
     public void Encode(T datum, IBufferWriter<byte> writer) => _converter.Encode(writer, in datum);

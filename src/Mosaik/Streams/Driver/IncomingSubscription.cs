@@ -283,7 +283,23 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _filter = StreamHandshake.TryTake(ref extension, CriteriaCodec.Mark) ? null : _consumer.Matcher;
         _readsAhead = !StreamHandshake.TryTake(ref extension, StreamHandshake.KeepsMark);
         _isHeard = StreamHandshake.TryTake(ref extension, StreamHandshake.HearsMark);
-        return null;
+        return CanRead(extension) ? null : CloseCode.NotAllowed;
+    }
+
+    /// <summary>Whether the producer's datums would be read correctly. A producer that sends no layout is trusted.</summary>
+    private bool CanRead(ReadOnlySpan<byte> layoutBlock)
+    {
+        if (_codec is not ILayoutSource { Layout: { } own } || StreamLayout.Decode(layoutBlock) is not { } sent
+            || own.FindConflict(sent) is not { } conflict)
+            return true;
+        if (_undecodableLog.TryPass(nameof(CanRead), out _))
+        {
+            StreamsLog.ProducerIncompatible(_context.Logger, _consumer.Name, ProducerId, conflict);
+            NoteUndecodable();
+        }
+
+        _consumer.TellLoss(ProducerId, DatumLossCause.Undecodable, $"The producer has an incompatible type. {conflict}");
+        return false;
     }
 
     private async ValueTask<bool> SyncAsync()

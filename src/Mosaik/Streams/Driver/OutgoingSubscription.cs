@@ -206,7 +206,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             context.NetworkId, _asked,
             context.Options.IsPlain ? []
                 : [.. Backlog.Filter == Backlog.Everything ? [] : CriteriaCodec.Mark, .. StreamHandshake.KeepsMark,
-                    .. StreamHandshake.HearsMark]);
+                    .. StreamHandshake.HearsMark, .. _producer.LayoutBlock]);
         _startBytes = SharedFrame.HeaderLength + start.Length;
         await _link.SendRawAsync(start, CancellationToken.None).ConfigureAwait(false);
         foreach (var message in _producer.Options.Framing?.Open() ?? [])

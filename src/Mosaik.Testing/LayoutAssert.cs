@@ -1,0 +1,75 @@
+using System.Runtime.CompilerServices;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
+
+namespace Mosaik.Testing;
+
+/// <summary>
+/// Fails a unit test when a type has changed so that a release with the committed layout could no longer share its data
+/// (docs/data.md#testing-a-change-before-you-deploy-it). The rules are those that nodes apply at run time.
+/// </summary>
+public static class LayoutAssert
+{
+    private const string Header = "# Written by Mosaik.Testing.LayoutAssert. Commit this file; only its last line is compared.\n";
+    private const string Marker = "layout:";
+
+    /// <summary>
+    /// Checks the type of a collection's values, of commands or of datums against a layout file. A compatible change is added to the
+    /// file. If the file does not exist, it is created and the call fails once, so that a file that was never committed fails in CI.
+    /// </summary>
+    /// <typeparam name="T">The type.</typeparam>
+    /// <param name="path">The layout file. A relative path starts at the directory of the calling source file.</param>
+    /// <param name="serializer">The serializer with the type's converters; null means <see cref="PostcardSerializer.Default"/>.</param>
+    /// <param name="sourceFile">The compiler fills this in.</param>
+    /// <exception cref="InvalidOperationException">The change is incompatible, or the file was missing or is not a layout file.</exception>
+    public static void Compatible<T>(string path, PostcardSerializer? serializer = null, [CallerFilePath] string sourceFile = "") =>
+        Check<T>(path, LayoutUse.Value, serializer, sourceFile);
+
+    /// <summary>Like <see cref="Compatible{T}"/>, for a key, a set element or a priority, of which only the names may change.</summary>
+    /// <inheritdoc cref="Compatible{T}"/>
+    public static void CompatibleKey<T>(string path, PostcardSerializer? serializer = null, [CallerFilePath] string sourceFile = "") =>
+        Check<T>(path, LayoutUse.Key, serializer, sourceFile);
+
+    private static void Check<T>(string path, LayoutUse use, PostcardSerializer? serializer, string sourceFile)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(path);
+        path = Resolve(path, sourceFile);
+        var current = Layout.Of(("value", use, (serializer ?? PostcardSerializer.Default).GetConverter<T>()));
+        if (!File.Exists(path))
+        {
+            Write(path, current);
+            throw new InvalidOperationException($"The layout file '{path}' did not exist and has been created. Commit it, and run the test again.");
+        }
+
+        var recorded = Read(path);
+        if (current.FindConflict(recorded) is { } conflict)
+            throw new InvalidOperationException($"{typeof(T).Name} is incompatible with the release recorded in '{path}'. {conflict}");
+        if (current.Remember(recorded) is var updated && !updated.Equals(recorded))
+            Write(path, updated);
+    }
+
+    private static string Resolve(string path, string sourceFile)
+    {
+        if (Path.IsPathRooted(path))
+            return path;
+        var directory = Path.GetDirectoryName(sourceFile);
+        return Directory.Exists(directory) ? Path.GetFullPath(path, Path.GetFullPath(directory)) : throw new InvalidOperationException(
+            $"The source directory '{directory}' does not exist here; the build may have mapped its paths. Pass an absolute path for '{path}'.");
+    }
+
+    private static Layout Read(string path)
+    {
+        var line = File.ReadLines(path).LastOrDefault(static line => !string.IsNullOrWhiteSpace(line))?.Trim() ?? "";
+        var bytes = new byte[line.Length];
+        return line.StartsWith(Marker, StringComparison.Ordinal) && Convert.TryFromBase64Chars(line.AsSpan(Marker.Length), bytes, out var length)
+            && Layout.Decode(bytes.AsSpan(0, length)) is { } layout && layout.FindRole("value") is not null
+            ? layout
+            : throw new InvalidOperationException($"'{path}' is not a layout file, or it is damaged. Restore it from version control.");
+    }
+
+    private static void Write(string path, Layout layout)
+    {
+        Directory.CreateDirectory(Path.GetDirectoryName(path) ?? ".");
+        File.WriteAllText(path, $"{Header}{layout}{Marker} {Convert.ToBase64String(layout.Encoded.Span)}\n");
+    }
+}

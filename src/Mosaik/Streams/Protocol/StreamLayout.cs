@@ -1,0 +1,46 @@
+using System.IO.Compression;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
+
+namespace Mosaik.Streams.Protocol;
+
+/// <summary>The block at the end of a producer's handshake that describes its datums (docs/protocol/layouts.md#streams).</summary>
+internal static class StreamLayout
+{
+    // What is left of the 4,096 bytes that consumers accept as a handshake.
+    private const int MaxBytes = 3968;
+
+    private static ReadOnlySpan<byte> PlainMark => "type\x01"u8;
+
+    private static ReadOnlySpan<byte> CompressedMark => "type\x02"u8;
+
+    /// <summary>The block; null if the layout does not fit even when it is compressed.</summary>
+    public static byte[]? Encode(Layout layout)
+    {
+        var bytes = layout.Encoded.Span;
+        if (bytes.Length <= MaxBytes)
+            return Block(PlainMark, bytes);
+        var compressed = new byte[MaxBytes];
+        return bytes.Length <= LayoutCodec.MaxBytes && BrotliEncoder.TryCompress(bytes, compressed, out var length, quality: 9, window: 16)
+            ? Block(CompressedMark, compressed.AsSpan(0, length))
+            : null;
+    }
+
+    /// <summary>The layout at the start of the bytes; null if there is none that this release can read.</summary>
+    public static Layout? Decode(ReadOnlySpan<byte> extension)
+    {
+        var isCompressed = StreamHandshake.TryTake(ref extension, CompressedMark);
+        if (!isCompressed && !StreamHandshake.TryTake(ref extension, PlainMark))
+            return null;
+        var reader = new PostcardReader(extension);
+        if (!reader.TryReadBytes(out var bytes))
+            return null;
+        if (!isCompressed)
+            return Layout.Decode(bytes);
+        var plain = new byte[LayoutCodec.MaxBytes];
+        return BrotliDecoder.TryDecompress(bytes, plain, out var length) ? Layout.Decode(plain.AsSpan(0, length)) : null;
+    }
+
+    private static byte[] Block(ReadOnlySpan<byte> mark, ReadOnlySpan<byte> bytes) =>
+        [.. mark, .. PostcardSerializer.Default.Encode(bytes.ToArray())];
+}
