@@ -44,7 +44,9 @@ public static class LayoutAssert
         var recorded = Read(path);
         if (current.FindConflict(recorded) is { } conflict)
             throw new InvalidOperationException($"{typeof(T).Name} is incompatible with the release recorded in '{path}'. {conflict}");
-        if (current.Remember(recorded) is var updated && !updated.Equals(recorded))
+
+        // The text leaves out the numbering of types, which is no reason to touch a committed file.
+        if (current.Remember(recorded) is var updated && updated.ToString() != recorded.ToString())
             Write(path, updated);
     }
 

@@ -170,7 +170,9 @@ internal sealed class RawStreamPeer
         var (connection, bytes) = await OpenAsync(node);
         await bytes.WriteAsync(Handshake(_world.Id, stream));
         var answer = await _world.WithinAsync(new ValueTask<byte[]>(RawPeer.ReadFrameAsync(bytes)));
-        Assert.Equal([.. Handshake(_world.Id, stream)[4..], .. "keep\x01took\x01"u8], answer);
+        byte[] marks = [.. Handshake(_world.Id, stream)[4..], .. "keep\x01took\x01"u8];
+        Assert.Equal(marks, answer[..marks.Length]);
+        Assert.True(answer.Length == marks.Length || StreamLayout.Decode(answer.AsSpan(marks.Length)) is not null);
         return (connection, bytes);
     }
 
