@@ -28,7 +28,4 @@ public abstract class PostcardConverter
 
     /// <summary>Describes the bytes. Those of an application's converter are unknown.</summary>
     internal virtual LayoutNode Describe(LayoutBuilder builder) => new(NodeKind.Opaque, LayoutBuilder.NameOf(Type), []);
-
-    /// <summary>Reads a value and discards it.</summary>
-    internal abstract void Skip(ref PostcardReader reader);
 }

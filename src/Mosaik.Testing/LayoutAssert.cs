@@ -6,7 +6,7 @@ namespace Mosaik.Testing;
 
 /// <summary>
 /// Fails a unit test when a type has changed so that a release with the committed layout could no longer share its data
-/// (docs/data.md#testing-a-change-before-you-deploy-it). The rules are those that nodes apply at run time.
+/// (docs/data.md#testing-a-change-before-you-deploy-it).
 /// </summary>
 public static class LayoutAssert
 {

@@ -122,37 +122,9 @@ public sealed class LayoutTests
     }
 
     [Fact]
-    public void A_value_is_unreadable_only_if_it_uses_what_the_other_release_lacks()
-    {
-        var check = new ValueCheck("value", Serializer.GetConverter<LaterCommand>());
-        Assert.True(check.IsAllReadBy(Of<LaterCommand>()));
-        Assert.True(new ValueCheck("value", Serializer.GetConverter<Command>()).IsAllReadBy(Of<LaterCommand>()));
-        var add = new LaterCommand.Add(new(1, 2), new() { ["a"] = int.MinValue, ["b"] = null, ["c"] = int.MaxValue });
-        foreach (var old in (Layout[])[Of<Command>(), History(Of<LaterCommand>(), Of<Command>())])
-        {
-            Assert.False(check.IsAllReadBy(old));
-            Assert.Null(Unreadable<LaterCommand>(add, old));
-            Assert.Equal("Add.Note", Unreadable<LaterCommand>(add with { Note = "" }, old));
-            Assert.Equal("Add.Times", Unreadable<LaterCommand>(add with { Times = 0 }, old));
-            Assert.Equal("a value beyond int in Add.Amounts", Unreadable<LaterCommand>(add with { Amounts = new() { ["a"] = int.MaxValue + 1L } }, old));
-            Assert.Equal("LaterCommand.Clear", Unreadable<LaterCommand>(new LaterCommand.Clear(), old));
-        }
-
-        Assert.Null(Unreadable(MoreTiers.Gold, Of<Tier>()));
-        Assert.Equal("MoreTiers.Platinum", Unreadable(MoreTiers.Platinum, Of<Tier>()));
-        Assert.Null(Unreadable(MoreRights.Read | MoreRights.Write, Of<Rights>()));
-        Assert.Equal("MoreRights.Delete", Unreadable(MoreRights.All, Of<Rights>()));
-
-        static string? Unreadable<T>(T value, Layout other) =>
-            new ValueCheck("value", Serializer.GetConverter<T>()).FindUnreadable(Serializer.Encode(value), other);
-    }
-
-    [Fact]
     public void Mutated_encodings_are_refused_or_harmless()
     {
         Layout[] seeds = [History(Of<LaterCommand>(), Of<Command>()), Of<Everything>(), Of<Collections>(), Of<Tree>(), Of<MoreRights>(), Of<Fixed>()];
-        var (own, value) = (Of<LaterCommand>(), Serializer.Encode<LaterCommand>(new LaterCommand.Add(default, new() { ["a"] = 1 })));
-        var check = new ValueCheck("value", Serializer.GetConverter<LaterCommand>());
         var (random, decoded) = (new Random(47), 0);
         for (var round = 0; round < 20_000; round++)
         {
@@ -168,10 +140,6 @@ public sealed class LayoutTests
             _ = layout.FindConflict(seed);
             if (seed.FindConflict(layout) is null)
                 Assert.NotNull(Layout.Decode(seed.Remember(layout).Encoded.Span));
-            if (own.FindConflict(layout) is null && check.IsAllReadBy(layout))
-                Assert.Null(check.FindUnreadable(value, layout));
-            else if (own.FindConflict(layout) is null)
-                _ = check.FindUnreadable(value, layout);
         }
 
         Assert.InRange(decoded, 5_000, 19_000);

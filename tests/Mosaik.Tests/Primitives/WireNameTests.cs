@@ -26,7 +26,7 @@ public sealed class WireNameTests
 
     [Theory]
     [InlineData(typeof(int[,])), InlineData(typeof(List<>))]
-    [InlineData(typeof(void)), InlineData(typeof(int*)), InlineData(typeof(Dictionary<string, char>))]
+    [InlineData(typeof(void)), InlineData(typeof(int*)), InlineData(typeof(Dictionary<string, int[,]>))]
     public void Refused(Type type) => Assert.Throws<NotSupportedException>(() => WireNames.Of(type));
 
     [Fact]

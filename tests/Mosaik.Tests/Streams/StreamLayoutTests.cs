@@ -37,20 +37,16 @@ public sealed class StreamLayoutTests : IDisposable
         List<DatumLoss> losses = [];
         var producer = old.Streams.Produce(new ProducerOptions<Cart> { StreamId = Stream, OnlineWhen = static c => c.AtLeast(0) });
         var consumer = updated.Streams.Consume(new ConsumerOptions<SwappedCart> { StreamId = Stream, OnLoss = losses.Add });
-        var (speaker, listener) = (old.Streams.Broadcast<Cart>("carts"), updated.Streams.Broadcast<SwappedCart>("carts"));
         await _world.SyncAsync(old, updated);
-        var heard = listener.GetAsyncEnumerator().MoveNextAsync().AsTask();
         for (var i = 0; i < 100; i++)
         {
             await producer.WriteAsync(new Cart(2, 999));
-            await speaker.SendAsync(new Cart(2, 999));
             await _world.DelayAsync(0.1);
         }
 
         Assert.Equal(0, consumer.Count);
-        Assert.False(heard.IsCompleted);
         Assert.Contains("SwappedCart.Cents is member 1", losses[0].Message, StringComparison.Ordinal);
-        Assert.Equal(2, _log.Lines.Count(line => line.Id == 3200 && line.Text.Contains("SwappedCart.Cents", StringComparison.Ordinal)));
+        Assert.Contains("SwappedCart.Cents", Assert.Single(_log.Lines, line => line.Id == 3200).Text, StringComparison.Ordinal);
     });
 
     [Fact]

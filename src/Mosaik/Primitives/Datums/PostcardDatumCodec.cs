@@ -19,9 +19,6 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
     {
     }
 
-    /// <summary>The converter of the type.</summary>
-    public PostcardConverter<T> Converter => _converter;
-
     /// <inheritdoc/>
     public Layout Layout => field ??= Layout.Of(("datum", LayoutUse.Message, _converter));
 

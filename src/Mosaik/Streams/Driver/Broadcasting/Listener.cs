@@ -1,7 +1,6 @@
 using System.Buffers;
 using Microsoft.Extensions.Logging;
 using Mosaik.Networking.Driver;
-using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol.Broadcasting;
 
@@ -123,10 +122,8 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
             BroadcastLog.Undecodable(_context.Logger, _name, from, problem, suppressed);
     }
 
-    private sealed class Decoder(Listener<T> listener, PeerId from) : IDatumCodec<Speech<T>>, ILayoutSource
+    private sealed class Decoder(Listener<T> listener, PeerId from) : IDatumCodec<Speech<T>>
     {
-        public Layout? Layout => (listener._codec as ILayoutSource)?.Layout;
-
         public void Encode(Speech<T> datum, IBufferWriter<byte> writer) => throw new NotSupportedException("A listener sends nothing.");
 
         public bool TryDecode(ReadOnlySpan<byte> payload, out Speech<T> datum)
