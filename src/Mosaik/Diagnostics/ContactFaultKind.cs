@@ -1,6 +1,6 @@
 namespace Mosaik.Diagnostics;
 
-/// <summary>Why a node cannot work with another one. The numbers are sent to watchers (docs/protocol/figures.md#configuration).</summary>
+/// <summary>Why a node cannot work with another one. The numbers are sent to watchers (docs/protocol/figures.md).</summary>
 internal enum ContactFaultKind : byte
 {
     /// <summary>This node connected to a peer that has a different network key.</summary>
