@@ -36,7 +36,10 @@ public sealed record SnapshotSyncOptions
     /// </summary>
     public int OutstandingPerSource { get; init; } = 32;
 
-    /// <summary>Bytes of new entries that are kept while the state is fetched; default 64 MiB.</summary>
+    /// <summary>
+    /// The bytes of new entries that a member buffers while it fetches a snapshot; default 64 MiB. A leader also keeps this many bytes of
+    /// its log for such a member, plus twice the snapshot bytes that the member has received.
+    /// </summary>
     public long MaxBufferedBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>How many snapshots a member keeps; default 32. The one unused for longest goes first.</summary>

@@ -25,6 +25,7 @@ internal sealed partial class SnapshotCatchUp
 
     private void BeginFetching()
     {
+        SnapshotBytes = 0;
         _parts.Begin(0, (ulong)(_chosen?.Count ?? 0));
         _items = _chosen is { IsOfRust: true } && _replica.Core.IsKeyed ? new RustItems() : new OrderedItems(_replica.Core.IsKeyed);
     }
@@ -101,6 +102,7 @@ internal sealed partial class SnapshotCatchUp
         part.Arrive(items, part.Start + (ulong)chunk.Count);
         _parts.SourceOf(sender.Peer).Succeed(asked, chunk.Count, chunk.Items.Length, _host.Now - part.AskedAt, _host.Now);
         _largestAnswer = Math.Max(_largestAnswer, chunk.Items.Length);
+        SnapshotBytes += (ulong)chunk.Items.Length;
         _replica.Watch?.Received(chunk.Items.Length);
         while (_parts.TryTake(out var next))
         {

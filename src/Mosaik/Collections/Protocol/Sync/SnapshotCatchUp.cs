@@ -12,7 +12,7 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// <summary>
 /// Gets the state from whoever has it: asks the leader, which puts the request into the log; takes the offers of all members
 /// for that place; fetches ranges from all of them at once; installs the items, and behind them what the leader has sent
-/// meanwhile.
+/// meanwhile. If those entries were not all buffered, the next catch-up gets them from the leader's log.
 /// </summary>
 /// <remarks>
 /// Ends with the term, the leader or its bond; then another one begins. All members order the items the same way, which is
@@ -31,6 +31,7 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
     private UniqueId? _lineage;
     private SnapshotOffer? _chosen;
     private readonly TimeSpan _beganAt;
+    private readonly LogIndex _firstTarget;
 
     // The last entry that the leader's log can share with the own one, if the leader has said that not all of it is there.
     private LogCursor? _shared;
@@ -58,7 +59,11 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
             _shared = first.Previous;
         _awaitsBetter = replica.History is not null && !host.Committed.Index.IsZero && (leader.IsExtended || MayHearOfParting());
         Buffer(first);
+        _firstTarget = _buffer.Target.Index;
     }
+
+    /// <inheritdoc/>
+    public ulong? SnapshotBytes { get; private set; } = 0;
 
     /// <inheritdoc/>
     public TimeSpan NextDeadline => _fetched is not null ? _host.Now : _chosen is null ? _askAt : _parts.NextDeadline(_host.Now);
@@ -195,8 +200,11 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
         return true;
     }
 
-    /// <summary>Whether everything behind a place is buffered.</summary>
-    private bool IsUsable(LogCursor anchor) => anchor.Index >= _buffer.Target.Index;
+    /// <summary>Whether all entries after an anchor are buffered.</summary>
+    private bool IsBufferedAfter(LogCursor anchor) => anchor.Index >= _buffer.Target.Index;
+
+    /// <summary>Whether the entries after an anchor can be had. A Rust leader never sends an entry again.</summary>
+    private bool IsUsable(LogCursor anchor) => IsBufferedAfter(anchor) || (_leader.IsExtended && anchor.Index >= _firstTarget);
 
     private void Choose(SnapshotOffer? offer)
     {
@@ -255,7 +263,7 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
         _replica.Install(fetched.Items, chosen.Anchor, fetched);
         _replica.Watch?.Installed(_host.Now - _beganAt, chosen.Count);
         _host.Install(_leader, chosen.Anchor, _lineage, chosen.Roster?.In(_host.Settings.Voters), fetched.Shared);
-        return _host.TryComplete(
-            _leader, chosen.Anchor.Index, _buffer.Messages.Where(m => m.EndIndex > chosen.Anchor.Index), _buffer.LeaderCommit);
+        var following = IsBufferedAfter(chosen.Anchor) ? _buffer.Messages.Where(m => m.EndIndex > chosen.Anchor.Index) : [];
+        return _host.TryComplete(_leader, chosen.Anchor.Index, following, _buffer.LeaderCommit);
     }
 }

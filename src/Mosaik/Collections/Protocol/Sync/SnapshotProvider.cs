@@ -28,10 +28,13 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     // Where the histories of members that have asked part from this one.
     private readonly Dictionary<PeerId, LogIndex> _partings = [];
     private readonly ServingQueue<SnapshotMessage.Fetch> _asked = new(host);
-    private readonly RetainedTail _tail = new(host, options.RetainedWrites, options.RetainedBytes);
+    private readonly RetainedTail _tail = new(host, options.RetainedWrites, options.RetainedBytes, options.MaxBufferedBytes);
 
     /// <inheritdoc/>
     public LogIndex SafeToPrune => _tail.SafeToPrune;
+
+    /// <inheritdoc/>
+    public RetainedTail? Tail => _tail;
 
     /// <inheritdoc/>
     public TermEnds? Terms => replica.History?.Ancestry.Terms;

@@ -27,6 +27,9 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// <summary>Whether the own log is its log, as far as that is known here.</summary>
     public bool IsVerified { get; set; }
 
+    /// <summary>Whether the last step of a catch-up has ended before the entries that the leader has committed.</summary>
+    public bool IsLagging { get; set; }
+
     /// <summary>While it rests, and this node with it: whether it was told that this node counts. Null = it is expected to be heard.</summary>
     public bool? RestsCounted { get; set; }
 

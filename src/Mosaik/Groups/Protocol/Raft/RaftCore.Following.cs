@@ -108,13 +108,17 @@ internal sealed partial class RaftCore
             leader.Tell(bond, _log.Committed.Index.Value, Vote.Denied);
         if (leader.CatchUp is { } running)
         {
+            // The leader keeps entries for this member as long as it hears of the progress.
+            if (!_settings.IsMajority && bond.IsExtended && message.Entries.Count > 0 && running.SnapshotBytes > 0)
+                leader.Tell(bond, _log.Committed.Index.Value, Vote.Abstained);
             running.Buffer(message);
             return true;
         }
 
         if (!_sync.KeepsHistory && _log.Store.TermAt(message.Previous.Index) is not null && message.Previous.Index > _log.Committed.Index)
             TryTruncate(message.Previous.Index.Value, bond.Peer);
-        _turn.Raise(new RaftEvent.CatchUpStarted(bond.Peer, message.Previous, _log.Last));
+        if (!leader.IsLagging)
+            _turn.Raise(new RaftEvent.CatchUpStarted(bond.Peer, message.Previous, _log.Last));
 
         // Two logs that were founded apart can end alike: this member has granted its vote then, and is counted for what it lacks. The
         // request for a snapshot has to be committed without it.
@@ -175,13 +179,25 @@ internal sealed partial class RaftCore
             leader.IsBehind = false;
         }
 
+        var wasLagging = leader.IsLagging;
         Verified(leader, bond, index, message.LeaderCommit);
+        if (wasLagging && !leader.IsLagging)
+            _turn.Raise(new RaftEvent.CatchUpCompleted(bond.Peer, _log.Last));
         return true;
     }
 
     /// <summary>The log up to an index is the leader's.</summary>
     private void Verified(AcceptedLeader leader, BondView bond, ulong index, LogIndex leaderCommit)
     {
+        // The leader has committed more than it has sent so far. The catch-up continues with its next message.
+        leader.IsLagging = bond.IsExtended && !_sync.KeepsHistory && Math.Max(index, _log.Committed.Index.Value) < leaderCommit.Value;
+        if (leader.IsLagging)
+        {
+            leader.IsVerified = false;
+            _log.CommitUpTo(index);
+            return;
+        }
+
         leader.IsVerified = true;
         _timer.OnCaughtUp();
         _timer.OnFound();
@@ -222,7 +238,10 @@ internal sealed partial class RaftCore
         if (_following is not { Pending: { } answer } leader)
             return;
         leader.OnTold();
-        var tail = new MessageTail(null, _settings.IsMajority ? leader.HighestRound : null);
+        var tail = new MessageTail(null, _settings.IsMajority ? leader.HighestRound : null)
+        {
+            SnapshotBytes = answer.To.IsExtended ? leader.CatchUp?.SnapshotBytes : null,
+        };
         _turn.Send(answer.To, RaftFrames.AppendEntriesResponse(_term, Vouch(leader, answer), answer.Vote, tail));
     }
 

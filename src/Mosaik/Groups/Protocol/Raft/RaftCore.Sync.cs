@@ -73,9 +73,11 @@ internal sealed partial class RaftCore : ISyncHost
     {
         if (_following is not { } following)
             throw new InvalidOperationException("A catch-up ends with the leader that it follows.");
-        _turn.Raise(new RaftEvent.CatchUpCompleted(leader.Peer, _log.Last));
         (following.CatchUp, following.IsBehind) = (null, false);
-        Verified(following, leader, verified.Value, leaderCommit);
+        Verified(following, leader, verified.Value, buffered.Any() && verified < leaderCommit ? verified : leaderCommit);
+        if (following.IsLagging)
+            return true;
+        _turn.Raise(new RaftEvent.CatchUpCompleted(leader.Peer, _log.Last));
 
         // Taken in one by one and committed together: every commit is a state that readers get.
         var last = verified.Value;
@@ -90,6 +92,16 @@ internal sealed partial class RaftCore : ISyncHost
 
         _log.CommitUpTo(Math.Min(leaderCommit.Value, last));
         return true;
+    }
+
+    /// <summary>An answer of this term also shows which entries its sender still needs.</summary>
+    private void OnAnswer(BondView bond, in AppendEntriesResponse response)
+    {
+        if (_leading is not { } leading)
+            return;
+        leading.OnAnswer(bond, response);
+        if (_provider.Tail?.OnAnswer(bond.Peer, response.LastIndex, response.Tail.SnapshotBytes) == true)
+            OnCommitted();
     }
 
     private bool OnStateSync(BondView bond, ReadOnlyMemory<byte> message)

@@ -397,7 +397,7 @@ internal sealed partial class RaftCore
         if (response.Term > _term)
             BecomeFollower(response.Term);
         else if (response.Term == _term)
-            _leading?.OnAnswer(bond, response);
+            OnAnswer(bond, response);
         return true;
     }
 

@@ -9,6 +9,9 @@ internal interface ISyncCatchUp
     /// <summary>When <see cref="Advance"/> is due.</summary>
     TimeSpan NextDeadline { get; }
 
+    /// <summary>The bytes of the current snapshot that have arrived; null if the leader never prunes its log.</summary>
+    ulong? SnapshotBytes => null;
+
     /// <summary>A message of state sync that the provider did not take.</summary>
     SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message);
 

@@ -92,8 +92,8 @@ internal interface ISyncHost
     void Precede(ReadOnlySpan<ReadOnlyMemory<byte>> commands);
 
     /// <summary>
-    /// On the leader: sends one member the entries behind a cursor once more. Where it has the one at the cursor, it has them
-    /// all then.
+    /// On the leader: sends one member the entries behind a cursor once more. If many are committed, it sends the first
+    /// page of them, and the member asks again.
     /// </summary>
     void Repeat(BondView to, LogCursor cursor);
 
@@ -120,8 +120,8 @@ internal interface ISyncHost
         LogCursor? shared = null);
 
     /// <summary>
-    /// The log is the leader's up to an index; what was buffered follows. Ends the catch-up. False when a buffered
-    /// entry may not stand where it is.
+    /// The log is the leader's up to an index; what was buffered follows. Ends the catch-up; if the leader has
+    /// committed more, the member stays offline and starts another. False when a buffered entry may not stand where it is.
     /// </summary>
     bool TryComplete(BondView leader, LogIndex verified, IEnumerable<AppendEntries> buffered, LogIndex leaderCommit);
 }

@@ -14,6 +14,9 @@ internal interface ISyncProvider
     /// <summary>Where the terms of what is committed end, also before the log; null = only the log knows.</summary>
     TermEnds? Terms => null;
 
+    /// <summary>The entries that are kept; null if the log is never pruned.</summary>
+    RetainedTail? Tail => null;
+
     /// <summary>A message of state sync.</summary>
     SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message);
 

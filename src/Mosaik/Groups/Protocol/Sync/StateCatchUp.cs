@@ -69,6 +69,9 @@ internal sealed class StateCatchUp : ISyncCatchUp
     public TimeSpan NextDeadline => _phase == Phase.Done ? TimeSpan.MaxValue : _deadline;
 
     /// <inheritdoc/>
+    public ulong? SnapshotBytes { get; private set; } = 0;
+
+    /// <inheritdoc/>
     public void Buffer(in AppendEntries message) => _buffer.Add(message);
 
     /// <inheritdoc/>
@@ -167,7 +170,7 @@ internal sealed class StateCatchUp : ISyncCatchUp
                 return;
             }
 
-            (_awaited, _largest) = (0, 0);
+            (_awaited, _largest, SnapshotBytes) = (0, 0, 0);
             AskForPieces();
         }
     }
@@ -200,6 +203,7 @@ internal sealed class StateCatchUp : ISyncCatchUp
         if (!piece.IsEnd)
         {
             _pieces.Add(piece.Bytes);
+            SnapshotBytes += (ulong)piece.Bytes.Length;
             _awaited--;
             _largest = Math.Max(_largest, piece.Bytes.Length);
             AskForPieces();

@@ -23,6 +23,9 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     public TermEnds? Terms => terms;
 
     /// <inheritdoc/>
+    public RetainedTail? Tail => tail;
+
+    /// <inheritdoc/>
     public TimeSpan NextDeadline
     {
         get

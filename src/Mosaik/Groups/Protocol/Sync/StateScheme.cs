@@ -27,7 +27,7 @@ internal sealed class StateScheme(IStateStore store) : ISyncScheme
     public ISyncProvider CreateProvider(ISyncHost host)
     {
         _terms.ResetTo(TermEnds.Since(LogCursor.Zero));
-        return new StateProvider(host, store, new RetainedTail(host, TailEntries, TailBytes), _terms);
+        return new StateProvider(host, store, new RetainedTail(host, TailEntries, TailBytes, host.Settings.MaxBufferedBytes), _terms);
     }
 
     /// <inheritdoc/>

@@ -116,11 +116,7 @@ internal sealed class Leadership
     }
 
     /// <summary>Sends one member the entries behind a cursor once more.</summary>
-    public void Repeat(BondView to, LogCursor cursor)
-    {
-        if (cursor.Index < _log.Last.Index)
-            _replicator.Send(cursor, [.. _log.Store.GetRange(new LogRange(cursor.Index.Next, _log.Last.Index))], to);
-    }
+    public void Repeat(BondView to, LogCursor cursor) => _replicator.Repeat(to, cursor);
 
     /// <summary>Does what is due. False: no quorum answers any more, and this node has to give up.</summary>
     public bool TryAdvance()

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Networking.Frames;
@@ -10,6 +11,8 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// </summary>
 internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bonds, RaftLog log, Parts parts, Term term)
 {
+    private const int PerEntry = 20;
+
     private ulong _announcedCommit = log.Committed.Index.Value;
     private bool _isWanted;
 
@@ -58,13 +61,38 @@ internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bon
     }
 
     /// <summary>
+    /// Sends one member the entries after a cursor again. Committed entries go in pages, because a bond skips entries when its queue is
+    /// long: a heartbeat after the page shows the member that more is missing, and it asks for the next one.
+    /// </summary>
+    public void Repeat(BondView to, LogCursor cursor)
+    {
+        List<LogEntry> page = [];
+        long bytes = 0;
+        for (var index = cursor.Index.Next; index <= log.Committed.Index && log.Store.TryGet(index, out var entry); index = index.Next)
+        {
+            if (page.Count > 0 && bytes + entry.Bytes.Length + (page.Count * PerEntry) > settings.ReplayAnswerBytes)
+            {
+                // A member asks for one page at a time, so a page need not be skipped unless it is one very large entry.
+                Send(cursor, CollectionsMarshal.AsSpan(page), to, bytes <= settings.ReplayAnswerBytes ? FrameKind.Message : FrameKind.Entries);
+                Greet(to);
+                return;
+            }
+
+            page.Add(entry);
+            bytes += entry.Bytes.Length;
+        }
+
+        if (cursor.Index < log.Last.Index)
+            Send(cursor, [.. log.Store.GetRange(new LogRange(cursor.Index.Next, log.Last.Index))], to);
+    }
+
+    /// <summary>
     /// Sends entries behind a cursor to everybody, or to one: in one message, unless no frame would hold it.
     /// </summary>
-    public void Send(LogCursor previous, ReadOnlySpan<LogEntry> entries, BondView? onlyTo = null)
+    public void Send(LogCursor previous, ReadOnlySpan<LogEntry> entries, BondView? onlyTo = null, FrameKind kind = FrameKind.Entries)
     {
         while (!entries.IsEmpty)
         {
-            const int PerEntry = 20;
             var count = 1;
             long bytes = entries[0].Bytes.Length;
             while (count < entries.Length
@@ -72,9 +100,9 @@ internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bon
                 bytes += entries[count++].Bytes.Length;
             var frame = Message(NextRound(), previous, entries[..count], bytes);
             if (onlyTo is { } one)
-                turn.Send(one, frame, FrameKind.Entries);
+                turn.Send(one, frame, kind);
             else
-                TellAll(frame, FrameKind.Entries);
+                TellAll(frame, kind);
             previous = new LogCursor(entries[count - 1].Term, new LogIndex(previous.Index.Value + (ulong)count));
             entries = entries[count..];
         }

@@ -19,9 +19,10 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     private const ulong PartType = 0x16;
     private const ulong TermType = 0x18;
     private const ulong RestType = 0x1a;
+    private const ulong SnapshotBytesType = 0x24;
 
     /// <summary>The most bytes <see cref="Write"/> takes.</summary>
-    public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartInfo.MaxLength + 2 + 10 + 2;
+    public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartInfo.MaxLength + 2 + 10 + 2 + 2 + 10;
 
     /// <summary>Who is to lead instead of a leader that leaves.</summary>
     public PeerId? Successor { get; init; }
@@ -34,6 +35,9 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
 
     /// <summary>Whether no heartbeat follows this one until something happens.</summary>
     public bool BeginsRest { get; init; }
+
+    /// <summary>In the answer of a member that catches up: the bytes of a snapshot that it has received.</summary>
+    public ulong? SnapshotBytes { get; init; }
 
     public void Write(ref PostcardWriter writer)
     {
@@ -66,6 +70,9 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
             writer.WriteUInt64(RestType);
             writer.WriteBytes([]);
         }
+
+        if (SnapshotBytes is { } snapshotBytes)
+            WriteNumber(ref writer, SnapshotBytesType, snapshotBytes);
     }
 
     /// <summary>Reads what is left of a message.</summary>
@@ -108,12 +115,17 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
                 return false;
             tail = this with { Lineage = lineage };
         }
-        else if (type is RoundType or TermType)
+        else if (type is RoundType or TermType or SnapshotBytesType)
         {
             var reader = new PostcardReader(value);
             if (!reader.TryReadUInt64(out var number) || !reader.IsAtEnd)
                 return false;
-            tail = type == RoundType ? this with { Round = number } : this with { Term = new Term(number) };
+            tail = type switch
+            {
+                RoundType => this with { Round = number },
+                TermType => this with { Term = new Term(number) },
+                _ => this with { SnapshotBytes = number },
+            };
         }
         else if (type == SuccessorType)
         {
