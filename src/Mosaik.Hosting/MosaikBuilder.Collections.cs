@@ -76,7 +76,7 @@ public sealed partial class MosaikBuilder
     internal static CollectionOptions OptionsOf(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
     {
         var section = starter.Section.Section("Collections").Section(name);
-        section.Expect("Secret", "Safety", "Stored", "MayFound", "AffectsReadiness");
+        section.Expect("Secret", "Safety", "Stored", "MayFound", "AllowEmptyStart", "AffectsReadiness");
         var options = new CollectionOptions();
         options = options with
         {
@@ -84,6 +84,7 @@ public sealed partial class MosaikBuilder
             Safety = section.Value("Safety", SafetyText.Parse, starter.DefaultSafety),
             IsStored = IsStored(starter, section),
             MayFound = section.Value("MayFound", SwitchText.Parse, options.MayFound),
+            AllowEmptyStart = section.Value("AllowEmptyStart", SwitchText.Parse, options.AllowEmptyStart),
             AffectsReadiness = section.Value("AffectsReadiness", SwitchText.Parse, options.AffectsReadiness),
         };
         return configure?.Invoke(options) ?? options;

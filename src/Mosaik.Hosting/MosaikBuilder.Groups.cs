@@ -77,9 +77,11 @@ public sealed partial class MosaikBuilder
         options = options with
         {
             Name = RecentNames.IsName(name) ? name : null,
+            IsHosted = true,
             Safety = section.Value("Safety", SafetyText.Parse, starter.DefaultSafety),
             IsStored = IsStored(starter, section),
             MayFound = section.Value("MayFound", SwitchText.Parse, options.MayFound),
+            AllowEmptyStart = section.Value("AllowEmptyStart", SwitchText.Parse, options.AllowEmptyStart),
             AffectsReadiness = section.Value("AffectsReadiness", SwitchText.Parse, options.AffectsReadiness),
         };
         return configure?.Invoke(options) ?? options;
@@ -96,7 +98,7 @@ public sealed partial class MosaikBuilder
     private static SettingsSection SectionOf(NodeStarter starter, string name)
     {
         var section = starter.Section.Section("Groups").Section(name);
-        section.Expect("Key", "Safety", "Stored", "MayFound", "AffectsReadiness");
+        section.Expect("Key", "Safety", "Stored", "MayFound", "AllowEmptyStart", "AffectsReadiness");
         return section;
     }
 }

@@ -8,9 +8,8 @@ namespace Mosaik.Collections;
 
 /// <summary>Settings of a collection on one node. Immutable; <c>with</c> makes a changed copy.</summary>
 /// <remarks>
-/// All members must agree on everything but <see cref="Preference"/>, <see cref="MaxCommandBytes"/>, <see cref="WriteTimeout"/>, the three
-/// settings about the data directory and the last six of <see cref="Sync"/>: with other values they form another collection of the same name,
-/// and neither sees the other.
+/// All members must agree on the options that are marked with <see cref="AffectsGroupIdAttribute"/>, except for the numbers of
+/// <see cref="Safety.Majority(int)"/>. A node with other values is suspended, unless it sets <see cref="AllowEmptyStart"/>.
 /// </remarks>
 public sealed record CollectionOptions
 {
@@ -61,6 +60,12 @@ public sealed record CollectionOptions
     /// The first handle that this node opens decides.
     /// </summary>
     public bool AffectsReadiness { get; init; } = true;
+
+    /// <summary>
+    /// Whether this node may start the collection empty although its name exists with another definition, in the data directory or on a peer.
+    /// The default is false: the node suspends the collection, fails its calls and names the difference. The other data is never changed.
+    /// </summary>
+    public bool AllowEmptyStart { get; init; }
 
     /// <summary>
     /// <see cref="Safety.Available"/> with a data directory: how long a restarted member waits for a majority of those that were there at

@@ -22,7 +22,7 @@ public sealed partial class NetworkCollections
     {
         CollectionInstance? instance;
         lock (_lock)
-            instance = _open.GetValueOrDefault(group);
+            instance = _open.GetValueOrDefault(ConfiguredIdOf(group));
         return instance is null ? null : (instance.StoreId, _kinds.GetValue(instance, KindOf), instance.Types, instance.State.Items.Count);
     }
 
@@ -37,7 +37,7 @@ public sealed partial class NetworkCollections
     internal GroupStatus StatusOf(GroupId group)
     {
         lock (_lock)
-            return _open[group].Group.When.Status.Current;
+            return _open[ConfiguredIdOf(group)].Group.When.Status.Current;
     }
 
     /// <summary>Where the number of types does not tell the kind the machine's signature does, which follows from it.</summary>
@@ -49,4 +49,6 @@ public sealed partial class NetworkCollections
         var signature = instance.Group.Signature;
         return Array.Find(KindsOfOneType, k => k.Kind.SignatureOf(instance.StoreId, names, null) == signature).Name ?? "";
     }
+
+    private GroupId ConfiguredIdOf(GroupId group) => _groups.Find(group)?.Context.Definition.Id ?? group;
 }

@@ -52,8 +52,8 @@ public sealed partial class NetworkCollections
             instance.Group.Loop.Wake(); // its preference may have changed
             if (instance.Handles > 0)
                 return;
-            if (_open.TryGetValue(instance.Group.Id, out var current) && current == instance)
-                _open.Remove(instance.Group.Id);
+            if (_open.TryGetValue(instance.Group.ConfiguredId, out var current) && current == instance)
+                _open.Remove(instance.Group.ConfiguredId);
 
             // Begun here, so that who opens the collection from now on joins a new group, and not the one that ends.
             leaving = instance.Group.DisposeAsync();
@@ -89,6 +89,7 @@ public sealed partial class NetworkCollections
             IsStored = options.IsStored,
             MayFound = options.MayFound,
             AffectsReadiness = options.AffectsReadiness,
+            AllowEmptyStart = options.AllowEmptyStart,
             ReunionTimeout = options.ReunionTimeout,
             Label = $"{kind.Name} {store} of {string.Join(", ", names)}",
             Collection = (store.Name, IsTold: options.Secret is null),

@@ -228,19 +228,15 @@ public sealed class NetworkDiscovery
         return Change((entry, now) => entry.RemoveStreams(now, copy));
     }
 
-    /// <summary>Adds groups this node is a member of.</summary>
-    internal bool AddGroups(params ReadOnlySpan<GroupId> groups)
+    /// <summary>Withdraws a group, lists another one and replaces the announced definitions, all in one version of the entry.</summary>
+    internal bool ReplaceGroup(GroupId? before, GroupId? after, Ticket? definitions) => Change((entry, now) =>
     {
-        var copy = groups.ToArray();
-        return Change((entry, now) => entry.AddGroups(now, copy));
-    }
-
-    /// <summary>Removes groups this node has left.</summary>
-    internal bool RemoveGroups(params ReadOnlySpan<GroupId> groups)
-    {
-        var copy = groups.ToArray();
-        return Change((entry, now) => entry.RemoveGroups(now, copy));
-    }
+        if (before is { } withdrawn && before != after)
+            entry = entry.RemoveGroups(now, withdrawn);
+        if (after is { } listed && before != after)
+            entry = entry.AddGroups(now, listed);
+        return definitions is null ? entry.RemoveTicketsOf(now, Descriptions.GroupDefinitions) : entry.ReplaceTicket(now, definitions);
+    });
 
     /// <summary>
     /// The producers of a stream: those known now, then changes. Whatever their round-trip time;

@@ -40,8 +40,13 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
         When = new GroupWhen(_driver.GroupId, _driver.Status);
     }
 
-    /// <summary>The group's id, which follows from key, machine and options.</summary>
+    /// <summary>
+    /// The id of the group. It can change before the group is first online, if the node finds that the group exists with another voter count.
+    /// </summary>
     public GroupId Id => _driver.GroupId;
+
+    /// <summary>The id that is derived from this node's options.</summary>
+    internal GroupId ConfiguredId => _driver.Context.Definition.Id;
 
     /// <summary>The settings in force: those of the call that joined first.</summary>
     public GroupOptions Options => _instance.Options;

@@ -65,6 +65,12 @@ public sealed record GroupOptions
     public bool AffectsReadiness { get; init; } = true;
 
     /// <summary>
+    /// Whether this node may start the group empty although its name exists with another definition, in the data directory or on a peer.
+    /// The default is false: the node suspends the group, fails its calls and names the difference. The other data is never changed.
+    /// </summary>
+    public bool AllowEmptyStart { get; init; }
+
+    /// <summary>
     /// <see cref="Safety.Available"/> with a data directory: how long a restarted member waits for a majority of those that were there at
     /// its last write, before it leads without them; default 30 s, infinite = for ever. They may have newer data.
     /// </summary>
@@ -153,6 +159,9 @@ public sealed record GroupOptions
 
     /// <summary>Set for a collection: its name, or null where this process knows only the id; and whether other nodes may learn it.</summary>
     internal (string? Name, bool IsTold)? Collection { get; init; }
+
+    /// <summary>Whether <see cref="Name"/> identifies the group within its application, as in a .NET host.</summary>
+    internal bool IsHosted { get; init; }
 
     /// <summary>For the simulation: a member that neither sends nor reads extensions, as one of Rust.</summary>
     internal bool IsPlain { get; init; }

@@ -1,8 +1,11 @@
 using Mosaik.Discovery;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Telling;
 using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
@@ -137,15 +140,12 @@ public sealed class NetworkGroups
     public Group<Unit, Unit, Unit> Join(GroupKey key, GroupOptions? options = null) => Join(key, new NoOp(), options);
 
     /// <summary>A group of this node, for the acceptor.</summary>
-    internal GroupDriver? Find(GroupId group)
-    {
-        lock (_lock)
-            return _groups.GetValueOrDefault(group)?.Driver;
-    }
+    internal GroupDriver? Find(GroupId group) => Context.Definitions.Find(group);
 
     /// <summary>The catalog has changed.</summary>
     internal void OnCatalogUpdate(CatalogUpdate update)
     {
+        Context.Definitions.Peers.Refresh(() => Context.Discovery.Driver.State);
         foreach (var driver in Drivers)
             driver.OnCatalogUpdate(update);
     }
@@ -178,6 +178,7 @@ public sealed class NetworkGroups
         lock (_lock)
         {
             _stopped = true;
+            Context.Definitions.Stop();
             foreach (var instance in _groups.Values.ToArray())
                 RemoveUnderLock(instance, isGraceful);
             leaving = [.. _leaving];
@@ -198,6 +199,15 @@ public sealed class NetworkGroups
             names.Add("other options");
         return names;
     }
+
+    /// <summary>
+    /// The definitions that compete with this one: those of a collection's name, those of a hosted group's key and signature, and for any
+    /// other group those that differ only in the safety mode.
+    /// </summary>
+    private static UniqueId FamilyOf(GroupKey key, GroupId baseId, UniqueId signature, GroupOptions options) =>
+        options.Collection is not null ? key.Secret.Hashed().Derive("collection")
+        : options.IsHosted ? key.Secret.Hashed().Derive("hosted").Derive(signature)
+        : baseId.Derive("group");
 
     /// <summary>One handle more to a group, which is joined if it was not.</summary>
     private GroupInstance<TCommand, TQuery, TResult> Enter<TCommand, TQuery, TResult>(
@@ -228,15 +238,20 @@ public sealed class NetworkGroups
         var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
         if (options.AgreesOnTime)
             signature = signature.Derive(AgreedClock.Signature);
-        var id = GroupIdentity.IdOf(key, options.Consensus, signature, TransferStore.SignatureOf(machine, sync), options.Tickets, options.Safety);
+        var baseId = GroupIdentity.IdOf(key, options.Consensus, signature, TransferStore.SignatureOf(machine, sync), options.Tickets, Safety.Available);
+        var label = options.Label ?? machine.GetType().Name;
+        var definition = new GroupDefinition(baseId, FamilyOf(key, baseId, machine.Signature, options), options.Safety, GroupFile.DescriptionOf(label))
+        {
+            AllowsEmptyStart = options.AllowEmptyStart,
+        };
         lock (_lock)
         {
             if (_stopped)
                 throw new NetworkClosedException();
-            if (_groups.TryGetValue(id, out var existing))
+            if (_groups.TryGetValue(definition.Id, out var existing))
                 return Again(existing, adapter, options);
-            var instance = Listed(id, () => Create(key, id, machine, adapter, options, sync));
-            _groups[id] = instance;
+            var instance = Listed(definition, options, listing => Create(key, listing, machine, adapter, options, sync));
+            _groups[definition.Id] = instance;
             instance.Handles = 1;
             instance.Readiness = new GroupReadiness(Context, instance);
             Context.Discovery.Driver.Readiness.Add(instance.Readiness);
@@ -267,16 +282,20 @@ public sealed class NetworkGroups
     }
 
     /// <summary>Makes a group once it has a place in the node's entry: one that does not fit there is refused before it exists.</summary>
-    private T Listed<T>(GroupId id, Func<T> create)
+    private T Listed<T>(GroupDefinition definition, GroupOptions options, Func<GroupListing, T> create)
+        where T : GroupInstance
     {
-        var isNew = Context.Discovery.AddGroups(id);
+        var first = DefinitionDriver.FirstAnnouncement(definition, options, isStored: options.IsStored != false && Context.Data is not null);
+        var listing = Context.Definitions.Add(definition, first);
         try
         {
-            return create();
+            var instance = create(listing);
+            listing.Driver = instance.Driver;
+            return instance;
         }
-        catch when (isNew)
+        catch
         {
-            Context.Discovery.RemoveGroups(id);
+            Context.Definitions.Remove(listing);
             throw;
         }
     }
@@ -300,13 +319,24 @@ public sealed class NetworkGroups
 
     private GroupInstance<TCommand, TQuery, TResult> Create<TCommand, TQuery, TResult>(
         GroupKey key,
-        GroupId id,
+        GroupListing listing,
         IStateMachine<TCommand, TQuery, TResult> machine,
         GroupMachine<TCommand, TQuery, TResult> adapter,
         GroupOptions options,
         IStateSync sync)
     {
-        (adapter.GroupId, adapter.NetworkId) = (id, Context.NetworkId);
+        var id = listing.Definition.Id;
+        if ((options.Collection is { } collection ? collection.Name : options.Name ?? machine.GetType().Name.Split('`')[0]) is { } name)
+            RecentNames.Note(id, name);
+        var context = new GroupContext(Context, key, listing.Definition, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
+        {
+            RequiresExtendedPeers = machine.RequiresExtendedPeers,
+            Label = options.Label ?? machine.GetType().Name,
+
+            // A group without state loses nothing when its key changes.
+            Identity = options is { IsHosted: true, Name: { } hosted } && machine is not NoOp ? machine.Signature.Derive(hosted) : null,
+        };
+        adapter.Enter(context);
         var scheme = sync is SnapshotSync snapshots
             ? new StateScheme(TransferStore.Of(machine, adapter, Context))
             {
@@ -314,24 +344,16 @@ public sealed class NetworkGroups
                 TailBytes = snapshots.RetainedBytes,
             }
             : (sync as ISyncSchemeSource)?.CreateScheme();
-        if ((options.Collection is { } collection ? collection.Name : options.Name ?? machine.GetType().Name.Split('`')[0]) is { } name)
-            RecentNames.Note(id, name);
-        var context = new GroupContext(Context, key, id, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
-        {
-            RequiresExtendedPeers = machine.RequiresExtendedPeers,
-            Label = options.Label ?? machine.GetType().Name,
-            KeepsStateSync = scheme?.KeepsMessages ?? true,
-        };
-        adapter.Enter(context);
+        context.KeepsStateSync = scheme?.KeepsMessages ?? true;
         adapter.Once = options.RepeatableCalls ? new OnceCalls(options.RememberedCalls, context.Loop) : null;
         adapter.Time = options.AgreesOnTime ? new GroupTime(Context) : null;
         adapter.Watch = context.ApplyWatch;
         var log = options.LogStore ?? new InMemoryLogStore();
         var data = options.IsStored == false ? null : Context.Data;
         var settings = SettingsOf(context, sync as LogReplaySync) with { IsDurable = data is not null && context.CountsVoters };
-        var driver = new GroupDriver(context, new CoreParts(settings, log, adapter, scheme), data, OnFailed);
+        var driver = new GroupDriver(context, new CoreParts(settings, log, adapter, scheme), listing, data, OnFailed);
         adapter.Traces = driver.Traces;
-        return new GroupInstance<TCommand, TQuery, TResult>(driver, options, adapter);
+        return new GroupInstance<TCommand, TQuery, TResult>(driver, listing, options, adapter);
     }
 
     private static RaftSettings SettingsOf(GroupContext context, LogReplaySync? replay)
@@ -344,7 +366,6 @@ public sealed class NetworkGroups
             Voters = options.Safety.RosterSize,
             DesiredVoters = options.Safety.RosterSize,
             Zone = context.Node.Zone,
-            Members = (options.Safety as Safety.MajorityProfile)?.Members ?? 0,
             MayFound = options.MayFound,
             ReunionTimeout = options.ReunionTimeout,
             IsVoter = options.Role != GroupRole.Learner,
@@ -371,20 +392,18 @@ public sealed class NetworkGroups
     {
         lock (_lock)
         {
-            if (_groups.TryGetValue(driver.GroupId, out var instance) && instance.Driver == driver)
+            if (_groups.TryGetValue(driver.Context.Definition.Id, out var instance) && instance.Driver == driver)
                 RemoveUnderLock(instance, isGraceful: false);
         }
     }
 
     private void RemoveUnderLock(GroupInstance instance, bool isGraceful)
     {
-        if (!_groups.TryGetValue(instance.Id, out var current) || current != instance)
+        var id = instance.Listing.Definition.Id;
+        if (!_groups.TryGetValue(id, out var current) || current != instance)
             return;
-        _groups.Remove(instance.Id);
-
-        // Ids withdrawn while the whole network leaves are not announced again.
-        if (!_stopped)
-            Context.Discovery.RemoveGroups(instance.Id);
+        _groups.Remove(id);
+        Context.Definitions.Remove(instance.Listing);
         _leaving.RemoveAll(static task => task.IsCompletedSuccessfully);
         _leaving.Add(instance.Driver.StopAsync(isGraceful));
     }

@@ -6,8 +6,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// What a group gives up when members are unreachable: consistency or progress. A closed set of profiles; all but
-/// <see cref="Available"/> change the group's id.
+/// The safety mode of a group: whether it gives up consistency or availability when members are unreachable. A group's id is derived from
+/// the mode that it was bootstrapped with. The numbers of <see cref="Majority(int)"/> can change later.
 /// </summary>
 public abstract record Safety
 {
@@ -34,17 +34,17 @@ public abstract record Safety
     internal abstract string Text { get; }
 
     /// <summary>
-    /// An acknowledged write survives while a majority of <paramref name="size"/> voters keeps its memory; strong
-    /// queries are linearizable; without a majority writes fail. The group begins when <paramref name="size"/> members are there, of at most
-    /// 2 × <paramref name="size"/> − 1; those that are not needed as voters are spares.
+    /// An acknowledged write survives while a majority of <paramref name="size"/> voters retains its state. Strong queries are
+    /// linearizable, and writes fail without a quorum. The group is bootstrapped when <paramref name="size"/> members have opened it; any
+    /// further members are standby voters.
     /// </summary>
     /// <param name="size">The number of voters; at least 1.</param>
     /// <returns>The profile.</returns>
     public static Safety Majority(int size) => new MajorityProfile(size, null);
 
     /// <summary>
-    /// <see cref="Majority(int)"/> among many equal members: the group begins when more than half of them are there, and at least
-    /// <paramref name="size"/>. Members must agree on both numbers.
+    /// <see cref="Majority(int)"/> for a first start of many members: the group is bootstrapped when more than half of them have opened it,
+    /// and at least <paramref name="size"/>. That rules out two groups even if the members start in a partitioned network.
     /// </summary>
     /// <param name="size">The number of voters; at least 1.</param>
     /// <param name="members">The most members that can be voters and run at the same time; at least <paramref name="size"/>.</param>
@@ -58,6 +58,19 @@ public abstract record Safety
     /// <param name="voters">The voters.</param>
     /// <returns>The profile.</returns>
     public static Safety Strict(params IEnumerable<PeerId> voters) => new StrictProfile([.. voters]);
+
+    /// <summary>The mode with this many voters and members; zero voters mean <see cref="Available"/>, and zero members the default.</summary>
+    internal static Safety Of(int voters, int members) => voters == 0 ? Available : new MajorityProfile(voters, members == 0 ? null : members);
+
+    /// <summary>Reads a <see cref="Text"/>; null for <see cref="Strict"/> and for anything else.</summary>
+    internal static Safety? TryParse(string text) => text.Split(':') switch
+    {
+        ["Available"] => Available,
+        ["Majority", var size] when int.TryParse(size, provider: null, out var voters) => Of(voters, 0),
+        ["Majority", var size, var most] when int.TryParse(size, provider: null, out var voters) && int.TryParse(most, provider: null, out var members) =>
+            Of(voters, members),
+        _ => null,
+    };
 
     /// <summary>Whether a peer may be a voter.</summary>
     internal virtual bool Admits(PeerId peer) => true;

@@ -89,11 +89,11 @@ public sealed class AnnouncerTests
         gossip.Up(Hop);
         await world.DelayAsync(Second);
         gossip.Broadcasts.Clear();
-        Assert.True(node.Discovery.AddGroups((GroupId)"g"));
+        Assert.True(node.Discovery.ReplaceGroup(null, (GroupId)"g", null));
         await world.DelayAsync(Second);
         Assert.True(node.Discovery.AddTicket(new Ticket("class", "data"u8)));
         await world.DelayAsync(Second);
-        Assert.True(node.Discovery.RemoveGroups((GroupId)"g"));
+        Assert.True(node.Discovery.ReplaceGroup((GroupId)"g", null, null));
         await world.DelayAsync(Second);
         Assert.Equal(3, gossip.Broadcasts.Count);
         Assert.Equal(MeOf(node), gossip.Broadcasts[2]);

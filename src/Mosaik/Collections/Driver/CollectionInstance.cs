@@ -60,6 +60,8 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     public void Publish(CollectionState state)
     {
         Volatile.Write(ref _state, state);
+        if (Group is { } group) // a state from the disk can come before the group has been assigned
+            Metrics.Follow(group.Id);
         Metrics.Size(state.Items.Count);
     }
 

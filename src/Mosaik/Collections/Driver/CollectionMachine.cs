@@ -1,4 +1,5 @@
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 
@@ -8,7 +9,7 @@ namespace Mosaik.Collections.Driver;
 [WireName("mosaik::collections::Machine")]
 internal sealed class CollectionMachine(
     UniqueId signature, CollectionSync sync, Replica replica, bool requiresExtendedPeers, Func<LeadershipPreference> preference)
-    : IStateMachine<byte[], Unit, Unit, bool>
+    : IStateMachine<byte[], Unit, Unit, bool>, IResettable
 {
     /// <inheritdoc/>
     public UniqueId Signature => signature;
@@ -36,6 +37,10 @@ internal sealed class CollectionMachine(
     /// <inheritdoc/>
     public void ApplyBatch(ReadOnlySpan<byte[]> commands, Span<bool> replies, in ApplyContext context) =>
         replica.Apply(commands, new LogCursor(context.Term, context.Committed.Index.Next), replies);
+
+    /// <inheritdoc/>
+    /// <remarks>Only a reader of a collection with a quorum is reset, when the collection was bootstrapped again.</remarks>
+    public void Reset() => replica.Install(default, LogCursor.Zero, new Installation(default, []));
 
     /// <inheritdoc/>
     public Unit Query(Unit query) => query; // readers look at the published state

@@ -17,9 +17,9 @@ internal sealed class CollectionMetrics : ISyncWatch
     private readonly GuardedCounter _merged;
     private readonly GuardedCounter _contested;
     private readonly GuardedHistogram _duration;
-    private readonly TagList _labels;
     private readonly ILogger _logger;
-    private readonly GroupId _group;
+    private TagList _labels;
+    private GroupId _group;
 
     public CollectionMetrics(Meter meter, ILogger logger, NetworkId network, GroupId group, string kind, string? name = null)
     {
@@ -34,6 +34,13 @@ internal sealed class CollectionMetrics : ISyncWatch
         _duration = meter.CreateHistogram(
             "mosaik.collections.sync.duration", "s", "From the request to the state.", tags: null, GuardedHistogram.Seconds);
         GuardedCounter.Begin(_labels, _served, _sessions, _bytes, _merged, _contested);
+    }
+
+    /// <summary>The node may have joined the collection under another id.</summary>
+    public void Follow(GroupId group)
+    {
+        if (group != _group)
+            (_group, _labels[1]) = (group, new("group", group.ToString("S", null)));
     }
 
     /// <summary>A state was published.</summary>

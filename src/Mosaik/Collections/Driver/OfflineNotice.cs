@@ -35,7 +35,7 @@ internal sealed class OfflineNotice : IDisposable
     private void OnTime()
     {
         var group = _instance.Group;
-        if (group.HasBeenOnline || !group.When.Authorized().IsMet)
+        if (group.HasBeenOnline || !group.When.Authorized().IsMet || group.When.Status.Current.Suspension is not null)
             return; // it was opened rightly; or the group says why, or has ended
         if (group.Bonds.Count == 0)
             CollectionsLog.Alone(_logger, _instance.StoreId, group.Id);

@@ -209,10 +209,10 @@ internal sealed class LocalEntry
 
     private static void CheckTickets(PeerEntry entry)
     {
-        var count = entry.Layout.TicketCount;
-        if (count == 0)
+        if (entry.Layout.TicketCount == 0)
             return;
-        var bytes = entry.Tickets.Values.Sum(static t => (long)t.Data.Length);
+        var tickets = entry.Tickets.Values.Where(static t => t.Class != Descriptions.GroupDefinitions).ToList();
+        var (count, bytes) = (tickets.Count, tickets.Sum(static t => (long)t.Data.Length));
         if (count > MaxTickets || bytes > MaxTicketBytes)
             throw new TicketLimitException(count, bytes);
     }

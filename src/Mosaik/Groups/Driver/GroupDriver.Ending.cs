@@ -14,7 +14,12 @@ internal sealed partial class GroupDriver
 
     /// <summary>Leaves; the group's id has been withdrawn before. Waits again if it is called again.</summary>
     /// <param name="isGraceful">Whether to say goodbye.</param>
-    public Task StopAsync(bool isGraceful) => _ending.Begin(() => LeaveAsync(isGraceful));
+    public Task StopAsync(bool isGraceful)
+    {
+        var leaving = _ending.Begin(() => LeaveAsync(isGraceful));
+        _loop.Wake(); // it may be waiting for a disk that hangs
+        return leaving;
+    }
 
     /// <summary>Gives the lead away, and stays. Whether this node is without it afterwards.</summary>
     public async Task<bool> StepDownAsync()

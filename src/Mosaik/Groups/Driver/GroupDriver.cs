@@ -1,11 +1,11 @@
 using Mosaik.Discovery;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Groups.Driver.Telling;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol.Bonds;
-using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
@@ -30,8 +30,7 @@ internal sealed partial class GroupDriver : IBondObserver
     private readonly GroupContext _context;
     private readonly GroupLoop _loop;
     private readonly CoreParts _parts;
-    private readonly RaftCore _core;
-    private readonly GroupKeeper? _keeper;
+    private readonly GroupMembership _membership;
     private readonly RaftBatches _batches = new();
     private readonly BondManager _bonds;
     private readonly CatalogChanges _catalog = new();
@@ -41,6 +40,7 @@ internal sealed partial class GroupDriver : IBondObserver
     private readonly RaftEventLog _log;
     private readonly GroupEnding _ending;
     private readonly Action<GroupDriver> _failed;
+    private RaftCore _core;
     private Task _running = Task.CompletedTask;
     private long _heardAt;
 
@@ -49,23 +49,24 @@ internal sealed partial class GroupDriver : IBondObserver
 
     /// <param name="context">Of the group.</param>
     /// <param name="parts">Of its core.</param>
+    /// <param name="listing">Its place in the node's registry.</param>
     /// <param name="data">Where it is kept; null = in memory.</param>
     /// <param name="failed">Is told when it has ended by itself.</param>
-    public GroupDriver(GroupContext context, CoreParts parts, DataFolder? data, Action<GroupDriver> failed)
+    public GroupDriver(GroupContext context, CoreParts parts, GroupListing listing, DataFolder? data, Action<GroupDriver> failed)
     {
         var (settings, log, machine, sync) = _parts = parts;
         _context = context;
-        _keeper = data is null ? null : new GroupKeeper(context, data, log);
+        _ending = new GroupEnding(context.Scheduler);
+        _membership = new GroupMembership(context, listing, data, () => _ending.HasBegun);
         _loop = context.Loop;
         _failed = failed;
-        _core = new RaftCore(settings, _keeper?.Log ?? log, machine, context.Random, sync);
+        _core = new RaftCore(settings, log, machine, context.Random, sync); // it answers for the group until the first member has started
         _bonds = new BondManager(context, this);
         _calls = new GroupCalls(context, _core);
         _teller = new GroupTeller(context, log is InMemoryLogStore memory
             ? new LogGauge(memory, sync is { KeepsHistory: false }, context.Metrics, context.Logger, context.GroupId)
             : null);
         _log = new RaftEventLog(context);
-        _ending = new GroupEnding(context.Scheduler);
         Traces = new GroupTraces(context, _bonds.Published, () => _core.Role == RaftRole.Leader);
     }
 
@@ -158,56 +159,6 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <inheritdoc/>
     void IBondObserver.OnShutOut(bool isShutOut) => _core.SetShutOut(isShutOut, _context.Now, _batches.Filling);
 
-    private async Task RunAsync()
-    {
-        Exception? cause = null;
-        try
-        {
-            Begin(_keeper is null ? null : await _keeper.OpenAsync(_parts.Settings, _parts.Sync?.State).ConfigureAwait(false));
-            while (!_ending.IsDue)
-            {
-                if (!(Turn() is { } batch ? Finish(batch) : _loop.HasItems))
-                    await _loop.WaitAsync(TimeToNextDeadline()).ConfigureAwait(false);
-            }
-
-            if (_keeper is not null)
-                await SettleAsync(_keeper).ConfigureAwait(false);
-        }
-        catch (Exception error)
-        {
-            // Whatever it is, the state can no longer be trusted: this group ends, and only this one.
-            cause = error;
-            GroupsLog.GroupFailed(_context.Logger, error, GroupId);
-        }
-
-        End(cause);
-        if (_keeper is not null)
-            await _keeper.CloseAsync(cause).ConfigureAwait(false);
-    }
-
-    private void Begin(OpenedJournal? opened)
-    {
-        _loop.Enter();
-        try
-        {
-            _context.Prepare?.Invoke();
-            opened?.Load(_parts.Sync?.State);
-            if (opened is null)
-                _core.Start(_context.Now, _batches.Filling);
-            else
-                _core.Start(opened.Memory, _context.Now, _batches.Filling);
-
-            // Until its own tickets have been looked at a node takes no part.
-            if (_context.Options.Tickets.Count > 0)
-                _core.SetAuthorized(isAuthorized: false, _context.Now, _batches.Filling);
-            _bonds.Start();
-        }
-        finally
-        {
-            _loop.Leave();
-        }
-    }
-
     /// <summary>One share for everybody, and what the core asks for because of it; null while that must not leave.</summary>
     private RaftEffects? Turn()
     {
@@ -215,7 +166,8 @@ internal sealed partial class GroupDriver : IBondObserver
         try
         {
             TakePulses();
-            _keeper?.Advance(_core, _batches.Filling);
+            Keeper?.Advance(_core, _batches.Filling);
+            _membership.Apply(_bonds);
             _loop.RunItems();
             TakeCatalog();
             if (IsStalled)
@@ -228,9 +180,10 @@ internal sealed partial class GroupDriver : IBondObserver
                 _calls.OnBatch(_core.LogPosition.Index);
 
             // Whatever has to be on the disk before something leaves is waited for here, and nowhere else.
-            _keeper?.Plan(_core);
-            _isHeld = _keeper?.Holds(_core) == true;
-            return _isHeld ? null : _batches.HandOver(_core.Status);
+            Keeper?.Plan(_core);
+            EndTurnOfMember();
+            _isHeld = Keeper?.Holds(_core) == true;
+            return _isHeld ? null : _batches.HandOver(_membership.Publish(_core));
         }
         finally
         {
@@ -250,7 +203,8 @@ internal sealed partial class GroupDriver : IBondObserver
         _calls.Begin(this, _calls.MustHold(_core, _promotion), _batches.Filling);
         NoteSignsOfLife();
         _bonds.Advance();
-        _core.SetExpectsNobody(_core.MayStartEarly && _bonds.ExpectsNobody(), _context.Now, _batches.Filling);
+        _membership.Advance(_core, _bonds);
+        _core.SetExpectsNobody(_core.MayStartEarly && _membership.MayBootstrap && _bonds.ExpectsNobody(), _context.Now, _batches.Filling);
         _core.Advance(_context.Now, _batches.Filling);
     }
 
@@ -296,7 +250,7 @@ internal sealed partial class GroupDriver : IBondObserver
         foreach (var item in batch.Events)
             _log.Write(item);
         if (batch.Termination is { } reason)
-            throw batch.IsOldCopy && _keeper is not null ? _keeper.OldCopy(reason) : new InvalidOperationException(reason);
+            throw batch.IsOldCopy && Keeper is not null ? Keeper.OldCopy(reason) : new InvalidOperationException(reason);
     }
 
     /// <summary>Pulses do not wake the loop: it learns of them when something else does, their absence for instance.</summary>
@@ -332,7 +286,8 @@ internal sealed partial class GroupDriver : IBondObserver
 
     private void Receive(BondConnection bond, in InboundMessage message)
     {
-        _core.Receive(bond.PeerId, message.Bytes, _context.Now, _batches.Filling);
+        if (!_membership.MustRestart) // the next member needs the machine in its initial state
+            _core.Receive(bond.PeerId, message.Bytes, _context.Now, _batches.Filling);
         message.Release();
     }
 
@@ -350,13 +305,15 @@ internal sealed partial class GroupDriver : IBondObserver
 
     private TimeSpan TimeToNextDeadline()
     {
-        var next = _keeper?.NextDeadline(_core) ?? TimeSpan.MaxValue;
+        var next = Keeper?.NextDeadline(_core) ?? TimeSpan.MaxValue;
         if (_bonds.NextDeadline is { } other && other < next)
             next = other;
         if (IsStalled)
             return TimeUntil(next);
         if (_core.NextDeadline is var due && due < next)
             next = due;
+        if (_membership.NextDeadline is var retry && retry < next)
+            next = retry;
         if (Traces.NextDeadline is var unclaimed && unclaimed < next)
             next = unclaimed;
 

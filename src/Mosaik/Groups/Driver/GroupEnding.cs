@@ -16,6 +16,9 @@ internal sealed class GroupEnding(TaskScheduler scheduler)
     /// <summary>Whether the loop stops before its next turn.</summary>
     public bool IsDue => Volatile.Read(ref _isDue);
 
+    /// <summary>Whether the group is being left.</summary>
+    public bool HasBegun => Volatile.Read(ref _leaving) is not null;
+
     /// <summary>Begins to leave. Whoever asks again waits for the same.</summary>
     public Task Begin(Func<Task> leave)
     {

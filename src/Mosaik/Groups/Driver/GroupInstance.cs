@@ -1,13 +1,16 @@
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Telling;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
 /// <summary>A joined group: what all its handles on this node share.</summary>
-internal abstract class GroupInstance(GroupDriver driver, GroupOptions options)
+internal abstract class GroupInstance(GroupDriver driver, GroupListing listing, GroupOptions options)
 {
     public GroupDriver Driver => driver;
+
+    public GroupListing Listing => listing;
 
     public GroupOptions Options => options;
 
@@ -29,8 +32,8 @@ internal abstract class GroupInstance(GroupDriver driver, GroupOptions options)
 /// <summary>The same with its types.</summary>
 internal sealed class GroupInstance<TCommand, TQuery, TResult> : GroupInstance
 {
-    public GroupInstance(GroupDriver driver, GroupOptions options, GroupMachine<TCommand, TQuery, TResult> machine)
-        : base(driver, options)
+    public GroupInstance(GroupDriver driver, GroupListing listing, GroupOptions options, GroupMachine<TCommand, TQuery, TResult> machine)
+        : base(driver, listing, options)
     {
         (Machine, MachineType, machine.NeedsAllLost) = (machine, machine.MachineType, options.ReexecuteLostCommands);
         if (options.ReexecuteLostCommands)

@@ -21,6 +21,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 {
     private readonly Func<IStateMachine<TCommand, TQuery, TResult>>? _factory;
     private readonly List<(int Offset, UniqueId Id)> _firstTimes = [];
+    private GroupContext? _context;
     private MachineUse _use;
     private TCommand[] _batch = [];
 
@@ -41,13 +42,10 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 
     public IDatumCodec<TResult> Results { get; }
 
-    /// <summary>Set when the group's id is known.</summary>
-    public GroupId GroupId { get; set; }
+    /// <summary>The id of the group that the machine has entered.</summary>
+    public GroupId GroupId => _context?.GroupId ?? default;
 
-    /// <summary>As above.</summary>
-    public NetworkId NetworkId { get; set; }
-
-    /// <summary>As above.</summary>
+    /// <summary>Set when the machine enters a group.</summary>
     public GroupLoop? Loop { get; set; }
 
     /// <summary>Is told what is being applied, and by whom; as above.</summary>
@@ -130,7 +128,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
             throw Unusable("has the state of a group it was in before: give a new one or a factory, or implement IResettable");
         if (_use.IsInGroup)
             GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
-        (Loop, _use.Loop) = (context.Loop, context.Loop);
+        (_context, Loop, _use.Loop) = (context, context.Loop, context.Loop);
         if (_use.HasState)
             context.Prepare = Renew;
     }
@@ -304,7 +302,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         if (first == end)
             return;
         Watch?.Begin(_batch[first]?.GetType() ?? typeof(TCommand), end - first);
-        var start = new ApplyContext(GroupId, NetworkId, context.Committed, context.Term, context.LogPosition);
+        var start = new ApplyContext(GroupId, _context?.NetworkId ?? default, context.Committed, context.Term, context.LogPosition);
         if (Time is not null)
             start = start with { Time = Time.Current };
         Apply(_batch.AsSpan(first, end - first), first, start.After(first));

@@ -4,6 +4,7 @@ using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Bonds.Heartbeats;
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Networking.Driver.Sharing;
@@ -33,6 +34,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
 
     /// <summary>The signs of life of shared connections. Set before a group can be joined.</summary>
     public Pulses Pulses { get; set; } = null!; // see the summary
+
+    /// <summary>The open groups, and the groups that peers announce.</summary>
+    public DefinitionRegistry Definitions { get; } = new(discovery);
 
     /// <summary>What peers have been told by some group, and need not hear from all.</summary>
     public ToldEntries Told { get; } = new();

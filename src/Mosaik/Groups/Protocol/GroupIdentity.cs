@@ -25,10 +25,11 @@ internal static class GroupIdentity
             .Derive(syncSignature);
         foreach (var validator in validators)
             id = id.Derive(validator.Signature);
-        if (safety.Digest is { } digest)
-            id = id.Derive(digest);
-        return (GroupId)id;
+        return WithSafety((GroupId)id, safety);
     }
+
+    /// <summary>The id of the group that differs from an <see cref="Safety.Available"/> one only in its safety mode.</summary>
+    public static GroupId WithSafety(GroupId available, Safety safety) => safety.Digest is { } digest ? (GroupId)available.Derive(digest) : available;
 
     /// <summary>Three 128-bit little-endian numbers, hashed; times in milliseconds.</summary>
     public static UniqueId ConsensusDigest(ConsensusOptions consensus)

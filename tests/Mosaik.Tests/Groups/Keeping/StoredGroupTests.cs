@@ -262,43 +262,81 @@ public sealed class StoredGroupTests : IDisposable
         Assert.Equal(StorageProblem.OldCopy, (await _stored.FailureAsync((await RestartAsync([hosts[0]], Three))[0])).Problem);
     });
 
-    [Theory]
-    [InlineData(StorageProblem.Full), InlineData(StorageProblem.Failed)]
-    public void A_disk_that_fails_ends_the_group_on_its_node_only(StorageProblem problem) => _stored.Run(async () =>
+    [Fact]
+    public void A_disk_that_fails_ends_the_group_on_its_node_only() => _stored.Run(async () =>
     {
         var (hosts, groups) = await ClusterAsync();
         var (victim, leader) = (Array.FindIndex(groups, static g => !g.IsLeader), groups.Single(static g => g.IsLeader));
         var other = hosts[victim].Node.Groups.Join(GroupKey.FromSecret("other"), new GroupOptions { IsStored = false });
         await World.DelayAsync(3);
-        if (problem == StorageProblem.Full)
-            hosts[victim].Disk!.Capacity = 0;
-        else
-            hosts[victim].Disk!.FailsNextFlush = true;
+        hosts[victim].Disk!.FailsNextFlush = true;
         await WriteAsync(leader, 40);
-        Assert.Equal(problem, (await _stored.FailureAsync(groups[victim])).Problem);
+        Assert.Equal(StorageProblem.Failed, (await _stored.FailureAsync(groups[victim])).Problem);
         Assert.Equal(GroupState.Running, other.State);
 
-        hosts[victim].Disk!.Capacity = long.MaxValue;
         var voters = leader.Voters;
         groups[victim] = (await _stored.JoinAsync([hosts[victim]], Three))[0];
         await _stored.HasAsync(_written, groups);
         Assert.Equal(voters, leader.Voters);
     });
 
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void A_member_whose_disk_was_full_rejoins_and_loses_nothing(bool saves) => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await ClusterAsync(saves: saves);
+        var (victim, leader) = (Array.FindIndex(groups, static g => !g.IsLeader), groups.Single(static g => g.IsLeader));
+        var voters = leader.Voters;
+        await World.DelayAsync(3);
+        hosts[victim].Disk!.Capacity = 0;
+        await WriteAsync(leader, 40);
+        await World.DelayAsync(20);
+        Assert.Contains("its disk is full", groups[victim].MissingVoters, StringComparison.Ordinal);
+        Assert.False(groups[victim].IsOnline);
+
+        hosts[victim].Disk!.Capacity = long.MaxValue;
+        await _stored.HasAsync(_written, groups);
+        await WriteAsync(groups[victim], 5);
+        Assert.Equal(voters, leader.Voters);
+        await _stored.CutAsync(hosts);
+        await _stored.HasAsync(_written, await RestartAsync(hosts, Three, saves));
+        Assert.DoesNotContain(hosts[victim].Log.Lines, static line => line.Id == 4102);
+    });
+
     [Fact]
-    public void A_flush_that_never_ends_ends_the_group_and_its_calls() => _stored.Run(async () =>
+    public void A_flush_that_hangs_fails_the_calls_and_the_group_resumes_after_it() => _stored.Run(async () =>
     {
         var (hosts, groups) = await ClusterAsync(GroupOptions.Replicas(1), count: 1);
         await World.DelayAsync(3);
         _stored.Latency = 100;
-        var ended = await Assert.ThrowsAsync<GroupTerminatedException>(async () => await groups[0].ExecuteAsync("never"));
-        Assert.Equal((OfflineOutcome.Unknown, StorageProblem.Failed), (ended.Outcome, ((StorageException)ended.InnerException!).Problem));
+        var offline = await Assert.ThrowsAsync<GroupOfflineException<string>>(async () => await groups[0].ExecuteAsync("late"));
+        Assert.Equal(OfflineOutcome.Unknown, offline.Outcome);
+        Assert.Contains("flush", offline.Message, StringComparison.Ordinal);
         Assert.Contains(hosts[0].Log.Lines, static line => line.Id == 4105);
-        await World.DelayAsync(100);
+        _stored.Latency = 0.002;
+        await World.DelayAsync(50);
+        await _stored.HasAsync(["late"], groups);
     });
 
     [Theory]
-    [InlineData(5, null), InlineData(4, null), InlineData(7, 7)]
+    [InlineData(false), InlineData(true)]
+    public void A_disk_that_hangs_does_not_keep_a_node_from_stopping(bool isOpening) => _stored.Run(async () =>
+    {
+        var (hosts, groups) = await ClusterAsync(GroupOptions.Replicas(1), count: 1);
+        if (isOpening)
+            await _stored.StopAsync(hosts[0]);
+        _stored.Latency = 1000;
+        var write = isOpening ? RestartAsync(hosts, GroupOptions.Replicas(1)) : (Task)groups[0].ExecuteAsync("never").AsTask();
+        await World.DelayAsync(1);
+        var start = World.Now;
+        await _stored.StopAsync(hosts[0]);
+        Assert.InRange((World.Now - start).TotalSeconds, 0, 20);
+        await (isOpening ? write : Assert.ThrowsAnyAsync<MosaikException>(() => write));
+        await World.DelayAsync(1000);
+    });
+
+    [Theory]
+    [InlineData(5, null), InlineData(4, null), InlineData(7, 7), InlineData(9, null)]
     public void Any_number_of_equal_members_found_one_group_and_spares_step_in(int count, int? members) => _stored.Run(async () =>
     {
         var options = new GroupOptions { Safety = members is { } most ? Safety.Majority(3, most) : Safety.Majority(3) };

@@ -54,7 +54,7 @@ internal sealed class StoredWorld : IDisposable
     {
         var disk = new DiskSetup { Disk = host.Disk?.Root, Limits = Small, Latency = () => World.DelayAsync(Latency) };
         host.Running = await World.Discovery.StartAsync(
-            clock: host.Clock, configure: o => o with { SecretKey = host.Key, Disk = disk, LoggerFactory = host.Log });
+            clock: host.Clock, configure: o => o with { SecretKey = host.Key, Disk = disk, Replicas = host.Replicas, LoggerFactory = host.Log });
         await MeetAsync();
     }
 
@@ -144,6 +144,9 @@ internal sealed class StoredWorld : IDisposable
 
         /// <summary>Null = that of the world.</summary>
         public SimulationClock? Clock { get; set; }
+
+        /// <inheritdoc cref="NetworkOptions.Replicas"/>
+        public int? Replicas { get; set; }
 
         public ListLogger Log { get; } = new();
 

@@ -13,6 +13,9 @@ internal static class Descriptions
     private static readonly UniqueId Root = UniqueId.Hash("mosaik.net/description/1"u8);
     private static readonly UTF8Encoding Strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
+    /// <summary>The class of the ticket in which a node announces the definitions of its groups. It does not count against ticket limits.</summary>
+    public static TicketClass GroupDefinitions { get; } = (TicketClass)UniqueId.Hash("mosaik.net/groups/definitions/1"u8);
+
     public static TicketClass ClassOf(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);

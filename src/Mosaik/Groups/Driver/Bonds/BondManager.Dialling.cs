@@ -159,7 +159,7 @@ internal sealed partial class BondManager
     /// <summary>Who knows that a member lives does not begin a history of its own. A majority needs no such rule.</summary>
     private void CheckRoom()
     {
-        var isShutOut = All.Length == 0 && !_context.CountsVoters && _table.IsRefusedForRoom;
+        var isShutOut = _context.IsSuspended || (All.Length == 0 && !_context.CountsVoters && _table.IsRefusedForRoom);
         if (isShutOut != _isShutOut)
             _observer.OnShutOut(_isShutOut = isShutOut);
     }

@@ -11,6 +11,18 @@ internal sealed partial class BondManager
     // A node with tickets begins without permission, and may never get it.
     private bool _isToldOff;
 
+    /// <summary>Closes all bonds and makes no new ones, or makes them again.</summary>
+    public void SetSuspended(bool isSuspended)
+    {
+        _context.IsSuspended = isSuspended;
+        foreach (var bond in All)
+            bond.Close(CloseCode.Cancelled);
+        foreach (var (peer, evidence) in _evidence.ToArray())
+            Decide(peer, evidence, entryChanged: true);
+        CarryOut();
+        CheckRoom();
+    }
+
     /// <summary>Looks whether this node may take part; in every turn of the loop.</summary>
     private void CheckIdentity()
     {

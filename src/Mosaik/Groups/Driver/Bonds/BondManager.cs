@@ -90,9 +90,15 @@ internal sealed partial class BondManager : IBondOwner
         }
     }
 
-    /// <summary>Looks at what is known already.</summary>
+    /// <summary>A member has started, perhaps of another group than the one before it. Tells it what is known already.</summary>
     public void Start()
     {
+        foreach (var evidence in _evidence.Values)
+            evidence.IsListed = evidence.IsHinted = false;
+        if (_isShutOut)
+            _observer.OnShutOut(isShutOut: true);
+        if (_isKeptOut)
+            _observer.OnAuthorized(isAuthorized: false);
         var state = _context.Discovery.Catalog.State;
         OnCatalogChanged(state.ByGroup.TryGetValue(_context.GroupId, out var listed) ? listed : []);
         _ownTickets.Evaluate();
@@ -117,7 +123,7 @@ internal sealed partial class BondManager : IBondOwner
     {
         foreach (var bond in All)
         {
-            if (outgoing.IsFor(bond.Number))
+            if (outgoing.IsFor(bond.Number) && !_context.IsSuspended) // what a suspended member promises may not be on its disk
                 bond.Send(outgoing.Frame, outgoing.Kind);
         }
 

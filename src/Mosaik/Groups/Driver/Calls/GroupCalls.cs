@@ -17,7 +17,7 @@ internal sealed class GroupCalls
     private readonly HashSet<GroupCall> _open = [];
     private readonly List<GroupCall> _taken = [];
     private readonly EarlyQueries _early;
-    private readonly RaftCore _core;
+    private RaftCore _core;
     private readonly RepeatedCalls _repeated;
     private readonly FedCommands _fed = new();
     private readonly BatchPace _pace = new();
@@ -33,6 +33,9 @@ internal sealed class GroupCalls
 
     /// <summary>Where handles put their calls.</summary>
     public CallQueue Queue { get; }
+
+    /// <inheritdoc cref="RepeatedCalls.Attach"/>
+    public void Attach(RaftCore core) => _repeated.Attach(_core = core);
 
     /// <summary>When calls are taken that are held back, or one has waited long enough.</summary>
     public TimeSpan NextDeadline(VoterPromotion promotion)

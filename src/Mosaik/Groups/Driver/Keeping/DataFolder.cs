@@ -29,6 +29,7 @@ internal sealed class DataFolder : IDisposable
     private DataFolder(IDisk groups, IDisposable folderLock, SecretKey key, DiskSetup setup, TaskScheduler scheduler)
     {
         (Groups, _folderLock, Key, Limits, _scheduler) = (groups, folderLock, key, setup.Limits, scheduler);
+        Index = new FolderIndex(groups);
         Workers = new DiskWorkers(scheduler, setup.Latency);
     }
 
@@ -37,6 +38,8 @@ internal sealed class DataFolder : IDisposable
 
     /// <summary>Has a folder for each group.</summary>
     public IDisk Groups { get; }
+
+    public FolderIndex Index { get; }
 
     public DiskWorkers Workers { get; }
 
@@ -92,6 +95,19 @@ internal sealed class DataFolder : IDisposable
             return (free, () => Release(group, released));
         }
     }
+
+    /// <summary>The directory of a group, for messages.</summary>
+    public string PathOf(GroupId group) => Path.Combine(Groups.Path, $"{group}");
+
+    /// <summary>Classifies an error in a directory.</summary>
+    public StorageException Explain(string path, Exception error) => new(path, error switch
+    {
+        JournalDamagedException => StorageProblem.Damaged,
+        JournalFormatException => StorageProblem.NewerFormat,
+        OldCopyException => StorageProblem.OldCopy,
+        IOException io when Groups.IsFull(io) => StorageProblem.Full,
+        _ => StorageProblem.Failed,
+    }, error);
 
     /// <summary>The lock goes when no group writes any more.</summary>
     public void Dispose()

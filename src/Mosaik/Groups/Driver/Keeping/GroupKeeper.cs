@@ -1,79 +1,99 @@
-using System.Collections.Concurrent;
+using System.Runtime.ExceptionServices;
+using Mosaik.Groups.Driver.Definitions;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
-using Mosaik.Storage;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Keeping;
 
-/// <summary>Owns the <see cref="JournalCore"/> of one group: opens its folder, runs its jobs, and says what their errors mean.</summary>
-/// <remarks>Used by the group's loop.</remarks>
+/// <summary>Owns the <see cref="JournalCore"/> of one group: opens its directory, runs its jobs, and handles their errors.</summary>
+/// <remarks>
+/// <para>A full disk and a flush that hangs are outages: the member is suspended and keeps its memory, which has everything that the disk
+/// has. After a full disk the journal is read again as at a start, because a failed write leaves the files in an unknown state, and then
+/// receives what it lacks. Any other error stops the group.</para>
+/// <para>It belongs to the group's loop.</para>
+/// </remarks>
 internal sealed class GroupKeeper
 {
     // Counted in looks, not in time: a process that was suspended has not waited.
     private const int MostLooks = 12;
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
 
+    private static readonly GroupSuspension Hanging = new(
+        SuspensionKind.Rejoining, "a flush to its disk has been pending for a minute, and it rejoins when the flush completes");
+
     private readonly GroupContext _context;
     private readonly DataFolder _data;
+    private readonly DiskJobs _jobs;
+    private readonly GroupId _id;
     private readonly (Task Free, Action Release) _lease;
-    private readonly ConcurrentQueue<DiskJob> _done = new();
-    private readonly Action<DiskJob> _onDone;
     private readonly StorageMetrics _metrics;
-    private GroupFolder? _folder;
+    private readonly RejoinTimer _retry;
+    private (GroupFolder Folder, IKeptState? Machine, RaftSettings Settings)? _open;
     private JournalCore? _journal;
     private (DiskJob? Job, TimeSpan Since, TimeSpan LookAt, int Looks) _watched;
-    private int _running;
+    private DiskJob? _reopening;
+    private OpenedJournal? _reopened;
 
-    public GroupKeeper(GroupContext context, DataFolder data, ILogStore memory)
+    public GroupKeeper(GroupContext context, DataFolder data, DiskJobs jobs, ILogStore memory)
     {
         Log = new JournaledLog(memory);
-        (_context, _data, _lease) = (context, data, data.Reserve(context.GroupId));
+        (_context, _data, _jobs, _id, _lease) = (context, data, jobs, context.GroupId, data.Reserve(context.GroupId));
         _metrics = new StorageMetrics(context);
-        _onDone = job =>
-        {
-            _done.Enqueue(job);
-            context.Loop.Wake();
-        };
+        _retry = new RejoinTimer(context);
+        jobs.Completed = OnCompleted;
     }
 
-    /// <summary>The log for the core. It is filled when the folder is opened.</summary>
+    /// <summary>The suspension of a member whose disk is full.</summary>
+    public static GroupSuspension Full { get; } = new(SuspensionKind.Rejoining, "its disk is full, and it rejoins when space has been freed");
+
+    /// <summary>The log for the core. It is filled when the directory is opened.</summary>
     public JournaledLog Log { get; }
 
     /// <inheritdoc cref="StorageMetrics.Totals"/>
     public DiskTotals Totals => _metrics.Totals;
 
+    /// <summary>Why the member has to stay away from its peers; null while the disk works.</summary>
+    public GroupSuspension? Outage { get; private set; }
+
     /// <inheritdoc cref="JournalCore.IsBacklogged"/>
-    public bool IsBacklogged => Journal.IsBacklogged;
+    public bool IsBacklogged => Outage is null && Journal.IsBacklogged;
 
     private JournalCore Journal => _journal ?? throw new InvalidOperationException("The folder is not open.");
 
-    private string Path => System.IO.Path.Combine(_data.Groups.Path, $"{_context.GroupId}");
+    private bool IsFull => ReferenceEquals(Outage, Full);
 
-    /// <summary>Reads the folder, and makes this node the member that it remembers.</summary>
-    /// <param name="settings">Of the core, which has not started.</param>
-    /// <param name="machine">Saves the state; null = all entries are kept.</param>
-    /// <exception cref="StorageException">It cannot be used.</exception>
-    public async Task<OpenedJournal> OpenAsync(RaftSettings settings, IKeptState? machine)
+    private string Path => _data.PathOf(_id);
+
+    /// <summary>Reads the directory, and makes this node the member that it remembers.</summary>
+    /// <param name="settings">The settings of the core, which has not started.</param>
+    /// <param name="machine">Saves the state; null if all entries are kept.</param>
+    /// <param name="seed">The directory from the time without a quorum that this one replaces, if any.</param>
+    /// <param name="converts">Whether the seed becomes the content of this directory.</param>
+    /// <exception cref="StorageException">The directory cannot be used.</exception>
+    public async Task<OpenedJournal> OpenAsync(RaftSettings settings, IKeptState? machine, GroupId? seed, bool converts)
     {
-        await _lease.Free.ConfigureAwait(false);
-        OpenedJournal? opened = null;
+        await _jobs.WaitForAsync(_lease.Free).ConfigureAwait(false);
         try
         {
-            await _data.Workers.RunAsync(() => opened = Open(Log.Memory, settings)).ConfigureAwait(false);
+            await _jobs.RunAsync(() => _reopened = Open(settings, machine, seed, converts)).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw Explain(error);
+            throw _data.Explain(Path, error);
         }
 
-        _journal = new JournalCore(opened!, Log, machine, settings.IsDurable, _data.Limits); // set by what was run
-        if (opened!.Damage is { } damage)
-            StorageLog.PutAside(_context.Logger, _context.GroupId, Path, damage);
+        var opened = TakeOpened();
+        Log.Flushed = Log.Last.Index;
+        if (opened.Damage is { } damage)
+            StorageLog.PutAside(_context.Logger, _id, Path, damage);
         else if (!opened.IsNew)
-            StorageLog.Restored(_context.Logger, _context.GroupId, Log.Last, opened.Memory.Committed, opened.Memory.Term);
+            StorageLog.Restored(_context.Logger, _id, Log.Last, opened.Memory.Committed, opened.Memory.Term);
         foreach (var name in opened.Files.SkippedStates)
-            StorageLog.SnapshotSkipped(_context.Logger, _context.GroupId, name, Path);
+            StorageLog.SnapshotSkipped(_context.Logger, _id, name, Path);
         settings.MayFound &= !opened.IsRenewed;
 
         // Available flushes late: it may have forgotten a term that it has led, and so is another member at every start.
@@ -84,24 +104,33 @@ internal sealed class GroupKeeper
     }
 
     /// <inheritdoc cref="JournalCore.Holds"/>
-    public bool Holds(RaftCore core) => Journal.Holds(core);
+    /// <remarks>During an outage nothing is sent at all.</remarks>
+    public bool Holds(RaftCore core) => Outage is null && Journal.Holds(core);
 
     /// <summary>When the loop has to look again.</summary>
-    public TimeSpan NextDeadline(RaftCore core) => Journal.Writing is null ? Journal.NextDeadline(core) : _watched.LookAt;
+    public TimeSpan NextDeadline(RaftCore core) => IsFull
+        ? _jobs.IsIdle ? _retry.Deadline : TimeSpan.MaxValue
+        : Journal.Writing is null ? Journal.NextDeadline(core) : _watched.LookAt;
 
     /// <summary>Before the inputs of a turn: the core learns what is on the disk.</summary>
     /// <exception cref="StorageException">The disk has failed.</exception>
     public void Advance(RaftCore core, RaftEffects effects)
     {
-        TakeDone();
+        _jobs.TakeDone();
         try
         {
+            if (IsFull)
+            {
+                Recover();
+                return;
+            }
+
             Journal.Advance(core, _context.Now, effects);
             Watch();
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw Explain(error);
+            OnError(error);
         }
     }
 
@@ -109,6 +138,8 @@ internal sealed class GroupKeeper
     /// <exception cref="StorageException">The disk has failed.</exception>
     public void Plan(RaftCore core)
     {
+        if (IsFull)
+            return;
         var now = _context.Now;
         try
         {
@@ -116,44 +147,61 @@ internal sealed class GroupKeeper
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw Explain(error);
+            OnError(error);
+            return;
         }
 
         if (Journal.TakeSaveError() is { } failure)
-            StorageLog.StateNotSaved(_context.Logger, failure, _context.GroupId, Path);
+            StorageLog.StateNotSaved(_context.Logger, failure, _id, Path);
         if (Journal.Writing is { } job && job != _watched.Job)
             _watched = (job, now, now + LookInterval, 0);
-        for (; Journal.Jobs.TryDequeue(out var next); _running++)
-            _data.Workers.Start(next, _onDone);
+        while (Journal.Jobs.TryDequeue(out var next))
+            _jobs.Start(next);
     }
 
-    /// <summary>The group is being left: a turn that writes what is left; whether all is on the disk.</summary>
+    /// <summary>The group is being left: a turn that writes what is left. Returns whether there is nothing more to wait for.</summary>
     public bool TrySettle(RaftCore core, RaftEffects effects)
     {
+        if (IsFull)
+            return true;
         Journal.Close();
         Advance(core, effects);
         Plan(core);
-        return Journal.IsSettled(core);
+        return IsFull || Journal.IsSettled(core);
     }
 
     /// <summary>The error for a folder that has less than others know it to have had. It is marked when it is closed.</summary>
     public StorageException OldCopy(string evidence) => new(Path, StorageProblem.OldCopy, new IOException($"{evidence}."));
 
-    /// <summary>The group has ended: waits for the jobs that run, and gives the folder back.</summary>
-    /// <param name="cause">Why; null = it was left.</param>
+    /// <summary>Waits for the jobs that are running, and releases the directory. If the disk hangs, that continues in the background.</summary>
+    /// <param name="cause">Why the member has stopped; null if it was left.</param>
     public async Task CloseAsync(Exception? cause)
+    {
+        var closing = _context.Scheduler.Start(() => ReleaseAsync(cause));
+        try
+        {
+            await _jobs.WaitForAsync(closing, isEnding: true).ConfigureAwait(false);
+        }
+        catch (DiskHangsException)
+        {
+            StorageLog.Abandoned(_context.Logger, _id, Path, DiskJobs.LeavingPatience);
+        }
+    }
+
+    private async Task ReleaseAsync(Exception? cause)
     {
         try
         {
-            for (TakeDone(); _running > 0; TakeDone())
-                await _context.Loop.WaitAsync(Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+            await _lease.Free.ConfigureAwait(false);
+            await _jobs.DrainAsync().ConfigureAwait(false);
             _journal?.Dispose();
-            if (_journal is not null && _folder is { } folder && cause is StorageException { Problem: StorageProblem.OldCopy })
+            _reopened?.Files.Dispose();
+            if (_journal is not null && _open is { Folder: var folder } && cause is StorageException { Problem: StorageProblem.OldCopy })
                 await _data.Workers.RunAsync(folder.MarkAsOldCopy).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            StorageLog.NotMarked(_context.Logger, error, _context.GroupId, Path);
+            StorageLog.NotMarked(_context.Logger, error, _id, Path);
         }
         finally
         {
@@ -161,67 +209,90 @@ internal sealed class GroupKeeper
         }
     }
 
-    private OpenedJournal Open(ILogStore log, RaftSettings settings)
+    private OpenedJournal Open(RaftSettings settings, IKeptState? machine, GroupId? seed, bool converts)
     {
-        var name = $"{_context.GroupId}";
-        var about = new GroupFile(_context.Label, _context.Options.Safety.Text, $"{_context.Key.Secret.Hashed().Derive("folder")}");
-        var disk = _data.Groups.Open(name);
+        var disk = _data.Groups.Open($"{_id}");
         _data.Groups.FlushNames(); // a process that was killed may have made the folder only
-        _folder = new GroupFolder(disk, _context.GroupId, about, settings.Voters);
+        if (converts && seed is { } source)
+        {
+            var journal = SeedConversion.Read(_data.Groups.Open($"{source}"), source, _context.Random);
+            SeedConversion.Write(journal, disk, _id, _context.LocalId, _context.Random, _data.Limits.Segments);
+            DefinitionsLog.Converted(_context.Logger, _id, journal.Log.Last, _data.PathOf(source));
+        }
+        else if (seed is not null && GroupFile.Read(disk) is null)
+        {
+            SeedConversion.Clear(disk); // a conversion was interrupted
+        }
+
+        var folder = new GroupFolder(disk, _id, _context.About with { ConvertedFrom = seed?.ToString() }, settings.Voters);
+        _open = (folder, machine, settings);
 
         // The only voter has nobody to get its memory from.
-        var opened = _folder.Open(log, mayRenew: settings is not { Voters: 1, IsVoter: true }, _context.Random, _data.Limits.Segments);
-        if (opened.IsNew && FindRelative(name, about) is { } other)
-            StorageLog.BeginsBesideRelative(_context.Logger, _context.GroupId, about.Label, other.Path);
+        var isOnlyVoter = settings is { Voters: 1, DesiredVoters: 1, IsVoter: true };
+        return folder.Open(Log.Memory, mayRenew: !isOnlyVoter, _context.Random, _data.Limits.Segments);
+    }
+
+    private OpenedJournal TakeOpened()
+    {
+        var (opened, (_, machine, settings)) = (_reopened!, _open!.Value); // the job that has just completed has set both
+        _reopened = null;
+        _journal = new JournalCore(opened, Log, machine, settings.IsDurable, _data.Limits);
         return opened;
     }
 
-    /// <summary>The folder of a group with the same key: a changed type or option makes another group, which begins empty.</summary>
-    private IDisk? FindRelative(string name, GroupFile about)
+    private void OnError(Exception error)
     {
-        foreach (var other in _data.Groups.ListFolders().Where(n => n != name))
-        {
-            try
-            {
-                if (_data.Groups.Open(other) is var folder && GroupFile.Read(folder)?.Family == about.Family)
-                    return folder;
-            }
-            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-            {
-                // Its own group says so when it is joined.
-            }
-        }
-
-        return null;
+        if (_data.Explain(Path, error) is { Problem: not StorageProblem.Full } failure)
+            throw failure;
+        Outage = Full;
+        _retry.Schedule();
     }
 
-    private void TakeDone()
+    private void Recover()
     {
-        for (; _done.TryDequeue(out var job); _running--)
+        if (!_jobs.IsIdle)
+            return;
+        if (_reopening is { } job)
         {
-            job.IsDone = true;
-            if (job == _watched.Job && job.Error is null && _journal is { } journal)
-                _metrics.Flushed(_context.Now - _watched.Since, journal.Bytes);
+            _reopening = null;
+            if (job.Error is { } error)
+                ExceptionDispatchInfo.Throw(error);
+            Log.Resume(TakeOpened().Log.Available);
+            Outage = null;
         }
+        else if (_context.Now >= _retry.Deadline)
+        {
+            var (incarnation, flushed) = (Journal.Incarnation, Log.Flushed);
+            Journal.Dispose();
+            _jobs.Start(_reopening = new DiskJob(() => Reopen(incarnation, flushed)));
+        }
+    }
+
+    private void Reopen(Incarnation incarnation, LogIndex flushed)
+    {
+        // Reading the journal is expensive, so a segment's worth of space is tried first.
+        JournalFiles.PrepareSegment(_data.Groups.Open($"{_id}"), _data.Limits.Segments.Smallest);
+        _reopened = _open!.Value.Folder.Open(new InMemoryLogStore(), mayRenew: false, _context.Random, _data.Limits.Segments); // it was open before
+        if (_reopened.Files.Incarnation != incarnation || _reopened.Log.Last.Index < flushed)
+            throw new IOException("Files were removed from the directory while the group was running.");
+    }
+
+    private void OnCompleted(DiskJob job)
+    {
+        if (job == _watched.Job && job.Error is null && _journal is { } journal)
+            _metrics.Flushed(_context.Now - _watched.Since, journal.Bytes);
     }
 
     private void Watch()
     {
+        if (Journal.Writing is null)
+            Outage = null;
         if (Journal.Writing is null || _context.Now < _watched.LookAt)
             return;
         _watched = _watched with { LookAt = _context.Now + LookInterval, Looks = _watched.Looks + 1 };
         if (_watched.Looks == 1)
-            StorageLog.Slow(_context.Logger, _context.GroupId, Path, LookInterval);
+            StorageLog.Slow(_context.Logger, _id, Path, LookInterval);
         if (_watched.Looks == MostLooks)
-            throw new IOException($"One flush has taken more than {(MostLooks * LookInterval).TotalSeconds} s.");
+            Outage = Hanging;
     }
-
-    private StorageException Explain(Exception error) => new(Path, error switch
-    {
-        JournalDamagedException => StorageProblem.Damaged,
-        JournalFormatException => StorageProblem.NewerFormat,
-        OldCopyException => StorageProblem.OldCopy,
-        IOException io when _data.Groups.IsFull(io) => StorageProblem.Full,
-        _ => StorageProblem.Failed,
-    }, error);
 }

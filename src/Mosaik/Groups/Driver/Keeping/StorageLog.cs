@@ -24,12 +24,17 @@ internal static partial class StorageLog
     public static partial void StateNotSaved(ILogger logger, Exception error, GroupId group, string folder);
 
     [LoggerMessage(4104, LogLevel.Warning,
-        "Group {Group:N} ({Label}) begins empty, and '{Folder}' has the data of another group with the same key or name. A changed " +
-        "signature, type, safety or timing makes another group: go back to what it was, or delete that folder if it is not needed.")]
+        "Group {Group:N} ({Label}) starts with an empty directory, and '{Folder}' belongs to another group with the same key or name. " +
+        "That is expected after a new Signature, with AllowEmptyStart, and for a name that is used twice. Otherwise restore the earlier definition.")]
     public static partial void BeginsBesideRelative(ILogger logger, GroupId group, string label, string folder);
 
     [LoggerMessage(4105, LogLevel.Warning, "Group {Group:N}: a flush in '{Folder}' takes more than {Time}.")]
     public static partial void Slow(ILogger logger, GroupId group, string folder, TimeSpan time);
+
+    [LoggerMessage(4206, LogLevel.Warning,
+        "Group {Group:N}: the disk of '{Folder}' has not responded for {Time}, so the group is left without waiting for it. " +
+        "The directory stays locked until the disk responds.")]
+    public static partial void Abandoned(ILogger logger, GroupId group, string folder, TimeSpan time);
 
     [LoggerMessage(4107, LogLevel.Warning,
         "Group {Group:N}: this node has nothing of it, and waits for a member that has. It does not begin the group empty, because MayFound " +

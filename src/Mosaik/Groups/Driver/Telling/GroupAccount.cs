@@ -23,6 +23,9 @@ internal sealed class GroupAccount(GroupsContext node, GroupId group, string? na
     /// <summary>Why the group has terminated. It is set before the last status is published.</summary>
     public Exception? Failure { get; private set; }
 
+    /// <summary>The id that events are noted under.</summary>
+    public GroupId Group { get; set; } = group;
+
     /// <summary>The writes that were timed, and their time in all.</summary>
     public (long Count, TimeSpan Time) Writes
     {
@@ -96,5 +99,5 @@ internal sealed class GroupAccount(GroupsContext node, GroupId group, string? na
         Note(new Happening(HappeningKind.GroupEnded) { Number = cause is StorageException storage ? 1 + (int)storage.Problem : 0 });
     }
 
-    private void Note(Happening item) => node.Note(item with { Subject = group, SubjectName = name ?? "" });
+    private void Note(Happening item) => node.Note(item with { Subject = Group, SubjectName = name ?? "" });
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using Mosaik.Diagnostics;
 using Mosaik.Diagnostics.Prometheus;
@@ -21,16 +22,17 @@ internal sealed class GroupMetrics
     private readonly GuardedGauge _size;
     private readonly GuardedGauge _logBytes;
     private readonly GuardedGauge _logEntries;
-    private readonly (string Network, string Group) _ids;
+    private readonly Meter _meter;
     private readonly TagList _network;
-    private readonly TagList _labels;
+    private (string Network, string Group) _ids;
+    private TagList _labels;
 
     public GroupMetrics(Meter meter, NetworkId network, GroupId group)
     {
-        _ids = (network.ToString("S", null), group.ToString("S", null));
+        _meter = meter;
+        _ids.Network = network.ToString("S", null);
         _network = new TagList { { "network", _ids.Network } };
-        _labels = new TagList { { "network", _ids.Network }, { "group", _ids.Group }, { "name", group.Name ?? "" } };
-        Bonds = new BondMetrics(meter, _labels);
+        Label(group);
         _active = meter.CreateUpDownCounter<long>("mosaik.groups.active", null, "Joined groups.");
         _elections = meter.CreateCounter<long>("mosaik.groups.raft.elections", null, "Elections that this node began.");
         _leaderChanges = meter.CreateCounter<long>("mosaik.groups.raft.leader.changes", null, "Another member became the leader.");
@@ -49,7 +51,7 @@ internal sealed class GroupMetrics
     public TagList Labels => _labels;
 
     /// <summary>Those of its bonds.</summary>
-    public BondMetrics Bonds { get; }
+    public BondMetrics Bonds { get; private set; }
 
     public void Joined()
     {
@@ -64,6 +66,14 @@ internal sealed class GroupMetrics
     {
         _active.Add(-1, _network);
         MetricsEndpoint.OnMembership(_ids.Network, _ids.Group, isMember: false);
+    }
+
+    /// <summary>The group has another id from now on.</summary>
+    public void MoveTo(GroupId group)
+    {
+        Left();
+        Label(group);
+        Joined();
     }
 
     public void ElectionStarted() => _elections.Add(1, _labels);
@@ -100,5 +110,13 @@ internal sealed class GroupMetrics
         _voters.Record(voters, _labels);
         _nonVoters.Record(nonVoters, _labels);
         _size.Record(voters + nonVoters, _labels);
+    }
+
+    [MemberNotNull(nameof(Bonds))]
+    private void Label(GroupId group)
+    {
+        _ids.Group = group.ToString("S", null);
+        _labels = new TagList { { "network", _ids.Network }, { "group", _ids.Group }, { "name", group.Name ?? "" } };
+        Bonds = new BondMetrics(_meter, _labels);
     }
 }

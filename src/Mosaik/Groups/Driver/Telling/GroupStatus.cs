@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 
@@ -24,6 +25,9 @@ internal sealed record GroupStatus(RaftStatus Core)
     public bool IsVoter => Core.IsVoter;
 
     public IReadOnlyList<GroupMember> Voters => Core.Voters;
+
+    /// <inheritdoc cref="RaftStatus.Suspension"/>
+    public GroupSuspension? Suspension => Core.Suspension;
 
     public GroupState State => Core.State switch
     {

@@ -12,6 +12,8 @@ internal sealed class RaftEventLog(GroupContext context)
     public void Write(RaftEvent item)
     {
         var (logger, group) = (context.Logger, context.GroupId);
+        if (context.IsSuspended && item is RaftEvent.NoQuorum or RaftEvent.WaitsForData)
+            return; // the suspension is the cause, and has been logged
         context.Account.OnEvent(item);
         switch (item)
         {

@@ -44,6 +44,9 @@ internal sealed class RepeatedCalls(RaftCore core, bool isCommitFinal)
     // It may still append what it has got, at any time.
     private bool LeaderLives => core.Term == _submittedIn && core.LeaderHeardAt > _doubtedAt;
 
+    /// <summary>Another core has taken the place of the one that has failed all its calls. The calls that wait go to the new one.</summary>
+    public void Attach(RaftCore next) => core = next;
+
     /// <summary>A new call.</summary>
     public void Submit(Repetition call, TimeSpan now, RaftEffects effects)
     {

@@ -22,6 +22,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
     public OpenedJournal Open(ILogStore log, bool mayRenew, RandomSource random, SegmentSizes sizes)
     {
         var found = GroupFile.Read(disk);
+        about = about with { ConvertedFrom = found?.ConvertedFrom ?? about.ConvertedFrom, Name = about.Name ?? found?.Name };
         if (found?.Condition == FolderCondition.OldCopy)
             throw new OldCopyException();
         if (found?.Condition == FolderCondition.Damaged)
@@ -44,17 +45,20 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
     /// </summary>
     /// <param name="journal">Of a member that does not run, and has entries.</param>
     /// <param name="self">Its peer.</param>
-    public static void Recover(OpenedJournal journal, PeerId self)
+    public static void Recover(OpenedJournal journal, PeerId self) => Recover(journal.Files, journal.Log.Last.Index, journal.Memory.Term, self);
+
+    /// <summary>The same for files whose log ends at an index, in a term.</summary>
+    public static void Recover(JournalFiles files, LogIndex last, Term current, PeerId self)
     {
         // Far above what those can have reached who went on without it: its entry must not be taken for one of theirs.
         const ulong Lead = 1 << 20;
-        if (journal.Log.Last.Index.IsZero)
+        if (last.IsZero)
             throw new InvalidOperationException("This member has nothing of the group.");
-        var (member, term) = (new GroupMember(self, journal.Files.Incarnation), new Term(journal.Memory.Term.Value + Lead));
-        var (index, batch) = (journal.Log.Last.Index.Next, new JournalBatch());
+        var (member, term) = (new GroupMember(self, files.Incarnation), new Term(current.Value + Lead));
+        var (index, batch) = (last.Next, new JournalBatch());
         batch.Append(index, term, RosterEntry.Recovery(member).Encode());
-        journal.Files.Write(batch, term, member, index);
-        journal.Files.Write(new JournalBatch(), term, member, index);
+        files.Write(batch, term, member, index);
+        files.Write(new JournalBatch(), term, member, index);
     }
 
     /// <summary>It must never be used again, whoever is there to say so at the next start.</summary>

@@ -52,6 +52,9 @@ internal sealed partial class JournalCore
     /// <summary>The log for the core.</summary>
     public JournaledLog Log { get; }
 
+    /// <inheritdoc cref="JournalFiles.Incarnation"/>
+    public Incarnation Incarnation => _files.Incarnation;
+
     /// <summary>What is to be run; the owner takes them out.</summary>
     public Queue<DiskJob> Jobs { get; } = new();
 
@@ -91,6 +94,7 @@ internal sealed partial class JournalCore
             ExceptionDispatchInfo.Throw(error);
         (_writing, _flushed) = (null, _begun);
         _spare.Clear();
+        Log.Flushed = Log.Intact;
         core.OnStored(Log.Intact, now, effects);
     }
 

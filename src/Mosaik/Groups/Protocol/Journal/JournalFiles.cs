@@ -84,6 +84,12 @@ internal sealed partial class JournalFiles : IDisposable
         }
     }
 
+    /// <summary>Whether a file is a segment.</summary>
+    public static bool IsSegment(string name) => NumberOf(name, SegmentEnding) is not null;
+
+    /// <summary>Whether a file is a snapshot.</summary>
+    public static bool IsState(string name) => NumberOf(name, StateEnding) is not null;
+
     /// <summary>Gives segments and states names that no start looks at.</summary>
     public static void PutAside(IDisk disk)
     {

@@ -15,6 +15,9 @@ internal sealed class JournaledLog(ILogStore memory) : ILogStore
     /// </summary>
     public LogIndex Intact { get; private set; }
 
+    /// <summary>Up to where the disk is known to have the entries that are in memory.</summary>
+    public LogIndex Flushed { get; set; }
+
     /// <summary>Whether the log begins behind a state of another member: no batch can say that before the state is on the disk.</summary>
     public bool IsReplaced { get; private set; }
 
@@ -64,6 +67,8 @@ internal sealed class JournaledLog(ILogStore memory) : ILogStore
         memory.Truncate(at);
         if (Intact > Last.Index)
             Intact = Last.Index;
+        if (Flushed > Last.Index)
+            Flushed = Last.Index;
         IsPinLost |= _pin > Last.Index;
         if (!IsReplaced)
             Notes.Truncate(Last.Index.Next);
@@ -74,7 +79,32 @@ internal sealed class JournaledLog(ILogStore memory) : ILogStore
     public void ResetTo(LogCursor cursor)
     {
         memory.ResetTo(cursor);
+        Replace();
+    }
+
+    /// <summary>
+    /// The journal was opened again after a failed write, which may or may not have reached the disk. Notes everything after
+    /// <see cref="Flushed"/> again, or asks for a snapshot if those entries are gone.
+    /// </summary>
+    /// <param name="onDisk">The entries that the journal has.</param>
+    public void Resume(LogRange onDisk)
+    {
+        Pin(null);
+        if (IsReplaced || Flushed < onDisk.Start || Flushed < memory.Available.Start)
+        {
+            Replace();
+            return;
+        }
+
         Notes.Clear();
-        (Intact, IsReplaced, IsPinLost, _pin) = (LogIndex.Zero, true, true, null);
+        Notes.Truncate(Flushed.Next);
+        for (var index = Flushed.Next; memory.TryGet(index, out var entry); index = index.Next)
+            Notes.Append(index, entry.Term, entry.Bytes);
+    }
+
+    private void Replace()
+    {
+        Notes.Clear();
+        (Intact, Flushed, IsReplaced, IsPinLost, _pin) = (LogIndex.Zero, LogIndex.Zero, true, true, null);
     }
 }

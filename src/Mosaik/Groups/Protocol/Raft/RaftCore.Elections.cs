@@ -28,6 +28,17 @@ internal sealed partial class RaftCore
         Leave();
     }
 
+    /// <summary>Majority: what this voter may do while its log has no roster.</summary>
+    public void Permit(BootstrapPermit permit) => _electorate.Permit(permit);
+
+    /// <summary>Fails all calls in flight, because another core takes the place of this one.</summary>
+    public void Retire(TimeSpan now, RaftEffects effects)
+    {
+        Enter(now, effects);
+        LeaveTerm();
+        Leave();
+    }
+
     private void StartEarly()
     {
         if (!MayCampaign || !_electorate.MayAsk(_log.Last))

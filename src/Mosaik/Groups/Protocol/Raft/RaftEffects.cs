@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
@@ -37,6 +38,9 @@ internal sealed class RaftEffects
     /// <summary>Whether that is because the member's disk has less than it once had.</summary>
     public bool IsOldCopy { get; set; }
 
+    /// <summary>If the group ends because it was bootstrapped again: the leader of the new history.</summary>
+    public PeerId? OtherHistoryOf { get; set; }
+
     /// <summary>What is true of the core after all this; set by <see cref="RaftBatches.HandOver"/>.</summary>
     public RaftStatus Status { get; set; }
 
@@ -53,6 +57,7 @@ internal sealed class RaftEffects
         Events.Clear();
         Termination = null;
         IsOldCopy = false;
+        OtherHistoryOf = null;
         Status = default;
     }
 }

@@ -117,6 +117,7 @@ internal sealed partial class RaftLog
             {
                 Terminate($"The entry {index}, which is committed here, differs from that of the leader {leader}: "
                     + "the group was founded twice under one key, or a majority lost its memory.");
+                _turn.Effects.OtherHistoryOf = leader;
                 return false;
             }
 

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
 
@@ -49,6 +50,12 @@ internal readonly record struct RaftStatus
 
     /// <summary>Whether this member has an empty log, and a bonded member has shown that it has entries.</summary>
     public bool HasPeerWithLog { get; init; }
+
+    /// <summary>Why this node takes no part; null if it does. The driver sets it.</summary>
+    public GroupSuspension? Suspension { get; init; }
+
+    /// <summary>What keeps this voter from bootstrapping the group besides too few voters, as a clause. The driver sets it.</summary>
+    public string? BootstrapObstacle { get; init; }
 
     /// <summary>Members that the leader counts; 0 elsewhere.</summary>
     public int CommitteeSize { get; init; }

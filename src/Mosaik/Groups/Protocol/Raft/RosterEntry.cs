@@ -138,7 +138,7 @@ internal sealed record RosterEntry(RosterChangeKind Change, GroupMember Subject,
     public bool Follows(Roster? before) => Change switch
     {
         RosterChangeKind.Founding => before is null,
-        RosterChangeKind.Rebuild when Roster.Count == 1 => before is not null,
+        RosterChangeKind.Rebuild when Roster.Count == 1 => true, // also the first roster of a group that had none before
         RosterChangeKind.Add or RosterChangeKind.Rebuild => before is not null && before.Count == Roster.Count - 1 && before.With(Subject).IsSameAs(Roster),
         _ => before is not null && before.Count == Roster.Count + 1 && before.Without(Subject).IsSameAs(Roster),
     };

@@ -31,6 +31,8 @@ internal static class ReadinessRule
             return OfTerminated(group.Failure);
         if (core.State == RaftState.Diverged)
             return new(PartState.NeedsRestart, "has diverged in a network partition, and its state machine cannot be rebuilt without a restart");
+        if (core.Suspension is { } suspension)
+            return PartVerdict.NotReady($"is suspended on this node: {suspension.Reason}");
         if (!core.IsAuthorized)
             return PartVerdict.NotReady("does not admit this node, because the node has no valid ticket");
         if (!core.IsOnline)

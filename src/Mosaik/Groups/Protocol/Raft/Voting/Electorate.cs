@@ -72,6 +72,12 @@ internal abstract class Electorate(IRaftMachine machine)
     /// <param name="last">The last entry of the candidate's log.</param>
     public abstract bool HoldsBack(LogCursor last);
 
+    /// <inheritdoc cref="RaftCore.Permit"/>
+    public virtual void Permit(BootstrapPermit permit)
+    {
+        // Without a quorum every member may bootstrap the group.
+    }
+
     /// <summary>Whether a process is known not to count.</summary>
     public virtual bool IsOutsider(GroupMember member) => false;
 

@@ -9,16 +9,25 @@ internal sealed class FoundingRule(RaftSettings settings, RosterLog rosters)
     private bool _knowsOnlyRosters;
 
     /// <summary>F.</summary>
-    public int Founders => Math.Max(settings.Voters, (settings.Members / 2) + 1);
+    public int Founders => FoundersOf(settings.Voters, settings.Members);
+
+    /// <summary>What the driver allows while the log has no roster.</summary>
+    public BootstrapPermit Permit { get; set; }
+
+    /// <summary>Whether more than 2F − 1 voters bootstrap, which needs the vote of each.</summary>
+    public bool NeedsEveryVote => Permit == BootstrapPermit.Unanimous && !_knowsOnlyRosters;
 
     /// <summary>How many voters may run at the founding.</summary>
-    public int MostFounding => _knowsOnlyRosters ? settings.Voters : (2 * Founders) - 1;
+    public int MostFounding => _knowsOnlyRosters ? settings.Voters : NeedsEveryVote ? int.MaxValue : (2 * Founders) - 1;
 
     /// <summary>How many afterwards.</summary>
-    public int MostLater => _knowsOnlyRosters ? settings.Voters + (settings.Voters / 2) : MostFounding;
+    public int MostLater => _knowsOnlyRosters ? settings.Voters + (settings.Voters / 2) : int.MaxValue;
 
     /// <summary>Whether F voters are needed besides a quorum of the roster.</summary>
     public bool IsInForce => rosters.Committed is null && !_knowsOnlyRosters;
+
+    /// <summary>F for a voter count and the configured number of members, if any.</summary>
+    public static int FoundersOf(int voters, int members) => Math.Max(voters, (members / 2) + 1);
 
     /// <summary>A voter of an earlier version counts by the roster alone: with it there must be exactly n, and that is enough.</summary>
     public void OnCome(BondView bond) => _knowsOnlyRosters |= bond is { IsVoter: true, FoundsAmongMany: false };

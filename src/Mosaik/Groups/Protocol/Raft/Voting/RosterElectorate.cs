@@ -93,14 +93,18 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
     public override bool MayAsk(LogCursor last)
     {
         if (!last.Index.IsZero)
-            return true;
+            return rosters.Current is not null;
+        if (_rule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse)
+            return false;
         var voters = BondedVoters + 1;
         if (voters > _rule.MostFounding)
             ReportTooManyVoters(voters, _rule.MostFounding);
         return settings.MayFound && voters >= _rule.Founders && voters <= _rule.MostFounding && !IsFoundedAround();
     }
 
-    public override bool HoldsBack(LogCursor last) => last.Index.IsZero && !settings.MayFound;
+    public override bool HoldsBack(LogCursor last) => last.Index.IsZero && (!settings.MayFound || _rule.Permit == BootstrapPermit.Refuse);
+
+    public override void Permit(BootstrapPermit permit) => _rule.Permit = permit;
 
     /// <inheritdoc/>
     /// <remarks>A process that the roster in force here does not name.</remarks>
@@ -120,6 +124,8 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
             return false;
         if (rosters.Current is { } roster)
             return roster.Members.Count(election.IsGranted) >= roster.Quorum;
+        if (_rule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse || (_rule.NeedsEveryVote && !HasEveryVote(election)))
+            return false;
         return election.Granted.Count >= settings.Voters;
     }
 
@@ -170,6 +176,17 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
     public override void OnGone(GroupMember member, bool departed) => _absences.Note(member, departed);
 
     private bool IsPresent(GroupMember member) => member == settings.Member ? _isVoter : bonds.HasVoter(member);
+
+    private bool HasEveryVote(Election election)
+    {
+        foreach (var bond in bonds)
+        {
+            if (bond.IsVoter && !election.IsGranted(bond.Member))
+                return false;
+        }
+
+        return true;
+    }
 
     // A voter that has a log denies every founding. Asking all the same would only make terms grow, and a leader to
     // whom such a term is answered steps down: with a patient candidate among the others nobody would ever lead for

@@ -1,0 +1,124 @@
+using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Voting;
+
+namespace Mosaik.Groups.Driver.Definitions;
+
+/// <summary>
+/// Feeds the <see cref="DefinitionResolver"/> of one group with what the disk and the catalog say, and announces the result. It belongs to
+/// the group's loop.
+/// </summary>
+internal sealed class DefinitionDriver(GroupContext context, GroupListing listing)
+{
+    private readonly DefinitionResolver _resolver = new(listing.Definition, listing);
+    private List<GroupSighting> _peers = [];
+    private (long Peers, int Siblings, LocalProgress Progress)? _seen;
+    private (bool IsListed, SightingFacts Facts, Resolution Group)? _announced;
+    private BootstrapWatch? _bootstrap;
+
+    /// <summary>The groups of the same name in the data directory; null before it has been read.</summary>
+    public FolderSurvey? Survey { get; set; }
+
+    /// <summary>The group that the definition stands for.</summary>
+    public Resolution Resolution => _resolver.Current;
+
+    /// <summary>The conflict with another definition; null if there is none.</summary>
+    public GroupSuspension? Conflict { get; private set; }
+
+    /// <summary>What the voter may do about bootstrapping; null once its log has a roster.</summary>
+    public BootstrapVerdict? Bootstrap { get; private set; }
+
+    /// <summary>When <see cref="Advance"/> has to be called again.</summary>
+    public TimeSpan NextDeadline => _bootstrap?.NextDeadline ?? TimeSpan.MaxValue;
+
+    /// <summary>What a node announces of a group from the moment at which it opens it.</summary>
+    public static GroupSighting? FirstAnnouncement(GroupDefinition definition, GroupOptions options, bool isStored) => Describe(
+        options,
+        new GroupSighting(definition.Id, definition.Safety, SightingFacts.None) { Description = definition.Description },
+        (isStored ? SightingFacts.Opening : SightingFacts.None) | (options.Role == GroupRole.Learner ? SightingFacts.None : SightingFacts.Voter));
+
+    /// <summary>Before a member starts: finds the group to join, and moves the context to it.</summary>
+    public void Prepare()
+    {
+        (_bootstrap, Bootstrap, _seen) = (null, null, null);
+        Resolve(LocalProgress.None);
+        if (Resolution.Id == context.GroupId || !listing.TryMove(Resolution.Id))
+            return;
+        context.MoveTo(Resolution.Id, Resolution.Safety);
+        if (Resolution.Id != listing.Definition.Id)
+            DefinitionsLog.Adopted(context.Logger, context.GroupId, context.Options.Safety.Text, context.Safety.Text);
+    }
+
+    /// <summary>Before the timers of a turn, so that no election starts on outdated knowledge.</summary>
+    public void Advance(RaftCore core, BondManager bonds)
+    {
+        var progress = !core.LogPosition.Index.IsZero ? LocalProgress.HasEntries
+            : !context.CountsVoters && !core.Term.IsZero ? LocalProgress.Bootstrapped
+            : LocalProgress.None;
+        Resolve(progress);
+        if (!context.CountsVoters || !core.IsVoter || core.RosterInForce.Count > 0 || context.IsSuspended)
+        {
+            (_bootstrap, Bootstrap) = (null, null);
+            return;
+        }
+
+        Bootstrap = (_bootstrap ??= new BootstrapWatch(context)).Judge(Resolution, _peers, Survey?.Company ?? [], bonds);
+        if (progress == LocalProgress.HasEntries)
+            Bootstrap = Bootstrap with { Converts = false }; // it is receiving what another node has converted
+    }
+
+    /// <summary>After a turn: updates the peer entry if the member has come further.</summary>
+    /// <param name="core">The member.</param>
+    /// <param name="isStored">Whether the member keeps its log on disk.</param>
+    public void Announce(RaftCore core, bool isStored)
+    {
+        var hasEntries = !core.LogPosition.Index.IsZero;
+        var isBootstrapped = context.CountsVoters ? core.Voters.Count > 0 : hasEntries || !core.Term.IsZero;
+        var facts = (isBootstrapped ? SightingFacts.Bootstrapped : SightingFacts.None)
+            | (isStored && hasEntries ? SightingFacts.Stored : SightingFacts.None)
+            | (!context.CountsVoters || core.IsVoter ? SightingFacts.Voter : SightingFacts.None);
+        if (_announced is var (wasListed, before, group) && wasListed != context.IsSuspended && before == facts && group == Resolution)
+            return;
+        _announced = (!context.IsSuspended, facts, Resolution);
+        var isAnchor = context.FollowsReplicas && facts.HasFlag(SightingFacts.Bootstrapped) && Conflict is null;
+        listing.Announce(!context.IsSuspended, Announcement(facts), isAnchor);
+    }
+
+    private static GroupSighting? Describe(GroupOptions options, GroupSighting group, SightingFacts facts) => options.IsPlain ? null : group with
+    {
+        Facts = facts | (options.AllowEmptyStart ? SightingFacts.AllowsEmptyStart : SightingFacts.None),
+        Description = options.Collection is { IsTold: false } ? "" : group.Description,
+    };
+
+    private GroupSighting? Announcement(SightingFacts facts)
+    {
+        const SightingFacts OnDisk = SightingFacts.Bootstrapped | SightingFacts.Stored;
+        var own = new GroupSighting(context.GroupId, context.Safety, facts) { Description = listing.Definition.Description };
+        var stored = Survey?.Groups.FirstOrDefault(s => s.Id == own.Id && s.Has(OnDisk));
+        facts |= stored is null ? SightingFacts.None : OnDisk;
+        if (!context.IsSuspended)
+            return Describe(context.Options, own with { Seed = facts.HasFlag(SightingFacts.Bootstrapped) ? null : Resolution.Seed?.Seed }, facts);
+
+        // A replica with an empty disk has to learn that the data exists, although no node serves it.
+        if (Resolution.Conflict is { Peer: null } other)
+            return Describe(context.Options, other, OnDisk | SightingFacts.Voter | SightingFacts.Suspended);
+        return (facts & OnDisk) == OnDisk ? Describe(context.Options, own, facts | SightingFacts.Suspended) : null;
+    }
+
+    private void Resolve(LocalProgress progress)
+    {
+        var peers = context.Node.Definitions.Peers;
+        if (progress == LocalProgress.None)
+            peers.Refresh(() => context.Discovery.Driver.State); // catalog updates reach the groups a little later
+        var seen = (peers.Version, listing.SiblingsOpened, progress);
+        if (seen == _seen || context.Options.IsPlain)
+            return;
+        _seen = seen;
+        _peers = peers.Find(listing.Definition, infers: progress == LocalProgress.None || Conflict is not null);
+        var before = Resolution;
+        if (_resolver.Resolve(Survey?.Groups ?? [], _peers, progress) is var after && after.Conflict != before.Conflict)
+            Conflict = after.Conflict is { } other ? new GroupSuspension(SuspensionKind.DefinitionConflict, ConflictText.Of(listing.Definition, other)) : null;
+    }
+}

@@ -1,0 +1,176 @@
+using Mosaik.Discovery;
+using Mosaik.Discovery.Protocol.Entries;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Definitions;
+
+/// <summary>The groups that are open on this node, and what its peer entry says about them. Thread-safe.</summary>
+/// <remarks>The list of ids and the announced definitions change in one step, so a peer never sees one without the other.</remarks>
+internal sealed class DefinitionRegistry(NetworkDiscovery discovery)
+{
+    private const int MaxFormerIds = 4096;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<GroupId, GroupListing> _byId = [];
+    private readonly Dictionary<GroupId, GroupListing> _byDefinition = [];
+    private readonly Dictionary<UniqueId, List<GroupListing>> _byFamily = [];
+    private readonly SortedDictionary<GroupId, (UniqueId, GroupSighting)> _announced = [];
+    private readonly SortedDictionary<GroupId, GroupListing> _anchors = [];
+    private readonly HashSet<GroupId> _formerIds = [];
+    private readonly Queue<GroupId> _formerOrder = [];
+    private bool _isStopped;
+
+    /// <summary>What peers announce.</summary>
+    public PeerDefinitions Peers { get; } = new();
+
+    /// <summary>The bootstrapped group that follows <c>Replicas</c> and has the smallest id; null if there is none.</summary>
+    public GroupDriver? Anchor
+    {
+        get
+        {
+            lock (_lock)
+                return _anchors.Count == 0 ? null : _anchors.First().Value.Driver;
+        }
+    }
+
+    /// <summary>The group that runs under an id.</summary>
+    public GroupDriver? Find(GroupId id)
+    {
+        lock (_lock)
+            return _byId.GetValueOrDefault(id)?.Driver;
+    }
+
+    /// <summary>Lists a group under its configured id.</summary>
+    /// <exception cref="EntryLimitException">The peer entry has no room for it.</exception>
+    /// <exception cref="MosaikConfigurationException">Another definition of this node has joined that id.</exception>
+    public GroupListing Add(GroupDefinition definition, GroupSighting? first)
+    {
+        lock (_lock)
+        {
+            if (_byId.TryGetValue(definition.Id, out var other))
+            {
+                throw new MosaikConfigurationException(
+                    nameof(GroupOptions.Safety), $"must be {other.Definition.Safety.Text}, because this node has already opened the group with it");
+            }
+
+            var listing = new GroupListing(this, definition);
+            Write(listing, definition.Id, first);
+            _byId[definition.Id] = _byDefinition[definition.Id] = listing;
+            if (!_byFamily.TryGetValue(definition.Family, out var family))
+                _byFamily[definition.Family] = family = [];
+            family.ForEach(static sibling => sibling.OnSiblingOpened());
+            family.Add(listing);
+            return listing;
+        }
+    }
+
+    /// <summary>Withdraws a group.</summary>
+    public void Remove(GroupListing listing)
+    {
+        lock (_lock)
+        {
+            if (!Holds(listing))
+                return;
+            Write(listing, null, null);
+            _byId.Remove(listing.Id);
+            _byDefinition.Remove(listing.Definition.Id);
+            _anchors.Remove(listing.Id);
+            if (_byFamily[listing.Definition.Family] is var family && family.Remove(listing) && family.Count == 0)
+                _byFamily.Remove(listing.Definition.Family);
+            if (_formerIds.Add(listing.Id))
+                _formerOrder.Enqueue(listing.Id);
+            if (_formerOrder.Count > MaxFormerIds)
+                _formerIds.Remove(_formerOrder.Dequeue());
+        }
+    }
+
+    /// <summary>The node is leaving its network, so its entry is not announced again.</summary>
+    public void Stop()
+    {
+        lock (_lock)
+            _isStopped = true;
+    }
+
+    /// <inheritdoc cref="GroupListing.TryMove"/>
+    internal bool TryMove(GroupListing listing, GroupId id)
+    {
+        lock (_lock)
+        {
+            if (!Holds(listing) || IsOpenBeside(listing, id))
+                return false;
+            _byId.Remove(listing.Id);
+            _anchors.Remove(listing.Id);
+            _byId[listing.Id = id] = listing;
+            return true;
+        }
+    }
+
+    /// <inheritdoc cref="GroupListing.Announce"/>
+    internal void Announce(GroupListing listing, bool isListed, GroupSighting? group, bool isAnchor)
+    {
+        lock (_lock)
+        {
+            if (!Holds(listing))
+                return;
+            Write(listing, isListed ? listing.Id : default(GroupId?), group);
+            if (isAnchor)
+                _anchors[listing.Id] = listing;
+            else
+                _anchors.Remove(listing.Id);
+        }
+    }
+
+    /// <inheritdoc cref="ILocalGroups.IsOpen"/>
+    internal bool IsOpenBeside(GroupListing listing, GroupId id)
+    {
+        lock (_lock)
+            return (_byId.GetValueOrDefault(id) ?? listing) != listing || (_byDefinition.GetValueOrDefault(id) ?? listing) != listing;
+    }
+
+    /// <inheritdoc cref="ILocalGroups.WasOpen"/>
+    internal bool WasOpenBeside(GroupListing listing, GroupId id)
+    {
+        lock (_lock)
+            return _formerIds.Contains(id) || IsOpenBeside(listing, id);
+    }
+
+    private bool Holds(GroupListing listing) => _byDefinition.GetValueOrDefault(listing.Definition.Id) == listing;
+
+    private void Write(GroupListing listing, GroupId? id, GroupSighting? group)
+    {
+        var key = listing.Definition.Id;
+        if (group is null)
+            _announced.Remove(key);
+        else
+            _announced[key] = (listing.Definition.Family, group);
+        try
+        {
+            if (!_isStopped)
+                Publish(listing.Listed, id);
+            listing.Listed = id;
+        }
+        catch (EntryLimitException)
+        {
+            _announced.Remove(key);
+            if (listing.Driver is null)
+                throw;
+
+            // Members find a running group through their bonds as well, so it continues without being listed.
+        }
+    }
+
+    private void Publish(GroupId? before, GroupId? after)
+    {
+        var ticket = _announced.Count == 0 ? null : new Ticket(Descriptions.GroupDefinitions, DefinitionCodec.Encode(_announced.Values));
+        try
+        {
+            discovery.ReplaceGroup(before, after, ticket);
+        }
+        catch (EntryLimitException) when (ticket is not null)
+        {
+            discovery.ReplaceGroup(before, after, null);
+        }
+    }
+}

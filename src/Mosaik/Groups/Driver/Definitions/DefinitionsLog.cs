@@ -1,0 +1,29 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Definitions;
+
+/// <summary>Log messages about finding a group by its name, and about rejoining it; event ids 4200 to 4229.</summary>
+internal static partial class DefinitionsLog
+{
+    [LoggerMessage(4200, LogLevel.Information,
+        "Group {Group:N}: this node is configured with {Configured} and joins the existing group, which was bootstrapped with {Existing}.")]
+    public static partial void Adopted(ILogger logger, GroupId group, string configured, string existing);
+
+    [LoggerMessage(4201, LogLevel.Error, "Group {Group:N} is suspended on this node and accepts no calls: {Reason}.")]
+    public static partial void Conflict(ILogger logger, GroupId group, string reason);
+
+    [LoggerMessage(4202, LogLevel.Warning, "Group {Group:N} is suspended on this node: {Reason}.")]
+    public static partial void Rejoining(ILogger logger, GroupId group, string reason);
+
+    [LoggerMessage(4203, LogLevel.Information, "Group {Group:N} is no longer suspended on this node.")]
+    public static partial void Resumed(ILogger logger, GroupId group);
+
+    [LoggerMessage(4204, LogLevel.Warning, "Group {Group:N} has no leader: {Reason}.")]
+    public static partial void BootstrapWaits(ILogger logger, GroupId group, string reason);
+
+    [LoggerMessage(4205, LogLevel.Information,
+        "Group {Group:N}: this node has the latest data from the time without a quorum (up to {Last}) and bootstraps the group with it. " +
+        "The old directory '{Folder}' is kept, and you can delete it on all replicas once they are ready.")]
+    public static partial void Converted(ILogger logger, GroupId group, LogCursor last, string folder);
+}

@@ -1,0 +1,47 @@
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Definitions;
+
+/// <summary>The place of one open group in the node's <see cref="DefinitionRegistry"/>. Thread-safe.</summary>
+internal sealed class GroupListing(DefinitionRegistry registry, GroupDefinition definition) : ILocalGroups
+{
+    private int _siblingsOpened;
+
+    /// <summary>What the application has opened.</summary>
+    public GroupDefinition Definition => definition;
+
+    /// <summary>The driver; null while it is being created.</summary>
+    public GroupDriver? Driver { get; set; }
+
+    /// <summary>The id under which the group runs. The registry's lock guards it.</summary>
+    public GroupId Id { get; set; } = definition.Id;
+
+    /// <summary>The id in the peer entry; null if there is none. The registry's lock guards it.</summary>
+    public GroupId? Listed { get; set; }
+
+    /// <summary>Changes whenever the node opens another definition of the same name.</summary>
+    public int SiblingsOpened => Volatile.Read(ref _siblingsOpened);
+
+    /// <summary>Moves the group to another id, unless the node has opened that id too or has left the group.</summary>
+    public bool TryMove(GroupId id) => registry.TryMove(this, id);
+
+    /// <summary>Updates the peer entry.</summary>
+    /// <param name="isListed">Whether peers should bond with this node.</param>
+    /// <param name="group">What the node has of the group; null to announce nothing.</param>
+    /// <param name="isAnchor">Whether the group can confirm the bootstrapping of others.</param>
+    public void Announce(bool isListed, GroupSighting? group, bool isAnchor) => registry.Announce(this, isListed, group, isAnchor);
+
+    /// <summary>The node has opened another definition of the same name, which may resolve a conflict.</summary>
+    public void OnSiblingOpened()
+    {
+        Interlocked.Increment(ref _siblingsOpened);
+        Driver?.Loop.Wake();
+    }
+
+    /// <inheritdoc/>
+    public bool IsOpen(GroupId id) => registry.IsOpenBeside(this, id);
+
+    /// <inheritdoc/>
+    public bool WasOpen(GroupId id) => registry.WasOpenBeside(this, id);
+}

@@ -1,0 +1,108 @@
+using Mosaik.Discovery;
+using Mosaik.Discovery.Protocol.Catalog;
+using Mosaik.Discovery.Protocol.Entries;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Definitions;
+
+/// <summary>The groups that the peers in the catalog announce, decoded once for all local groups. Thread-safe.</summary>
+internal sealed class PeerDefinitions
+{
+    /// <summary>The largest voter count that is recognized in the id of a group without an announced definition.</summary>
+    private const int MaxInferredVoters = 15;
+
+    private readonly Lock _lock = new();
+    private readonly SortedDictionary<PeerId, Announcer> _peers = [];
+    private object? _catalog;
+    private long _version;
+
+    /// <summary>Changes whenever a peer's groups do.</summary>
+    public long Version => Volatile.Read(ref _version);
+
+    /// <summary>Catches up with the catalog.</summary>
+    public void Refresh(Func<CatalogState> read)
+    {
+        lock (_lock)
+        {
+            var signed = read().Signed;
+            if (ReferenceEquals(signed, _catalog))
+                return;
+            _catalog = signed;
+            var hasChanged = false;
+            foreach (var (id, peer) in signed)
+            {
+                if (_peers.TryGetValue(id, out var known) && known.TryUpdate(peer.Entry))
+                    continue;
+                _peers[id] = new Announcer(peer.Entry);
+                hasChanged |= known is not null || !peer.Entry.Groups.IsEmpty || !peer.Entry.Tickets.IsEmpty;
+            }
+
+            if (_peers.Count > signed.Count)
+            {
+                _peers.Keys.Where(id => !signed.ContainsKey(id)).ToList().ForEach(id => _peers.Remove(id));
+                hasChanged = true;
+            }
+
+            if (hasChanged)
+                Volatile.Write(ref _version, _version + 1);
+        }
+    }
+
+    /// <summary>The groups that compete with a definition, ordered by peer.</summary>
+    /// <param name="definition">The definition.</param>
+    /// <param name="infers">Whether to search the ids that peers list without a definition.</param>
+    public List<GroupSighting> Find(GroupDefinition definition, bool infers)
+    {
+        var key = DefinitionCodec.KeyOf(definition.Family);
+        List<GroupSighting> found = [];
+        List<GroupSighting>? variants = null;
+        lock (_lock)
+        {
+            foreach (var (id, peer) in _peers)
+            {
+                found.AddRange(peer.Groups[key]);
+                if (infers && peer.Unexplained.Count > 0)
+                    found.AddRange((variants ??= VariantsOf(definition)).Where(v => peer.Unexplained.Contains(v.Id)).Select(v => v with { Peer = id }));
+            }
+        }
+
+        return found;
+    }
+
+    // Such a peer does not say how far its group is, so the group counts as bootstrapped.
+    private static List<GroupSighting> VariantsOf(GroupDefinition definition) =>
+    [
+        .. Enumerable.Range(0, MaxInferredVoters + 1).Select(static voters => Safety.Of(voters, 0)).Append(definition.Safety).Distinct()
+            .Select(safety => new GroupSighting(
+                GroupIdentity.WithSafety(definition.BaseId, safety), safety, SightingFacts.Inferred | SightingFacts.Bootstrapped | SightingFacts.Voter)),
+    ];
+
+    private sealed class Announcer
+    {
+        private PeerEntry _entry;
+
+        public Announcer(PeerEntry entry)
+        {
+            _entry = entry;
+            var records = entry.TicketsOf(Descriptions.GroupDefinitions).FirstOrDefault() is { } ticket ? DefinitionCodec.Decode(ticket.Data.Span, entry) : [];
+            Groups = records.ToLookup(static r => r.Family, static r => r.Group);
+            Unexplained = [.. entry.Groups];
+            Unexplained.ExceptWith(records.Select(static r => r.Group.Id));
+        }
+
+        public ILookup<ulong, GroupSighting> Groups { get; }
+
+        public HashSet<GroupId> Unexplained { get; }
+
+        /// <summary>Takes a later entry of the peer; false if it says something new.</summary>
+        public bool TryUpdate(PeerEntry entry)
+        {
+            if (!ReferenceEquals(entry, _entry) && !entry.ContentEquals(_entry))
+                return false;
+            _entry = entry;
+            return true;
+        }
+    }
+}

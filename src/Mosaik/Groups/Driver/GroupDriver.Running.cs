@@ -1,0 +1,118 @@
+using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Protocol.Raft;
+
+namespace Mosaik.Groups.Driver;
+
+// The life of the loop: it starts a member, runs its turns, and writes the rest to the disk. Usually there is one member; see GroupMembership.
+internal sealed partial class GroupDriver
+{
+    /// <summary>What the member has done with its directory; null if it has none.</summary>
+    public DiskTotals? Disk => Keeper?.Totals;
+
+    private GroupKeeper? Keeper => _membership.Keeper;
+
+    /// <summary>Whether the group takes nothing in until the disk has caught up.</summary>
+    private bool IsStalled => Keeper is { Outage: null } keeper && (_isHeld || keeper.IsBacklogged);
+
+    private async Task RunAsync()
+    {
+        Exception? cause = null;
+        try
+        {
+            do
+            {
+                await _membership.CloseAsync(null).ConfigureAwait(false);
+                var (settings, journal) = await _membership.StartAsync(_parts).ConfigureAwait(false);
+                Begin(settings, journal);
+                await RunTurnsAsync().ConfigureAwait(false);
+                while (Keeper is { } keeper && !TrySettle(keeper))
+                    await _membership.WaitForDiskAsync(TimeUntil(keeper.NextDeadline(_core))).ConfigureAwait(false);
+            }
+            while (!_ending.IsDue);
+        }
+        catch (DiskHangsException) when (_ending.HasBegun)
+        {
+            // Closing the directory reports it.
+        }
+        catch (Exception error)
+        {
+            // Whatever it is, the state can no longer be trusted: this group ends, and only this one.
+            cause = error;
+            GroupsLog.GroupFailed(_context.Logger, error, GroupId);
+        }
+
+        End(cause);
+        await _membership.CloseAsync(cause).ConfigureAwait(false);
+    }
+
+    private async Task RunTurnsAsync()
+    {
+        while (!_ending.IsDue)
+        {
+            var batch = Turn();
+            var hasWork = batch is null ? _loop.HasItems : Finish(batch);
+            if (batch is not null && _membership.MustRestart)
+                return;
+            if (!hasWork)
+                await _loop.WaitAsync(TimeToNextDeadline()).ConfigureAwait(false);
+        }
+    }
+
+    private void Begin(RaftSettings settings, OpenedJournal? opened)
+    {
+        _loop.Enter();
+        try
+        {
+            _context.Prepare?.Invoke();
+            _context.Prepare = null;
+            _core = new RaftCore(settings, Keeper?.Log ?? _parts.Log, _parts.Machine, _context.Random, _parts.Sync);
+            _calls.Attach(_core);
+            opened?.Load(_parts.Sync?.State);
+            if (opened is null)
+                _core.Start(_context.Now, _batches.Filling);
+            else
+                _core.Start(opened.Memory, _context.Now, _batches.Filling);
+
+            // Until its own tickets have been looked at a node takes no part.
+            if (_context.Options.Tickets.Count > 0)
+                _core.SetAuthorized(isAuthorized: false, _context.Now, _batches.Filling);
+            _bonds.Start();
+            _membership.Apply(_bonds);
+        }
+        finally
+        {
+            _loop.Leave();
+        }
+    }
+
+    /// <summary>Before the effects of a turn leave: a member that is suspended or replaced must send none of them.</summary>
+    private void EndTurnOfMember()
+    {
+        // A learner in memory has promised nothing and is nobody's only copy, so it can start over.
+        var effects = _batches.Filling;
+        if (effects.OtherHistoryOf is { } leader && !_core.IsVoter && Keeper is null && _parts.Machine.TryReset())
+        {
+            effects.Termination = null;
+            effects.Divergences.Add(new RaftDivergence(_core.Committed, LogCursor.Zero, leader, [], IsRebuilt: true));
+            _membership.Rejoin();
+        }
+
+        _membership.Apply(_bonds);
+        if (_membership.MustRestart)
+            _core.Retire(_context.Now, effects);
+    }
+
+    private bool TrySettle(GroupKeeper keeper)
+    {
+        _loop.Enter();
+        try
+        {
+            return keeper.TrySettle(_core, _batches.Filling);
+        }
+        finally
+        {
+            _loop.Leave();
+        }
+    }
+}

@@ -1,0 +1,175 @@
+using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Driver.Definitions;
+using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver;
+
+/// <summary>Decides as which member a node takes part in an open group, and when it is suspended or has to start as another member.</summary>
+/// <remarks>
+/// A member is one consensus core with its directory. Handles, calls and the published status outlive it. The node starts another member
+/// when it finds the group under another id, when a suspension that kept the directory closed is over, when it converts a seed, and when a
+/// learner meets a group that was bootstrapped again. It belongs to the group's loop.
+/// </remarks>
+/// <param name="context">The group's context.</param>
+/// <param name="listing">The group's place in the node's registry.</param>
+/// <param name="data">Where the group is stored; null if it is in memory.</param>
+/// <param name="isLeaving">Whether the application is leaving the group.</param>
+internal sealed class GroupMembership(GroupContext context, GroupListing listing, DataFolder? data, Func<bool> isLeaving)
+{
+    private static readonly GroupSuspension Rebootstrapped = new(
+        SuspensionKind.Rejoining, "the group was bootstrapped again, so this learner has discarded its state and rejoins");
+
+    private readonly DefinitionDriver _definition = new(context, listing);
+    private readonly RejoinTimer _retry = new(context);
+    private DiskJobs? _jobs;
+
+    // A fault that only a new member overcomes, once the timer has fired.
+    private GroupSuspension? _fault;
+    private bool _hasStarted;
+
+    /// <summary>The directory of the current member; null if it has none.</summary>
+    public GroupKeeper? Keeper { get; private set; }
+
+    /// <summary>Why the node takes no part; null if it does.</summary>
+    public GroupSuspension? Suspension { get; private set; }
+
+    /// <summary>Whether the current member has to make way for another one.</summary>
+    public bool MustRestart { get; private set; }
+
+    /// <summary>Whether the voter may campaign with an empty log.</summary>
+    public bool MayBootstrap => _definition.Bootstrap?.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse);
+
+    /// <summary>When <see cref="Advance"/> has to be called again.</summary>
+    public TimeSpan NextDeadline => _fault is not null && _retry.Deadline < _definition.NextDeadline ? _retry.Deadline : _definition.NextDeadline;
+
+    /// <summary>Finds the group, and opens its directory unless the node is suspended.</summary>
+    /// <returns>The settings of the new member, and what it remembers.</returns>
+    public async Task<(RaftSettings Settings, OpenedJournal? Journal)> StartAsync(CoreParts parts)
+    {
+        var seedOf = _definition.Bootstrap is { Converts: true } ? context.GroupId : (GroupId?)null;
+        if (_hasStarted)
+            context.Forget();
+        (_hasStarted, MustRestart, _fault) = (true, false, context.Now < _retry.Deadline ? _fault : null);
+        _jobs = data is null ? null : new DiskJobs(context, data.Workers, isLeaving);
+        await SurveyAsync().ConfigureAwait(false);
+        _definition.Prepare();
+        var settings = parts.Settings with
+        {
+            Incarnation = context.Incarnation,
+            Voters = context.Safety.RosterSize,
+            Members = (context.Safety as Safety.MajorityProfile)?.Members ?? 0,
+        };
+        if (data is null || _jobs is null || _definition.Conflict is not null || _fault is not null)
+            return (settings, null);
+        Keeper = new GroupKeeper(context, data, _jobs, parts.Log);
+        var seed = _definition.Resolution.Seed is { Seed: not null } found ? found.Id : (GroupId?)null;
+        try
+        {
+            var journal = await Keeper.OpenAsync(settings, parts.Sync?.State, seed, converts: seedOf == context.GroupId).ConfigureAwait(false);
+            if (journal.IsNew && seed is null && _definition.Survey?.Relatives.Where(id => id != context.GroupId).ToList() is [var other, ..])
+                StorageLog.BeginsBesideRelative(context.Logger, context.GroupId, context.Label, data.PathOf(other));
+            return (settings, journal);
+        }
+        catch (StorageException error) when (error.Problem == StorageProblem.Full)
+        {
+            await CloseAsync(error).ConfigureAwait(false);
+            Fail(GroupKeeper.Full);
+            return (settings, null);
+        }
+    }
+
+    /// <summary>Before the timers of a turn: takes in what the catalog says.</summary>
+    public void Advance(RaftCore core, BondManager bonds)
+    {
+        _definition.Advance(core, bonds);
+        core.Permit(_definition.Bootstrap?.Permit ?? BootstrapPermit.Bounded);
+        MustRestart |= !isLeaving() && (_definition.Resolution.Id != context.GroupId || _definition.Bootstrap is { Converts: true }
+            || (_fault is null ? data is not null && Keeper is null && _definition.Conflict is null : context.Now >= _retry.Deadline));
+        Apply(bonds);
+    }
+
+    /// <summary>Suspends or resumes the bonds, as the definition and the disk demand.</summary>
+    public void Apply(BondManager bonds)
+    {
+        var suspension = _definition.Conflict ?? _fault ?? Keeper?.Outage;
+        if (!ReferenceEquals(suspension, Suspension))
+            Report(suspension);
+        Suspension = suspension;
+        if (context.IsSuspended != (suspension is not null || MustRestart))
+            bonds.SetSuspended(!context.IsSuspended);
+    }
+
+    /// <summary>After a turn: updates the peer entry, and returns the status to publish.</summary>
+    public RaftStatus Publish(RaftCore core)
+    {
+        if (!MustRestart)
+            _definition.Announce(core, isStored: Keeper is not null);
+        var status = core.Status;
+        return context.IsSuspended
+            ? status with
+            {
+                State = _fault is null ? status.State : RaftState.Running,
+                Leader = null,
+                IsOnline = false,
+                IsSettled = false,
+                IsRosterComplete = false,
+                Suspension = Suspension,
+            }
+            : _definition.Bootstrap?.Reason is { } reason ? status with { BootstrapObstacle = reason } : status;
+    }
+
+    /// <summary>The learner has met another history of its group and has discarded its state. It joins again after a delay.</summary>
+    public void Rejoin()
+    {
+        Fail(Rebootstrapped);
+        MustRestart = true;
+    }
+
+    /// <summary>Waits until the disk has completed a job, or until a time.</summary>
+    /// <exception cref="DiskHangsException">The disk does not respond.</exception>
+    public ValueTask WaitForDiskAsync(TimeSpan longest) => _jobs?.WaitAsync(longest, isEnding: true) ?? ValueTask.CompletedTask;
+
+    /// <summary>Releases the directory of the current member.</summary>
+    /// <param name="cause">Why the member has stopped; null if it has not failed.</param>
+    public async Task CloseAsync(Exception? cause)
+    {
+        if (Keeper is { } keeper)
+            await keeper.CloseAsync(cause).ConfigureAwait(false);
+        Keeper = null;
+    }
+
+    private async Task SurveyAsync()
+    {
+        if (data is null || _jobs is null || _definition.Survey is not null)
+            return;
+        try
+        {
+            await _jobs.RunAsync(() => _definition.Survey = FolderSurvey.Take(data, context, listing)).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            throw data.Explain(data.Groups.Path, error);
+        }
+    }
+
+    private void Fail(GroupSuspension fault)
+    {
+        _fault = fault;
+        _retry.Schedule();
+    }
+
+    private void Report(GroupSuspension? suspension)
+    {
+        if (suspension is null)
+            DefinitionsLog.Resumed(context.Logger, context.GroupId);
+        else if (suspension.Kind == SuspensionKind.Rejoining)
+            DefinitionsLog.Rejoining(context.Logger, context.GroupId, suspension.Reason);
+        else if (Suspension?.Kind != SuspensionKind.DefinitionConflict)
+            DefinitionsLog.Conflict(context.Logger, context.GroupId, suspension.Reason);
+    }
+}

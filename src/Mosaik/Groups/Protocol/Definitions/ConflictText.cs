@@ -1,0 +1,38 @@
+namespace Mosaik.Groups.Protocol.Definitions;
+
+/// <summary>Names the difference between two definitions, and the fix. Health checks show the text, so it contains no path.</summary>
+internal static class ConflictText
+{
+    private const string Setting = "Mosaik:Replicas (NetworkOptions.Replicas)";
+
+    /// <summary>The conflict as a clause.</summary>
+    public static string Of(GroupDefinition own, GroupSighting other)
+    {
+        var place = other.Peer is { } peer ? $"on {peer:N}" : "in the data directory";
+        if (own.IsVariant(other) && own.Safety.RosterSize == 0)
+        {
+            return $"it exists {place} with a quorum ({other.Safety?.Text}), but Replicas is not set on this node; "
+                + $"set {Setting} as on the other replicas";
+        }
+
+        if (other.Id == own.BaseId && own.Safety is Safety.MajorityProfile)
+        {
+            return $"it exists {place} without a quorum (Available), but this node opens it with {own.Safety.Text}; remove {Setting}, "
+                + "or stop all replicas and then start all of them with that setting and their data directories";
+        }
+
+        return $"it exists {place} {Difference(own, other)}; restore the earlier definition, use another name, "
+            + "or set AllowEmptyStart to start it empty";
+    }
+
+    private static string Difference(GroupDefinition own, GroupSighting other)
+    {
+        if (other.Description.Length > 0 && other.Description != own.Description)
+            return $"as \"{other.Description}\", but this node opens it as \"{own.Description}\"";
+        if (own.IsVariant(other) || other.Safety is null || own.Safety is Safety.StrictProfile)
+            return $"with another safety mode or other voters ({other.Safety?.Text ?? "Strict"})";
+        return other.Description.Length > 0
+            ? "with another key or other options that are part of its id (tickets, heartbeats, snapshots)"
+            : $"with another kind, other types or other options than \"{own.Description}\"";
+    }
+}

@@ -1,0 +1,122 @@
+using System.Buffers.Binary;
+using System.Text;
+using Mosaik.Discovery;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Protocol.Definitions;
+
+/// <summary>The ticket in which a node announces the definitions of its groups (docs/protocol/definitions.md#announcements).</summary>
+internal static class DefinitionCodec
+{
+    /// <summary>Peers treat further groups like those of a node that announces nothing.</summary>
+    public const int MaxRecords = 512;
+
+    /// <summary>The budget for all descriptions, which keeps a peer entry small enough for gossip.</summary>
+    public const int MaxTextBytes = 640;
+
+    private const int FamilyBytes = 6;
+    private const int IdBytes = 4;
+    private const int AnnouncedFacts = 63;
+    private const int HasSeed = 64;
+    private const int IsStrict = 128;
+    private const uint MaxVoters = 1 << 20;
+
+    /// <summary>The part of a family that is announced.</summary>
+    public static ulong KeyOf(UniqueId family) => KeyOf(family.AsSpan());
+
+    /// <summary>Encodes as many records as the limits allow.</summary>
+    public static byte[] Encode(IEnumerable<(UniqueId Family, GroupSighting Group)> records)
+    {
+        var writer = new PostcardWriter(default);
+        var record = new PostcardWriter(default);
+        try
+        {
+            var textBytes = 0;
+            foreach (var (family, group) in records.Take(MaxRecords))
+            {
+                var length = Encoding.UTF8.GetByteCount(group.Description);
+                var hasText = textBytes + length <= MaxTextBytes;
+                textBytes += hasText ? length : 0;
+                record.Reset();
+                Write(ref record, family, group, hasText);
+                writer.WriteBytes(record.Written);
+            }
+
+            return writer.Written.ToArray();
+        }
+        finally
+        {
+            record.Dispose();
+            writer.Dispose();
+        }
+    }
+
+    /// <summary>Decodes the records of a peer. A malformed record is skipped, and so is one whose group the entry does not list.</summary>
+    public static List<(ulong Family, GroupSighting Group)> Decode(ReadOnlySpan<byte> bytes, PeerEntry entry)
+    {
+        List<(ulong, GroupSighting)> records = [];
+        Dictionary<uint, GroupId> listed = [];
+        foreach (var id in entry.Groups)
+            listed[BinaryPrimitives.ReadUInt32LittleEndian(id.AsSpan())] = id;
+        var reader = new PostcardReader(bytes);
+        for (var i = 0; i < MaxRecords && !reader.IsAtEnd && reader.TryReadBytes(out var record); i++)
+        {
+            if (record.Length > FamilyBytes && Read(record[FamilyBytes..], listed) is { } group)
+                records.Add((KeyOf(record), group with { Peer = entry.Id }));
+        }
+
+        return records;
+    }
+
+    private static ulong KeyOf(ReadOnlySpan<byte> family) =>
+        BinaryPrimitives.ReadUInt32LittleEndian(family) | ((ulong)BinaryPrimitives.ReadUInt16LittleEndian(family[sizeof(uint)..]) << 32);
+
+    private static void Write(ref PostcardWriter writer, UniqueId family, GroupSighting group, bool hasText)
+    {
+        var isStrict = group.Safety is null or Safety.StrictProfile;
+        writer.WriteRaw(family.AsSpan()[..FamilyBytes]);
+        writer.WriteByte((byte)(((int)group.Facts & AnnouncedFacts) | (group.Seed is null ? 0 : HasSeed) | (isStrict ? IsStrict : 0)));
+        writer.WriteRaw(group.Id.AsSpan()[..(group.Has(SightingFacts.Suspended) ? UniqueId.Length : IdBytes)]);
+        writer.WriteCount(group.Safety?.RosterSize ?? 0);
+        writer.WriteCount((group.Safety as Safety.MajorityProfile)?.Members ?? 0);
+        if (group.Seed is { } seed)
+        {
+            writer.WriteUInt64(seed.Term.Value);
+            writer.WriteUInt64(seed.Index.Value);
+        }
+
+        writer.WriteString(hasText ? group.Description : "");
+    }
+
+    // Bytes after the description are left to later releases.
+    private static GroupSighting? Read(ReadOnlySpan<byte> bytes, Dictionary<uint, GroupId> listed)
+    {
+        var reader = new PostcardReader(bytes);
+        if (!reader.TryReadByte(out var flags))
+            return null;
+        var facts = (SightingFacts)(flags & AnnouncedFacts);
+        var isListed = !facts.HasFlag(SightingFacts.Suspended);
+        if (!reader.TryReadRaw(isListed ? IdBytes : UniqueId.Length, out var raw))
+            return null;
+        GroupId id;
+        if (!isListed)
+            id = GroupId.FromRaw(raw);
+        else if (!listed.TryGetValue(BinaryPrimitives.ReadUInt32LittleEndian(raw), out id))
+            return null;
+        if (!reader.TryReadUInt32(out var voters) || !reader.TryReadUInt32(out var members) || voters > MaxVoters || members > MaxVoters)
+            return null;
+        LogCursor? seed = null;
+        if ((flags & HasSeed) != 0)
+        {
+            if (!reader.TryReadUInt64(out var term) || !reader.TryReadUInt64(out var index))
+                return null;
+            seed = new LogCursor(new Term(term), new LogIndex(index));
+        }
+
+        if (!reader.TryReadString(out var description) || description.Length > MaxTextBytes || description.Any(char.IsControl))
+            return null;
+        var safety = (flags & IsStrict) != 0 ? null : Safety.Of((int)voters, (int)members);
+        return new GroupSighting(id, safety, facts) { Seed = seed, Description = description };
+    }
+}

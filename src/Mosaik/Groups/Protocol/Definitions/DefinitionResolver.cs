@@ -1,0 +1,95 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Protocol.Definitions;
+
+/// <summary>
+/// Decides which group a definition stands for, given the groups of the same name on the disk and on peers
+/// (docs/protocol/definitions.md#resolution). The node joins an existing group that differs only in its voter count, and it never starts
+/// an empty group beside any other.
+/// </summary>
+internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local)
+{
+    // A conflict outlives the peers that revealed it. Otherwise the node would start empty as soon as they restart.
+    private Rival? _remembered;
+
+    /// <summary>The last decision.</summary>
+    public Resolution Current { get; private set; } = new(own.Id, own.Safety);
+
+    /// <summary>Decides again.</summary>
+    /// <param name="disk">The groups of the family in the local data directory.</param>
+    /// <param name="peers">The groups of the family on peers.</param>
+    /// <param name="progress">What the member has of the group of the last decision.</param>
+    public Resolution Resolve(IReadOnlyList<GroupSighting> disk, IReadOnlyList<GroupSighting> peers, LocalProgress progress)
+    {
+        var (id, safety) = progress == LocalProgress.HasEntries ? (Current.Id, Current.Safety) : Choose(disk, peers);
+        var existsHere = (id == Current.Id && progress != LocalProgress.None) || disk.Any(s => s.Id == id && s.Has(SightingFacts.Bootstrapped));
+        var stored = disk.Where(s => s.Id != id && s.Has(SightingFacts.Stored) && !local.IsOpen(s.Id)).ToList();
+        var seed = safety is Safety.MajorityProfile ? stored.Find(s => s.Id == own.BaseId) : null;
+        var conflict = own.AllowsEmptyStart
+            ? null
+            : FindOnDisk(id, stored, seed, existsHere) ?? FindOnPeers(id, safety, peers, existsHere, hasSeed: seed is not null);
+        return Current = new Resolution(id, safety) { Conflict = conflict, Seed = seed };
+    }
+
+    /// <summary>The existing group that differs only in its voter count, or else the configured one.</summary>
+    private (GroupId Id, Safety Safety) Choose(IReadOnlyList<GroupSighting> disk, IReadOnlyList<GroupSighting> peers)
+    {
+        if (own.Safety is not Safety.MajorityProfile)
+            return (own.Id, own.Safety);
+        var stored = disk.Where(s => s.Has(SightingFacts.Stored) && IsAdoptable(s)).ToList();
+        if (stored.Count > 0)
+            return stored is [{ Safety: { } safety } only] ? (only.Id, safety) : (own.Id, own.Safety);
+        var best = peers
+            .Where(s => s.Has(SightingFacts.Bootstrapped) && IsAdoptable(s) && (s.Id == own.Id || !HasBoth(peers, s, own.Id)))
+            .GroupBy(static s => s.Id)
+            .OrderByDescending(g => (g.Count(), g.Key == own.Id, g.Key))
+            .FirstOrDefault()?.First();
+        return best is { Safety: { } found } ? (best.Id, found) : (own.Id, own.Safety);
+    }
+
+    private bool IsAdoptable(GroupSighting other) => other.Safety is Safety.MajorityProfile && own.IsVariant(other) && !local.IsOpen(other.Id);
+
+    private GroupSighting? FindOnDisk(GroupId id, List<GroupSighting> stored, GroupSighting? seed, bool existsHere)
+    {
+        // The directory without a quorum stays as a copy after its conversion. Opening it again would serve stale data.
+        if (id == own.BaseId && stored.Find(s => s.Has(SightingFacts.Converted) && own.IsVariant(s)) is { } successor)
+            return successor;
+        return existsHere || seed is not null ? null : stored.Find(s => !local.WasOpen(s.Id));
+    }
+
+    private GroupSighting? FindOnPeers(GroupId id, Safety safety, IReadOnlyList<GroupSighting> peers, bool existsHere, bool hasSeed)
+    {
+        var others = peers.Where(s => s.Id != id && !local.WasOpen(s.Id) && !HasBoth(peers, s, id)).ToList();
+        var rivals = others.Where(static s => s.Has(SightingFacts.Bootstrapped)).GroupBy(static s => s.Id)
+            .Select(static g => new Rival(g.First(), g.Count()))
+            .ToList();
+        if (_remembered is { Group: var earlier } && earlier.Id != id && !local.WasOpen(earlier.Id) && !HasBoth(peers, earlier, id))
+            rivals.Add(_remembered);
+        var holders = peers.Count(s => s.Id == id && s.Has(SightingFacts.Bootstrapped));
+        var exists = existsHere || holders > 0;
+        var rival = rivals.Where(r => !exists || Outweighs(r, safety, holders + 1)).MaxBy(static r => r.Holders);
+
+        // A node with a seed loses nothing when the members without a quorum stop: their data is on their disks, and on its own.
+        _remembered = hasSeed && rival?.Group.Id == own.BaseId ? null : rival;
+        if (rival is not null || exists || id != own.BaseId)
+            return rival?.Group;
+
+        // At a first start a node without a quorum would be online long before the voters around it.
+        return others.Find(s => s.Has(SightingFacts.Voter) && own.IsVariant(s));
+    }
+
+    /// <summary>
+    /// Both groups exist. Only a group that one node can bootstrap alone is likely to be an accident, and only the smaller one stops.
+    /// </summary>
+    private bool Outweighs(Rival rival, Safety safety, int holders)
+    {
+        if (safety.RosterSize > 1 || rival.Group.Has(SightingFacts.AllowsEmptyStart) || rival.Group.Has(SightingFacts.Inferred))
+            return false;
+        return rival.Holders > holders || (rival.Holders == holders && safety.RosterSize == 0 && own.IsVariant(rival.Group));
+    }
+
+    private static bool HasBoth(IReadOnlyList<GroupSighting> peers, GroupSighting one, GroupId other) =>
+        peers.Any(s => s.Peer == one.Peer && s.Id == other);
+
+    private sealed record Rival(GroupSighting Group, int Holders);
+}

@@ -1,0 +1,20 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Protocol.Definitions;
+
+/// <summary>What a node asks for when it opens a group or collection (docs/protocol/definitions.md).</summary>
+/// <param name="BaseId">The id that the group would have with <see cref="Safety.Available"/>. It covers everything but the safety mode.</param>
+/// <param name="Family">The same for all definitions that compete for one name.</param>
+/// <param name="Safety">The configured safety mode.</param>
+/// <param name="Description">The kind and the types, for messages.</param>
+internal sealed record GroupDefinition(GroupId BaseId, UniqueId Family, Safety Safety, string Description)
+{
+    /// <summary>The id of the group if this node has to bootstrap it.</summary>
+    public GroupId Id { get; } = GroupIdentity.WithSafety(BaseId, Safety);
+
+    /// <summary>Whether other definitions of the name are no reason to suspend the group.</summary>
+    public bool AllowsEmptyStart { get; init; }
+
+    /// <summary>Whether another group differs from this definition in nothing but its safety mode.</summary>
+    public bool IsVariant(GroupSighting other) => other.Safety is { } safety && GroupIdentity.WithSafety(BaseId, safety) == other.Id;
+}

@@ -1,0 +1,16 @@
+namespace Mosaik.Groups.Protocol.Definitions;
+
+/// <summary>Why a node takes no part in a group that it has open. The group has no bonds and no leader there until the cause is gone.</summary>
+/// <param name="Kind">The kind of cause.</param>
+/// <param name="Reason">The cause and the fix as a clause, without paths.</param>
+internal sealed record GroupSuspension(SuspensionKind Kind, string Reason);
+
+/// <summary>The kinds of cause for a <see cref="GroupSuspension"/>.</summary>
+internal enum SuspensionKind
+{
+    /// <summary>The name exists with another definition. An operator has to correct the configuration.</summary>
+    DefinitionConflict,
+
+    /// <summary>The member has had a transient fault, and rejoins by itself.</summary>
+    Rejoining,
+}
