@@ -20,7 +20,7 @@ public static class MosaikClusteringExtensions
     public static ISiloBuilder UseMosaikClustering(this ISiloBuilder silo, Action<MosaikClusteringOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(silo);
-        AddTable(silo.Services, GroupRole.Voter, configure).AddSingleton<IMembershipTable, MembershipTable>().AddHostedService<LastVote>();
+        AddTable(silo.Services, GroupRole.Voter, configure).AddSingleton<IMembershipTable, MembershipTable>();
         return silo;
     }
 

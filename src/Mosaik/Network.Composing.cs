@@ -189,6 +189,7 @@ public sealed partial class Network
             Options = _options.Groups,
             Data = _data,
             Zone = _options.Zone,
+            VoteHandoverTime = _options.ShutdownTimeout * VoteHandoverShare,
             DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : Safety.Available,
             Meter = MosaikDiagnostics.MeterOf(_options.MeterFactory),
         };

@@ -8,7 +8,7 @@ namespace Mosaik;
 public sealed partial class Network
 {
     /// <summary>Parts of <see cref="NetworkOptions.ShutdownTimeout"/> after which the next step begins anyway.</summary>
-    private const double FarewellShare = 0.8, EndingShare = 0.95;
+    private const double VoteHandoverShare = 0.5, FarewellShare = 0.8, EndingShare = 0.95;
 
     private void Fail(string what, Exception cause)
     {

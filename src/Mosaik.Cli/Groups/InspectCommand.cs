@@ -76,7 +76,7 @@ internal static class InspectCommand
         if (group.HasRoster)
         {
             if (RosterEntry.TryRead(entry, group.Safety.RosterSize, out var change) && change is not null)
-                return $"voters: {string.Join(", ", change.Roster.Members)}";
+                return $"voters{(change.Roster.TargetSize is { } size ? $" (target {size})" : "")}: {string.Join(", ", change.Roster.Members)}";
             if (entry.SequenceEqual(RosterEntry.NoOp.Span))
                 return "a new leader";
             entry = entry[Math.Min(entry.Length, 1)..];

@@ -18,6 +18,12 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     private readonly CancellationTokenSource _stopped = new();
     private CancellationTokenRegistration _onStopping;
     private Task? _lastCall;
+    private long? _stoppingAt;
+
+    /// <summary>How long after the start of the shutdown the node has to leave; null if the host has no timeout.</summary>
+    private TimeSpan? Patience => provider.ShutdownTimeout is var timeout && timeout != Timeout.InfiniteTimeSpan
+        ? timeout - (timeout / 4 < Reserve ? timeout / 4 : Reserve)
+        : null;
 
     /// <inheritdoc/>
     public Task StartingAsync(CancellationToken cancellationToken)
@@ -53,7 +59,8 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     public Task StoppedAsync(CancellationToken cancellationToken)
     {
         _stopped.Cancel();
-        return starter.LeaveAsync(cancellationToken);
+        var spent = _stoppingAt is { } began ? provider.Clock.GetElapsedTime(began) : TimeSpan.Zero;
+        return starter.LeaveAsync(cancellationToken, Patience is { } patience ? patience - spent : null);
     }
 
     /// <inheritdoc/>
@@ -72,9 +79,9 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     private async Task LeaveInTimeAsync()
     {
         var (timeout, logger) = (provider.ShutdownTimeout, provider.Logger);
-        if (timeout == Timeout.InfiniteTimeSpan)
+        if (Patience is not { } patience)
             return;
-        var patience = timeout - (timeout / 4 < Reserve ? timeout / 4 : Reserve);
+        _stoppingAt = provider.Clock.GetTimestamp();
         await Task.Delay(patience, provider.Clock, _stopped.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (_stopped.IsCancellationRequested)
             return;

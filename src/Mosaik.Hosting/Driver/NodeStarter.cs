@@ -52,7 +52,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
 
     /// <summary>Has the node leave, if there is one. May be called again.</summary>
     /// <param name="hurry">Cuts the goodbye short.</param>
-    public async Task LeaveAsync(CancellationToken hurry)
+    /// <param name="handoverTime">What the host's shutdown timeout leaves for handing votes over. It applies unless the node has its own timeout.</param>
+    public async Task LeaveAsync(CancellationToken hurry, TimeSpan? handoverTime = null)
     {
         Task<Network>? start;
         lock (_lock)
@@ -65,6 +66,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             return;
         var network = await start.ConfigureAwait(false);
         await using var abort = hurry.Register(network.Abort).ConfigureAwait(false);
+        if (handoverTime > TimeSpan.Zero && Settings.ShutdownTimeout is null && Options?.ShutdownTimeout == new NetworkOptions().ShutdownTimeout)
+            await network.Groups.HandOverVotesAsync(handoverTime.Value).ConfigureAwait(false);
         await network.DisposeAsync().ConfigureAwait(false);
     }
 

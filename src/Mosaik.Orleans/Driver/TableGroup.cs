@@ -6,7 +6,6 @@ using Mosaik.Orleans.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 using Orleans.Configuration;
-using Orleans.Runtime;
 
 namespace Mosaik.Orleans.Driver;
 
@@ -15,14 +14,9 @@ internal sealed class TableGroup : IAsyncDisposable
 {
     private const int MaxCommandBytes = 32 * 1024;
 
-    /// <summary>The leader may hear later than this node that a further silo has gone, and would give it this one's place.</summary>
-    private const int LooksBeforeLeaving = 3;
-
     private static readonly TimeSpan RepeatPause = TimeSpan.FromMilliseconds(50);
 
     private readonly Group<TableCommand, TableQuery, Table, TableReply> _group;
-    private readonly Network _network;
-    private readonly Tag _stopped;
     private readonly TaskScheduler _scheduler;
     private readonly TimeProvider _time;
     private readonly TimeSpan _timeout;
@@ -41,7 +35,6 @@ internal sealed class TableGroup : IAsyncDisposable
             throw Invalid(nameof(options.Timeout), "must be longer than zero, and at most a day");
         (_scheduler, _time, _timeout, ClusterId) = (node.Scheduler, node.TimeProvider, options.Timeout, cluster.ClusterId);
         var name = UniqueId.From("mosaik.net/orleans").Derive(cluster.ServiceId).Derive(cluster.ClusterId);
-        (_network, _stopped) = (network, (Tag)name.Derive("stopped"));
         _group = network.Groups.Join(
             GroupKey.FromSecret(name),
             static () => new TableMachine(), // with a factory, a client can follow silos that have bootstrapped the table again
@@ -54,6 +47,9 @@ internal sealed class TableGroup : IAsyncDisposable
                 RepeatableCalls = true,
                 AffectsReadiness = options.AffectsReadiness,
                 MaxCommandBytes = MaxCommandBytes,
+
+                // When all silos stop together, the slowest needs a quorum to write that it is dead, which Orleans retries for minutes.
+                QuorumHoldTime = options.Timeout,
             });
     }
 
@@ -94,17 +90,6 @@ internal sealed class TableGroup : IAsyncDisposable
         },
         cancellationToken);
 
-    /// <summary>Tells the others that a silo needs the table no more, and waits until they can do without it.</summary>
-    public Task WaitWhileNeededAsync(SiloAddress silo, CancellationToken cancellationToken) => WithinTimeAsync(
-        async token =>
-        {
-            _network.Discovery.AddTags(_stopped);
-            for (var looks = 0; _group.HasBeenOnline && looks < LooksBeforeLeaving; await PauseAsync(token).ConfigureAwait(false))
-                looks = (await DepartureOfAsync(silo, token).ConfigureAwait(false)).IsDue ? looks + 1 : 0;
-            return default(Unit);
-        },
-        cancellationToken);
-
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => _group.DisposeAsync();
 
@@ -113,17 +98,6 @@ internal sealed class TableGroup : IAsyncDisposable
 
     private async Task PauseAsync(CancellationToken cancellationToken) =>
         await new Signal(_scheduler, _time).WaitAsync(RepeatPause, cancellationToken).ConfigureAwait(false);
-
-    private async Task<Departure> DepartureOfAsync(SiloAddress silo, CancellationToken cancellationToken)
-    {
-        var table = await ReadAsync(null, Consistency.Weak, cancellationToken).ConfigureAwait(false);
-        var voters = _group.Voters;
-        var fellows = from bond in _group.Bonds
-                      where bond.Connection.Extension?.Role == GroupRole.Voter
-                      select new Fellow(voters.Contains(bond.Connection.Member), bond.Peer.Tags.Contains(_stopped));
-        return new Departure(
-            silo.ToParsableString(), _group.Role == GroupRole.Voter, voters.Count, _group.Options.Safety.RosterSize, [.. fellows], table.Rows);
-    }
 
     private async Task<T> WithinTimeAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)
     {

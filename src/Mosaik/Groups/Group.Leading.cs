@@ -8,7 +8,7 @@ public partial class Group<TCommand, TQuery, TResult>
     /// cannot do the leader's work any more. It takes milliseconds where somebody takes over, and a second at most.
     /// </summary>
     /// <remarks>
-    /// Commands that reach this node meanwhile are not appended, and fail as at any change of leader. The node may be elected again later;
+    /// Calls made meanwhile wait, and are sent to the successor. The node may be elected again later;
     /// <see cref="IStateMachine{TCommand, TQuery, TResult}.Preference"/> says that it does not want to.
     /// </remarks>
     /// <param name="cancellationToken">Ends the wait, but not the change.</param>

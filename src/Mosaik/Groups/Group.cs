@@ -205,7 +205,11 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     public IAsyncEnumerable<Divergence<TCommand>> DivergencesAsync(CancellationToken cancellationToken = default) =>
         ReadDivergencesAsync(_driver.Divergences.Subscribe(), cancellationToken);
 
-    /// <summary>Closes the handle. The last one of this node leaves the group, within a second.</summary>
+    /// <summary>Closes the handle. The last handle of this node leaves the group, usually within milliseconds.</summary>
+    /// <remarks>
+    /// Calls in flight complete first. A voter then waits until a standby has replaced it, for at most half of
+    /// <see cref="NetworkOptions.ShutdownTimeout"/>.
+    /// </remarks>
     /// <returns>A task for that.</returns>
     public async ValueTask DisposeAsync()
     {

@@ -166,6 +166,9 @@ public sealed record GroupOptions
     /// <summary>For the simulation: a member that neither sends nor reads extensions, as one of Rust.</summary>
     internal bool IsPlain { get; init; }
 
+    /// <summary>How long a leaving voter without a standby stays for members that would lose their quorum; null = it leaves at once.</summary>
+    internal TimeSpan? QuorumHoldTime { get; init; }
+
     /// <summary>What the group is, for people who look at its folder; null = the type of its machine.</summary>
     internal string? Label { get; init; }
 

@@ -171,6 +171,9 @@ public sealed class NetworkGroups
         await instance.Driver.StopAsync(isGraceful: true).ConfigureAwait(false); // begun above
     }
 
+    /// <summary>Hands this node's votes over before the node stops, for a host that allows more time than the node's shutdown timeout.</summary>
+    internal Task HandOverVotesAsync(TimeSpan patience) => Task.WhenAll(Drivers.Select(driver => driver.HandOverVoteAsync(patience)));
+
     /// <summary>Leaves all groups, and waits for those that are being left. May be called again.</summary>
     internal async ValueTask StopAsync(bool isGraceful)
     {
@@ -366,6 +369,7 @@ public sealed class NetworkGroups
             Voters = options.Safety.RosterSize,
             DesiredVoters = options.Safety.RosterSize,
             Zone = context.Node.Zone,
+            HoldsQuorum = options.QuorumHoldTime is not null,
             MayFound = options.MayFound,
             ReunionTimeout = options.ReunionTimeout,
             IsVoter = options.Role != GroupRole.Learner,

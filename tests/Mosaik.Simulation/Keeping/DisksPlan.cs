@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Quic;
+using Mosaik.Simulation.Deployments;
 
 namespace Mosaik.Simulation.Keeping;
 
@@ -22,6 +23,10 @@ internal sealed record DisksPlan(int Nodes, int Voters, int Members, int? Tail, 
         BacklogBytes = 200,
         SaveRetry = TimeSpan.FromSeconds(1),
     };
+
+    /// <summary>Seven places for a group that is bootstrapped with one, three or five voters.</summary>
+    public static DisksPlan DrawForVoterChanges(RandomSource random) =>
+        Draw(random) with { Nodes = 7, Voters = random.Pick(1, 3, 3, 3, 5), Members = 0 };
 
     public static DisksPlan Draw(RandomSource random)
     {

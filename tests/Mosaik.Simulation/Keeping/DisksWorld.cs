@@ -23,10 +23,11 @@ internal sealed partial class DisksWorld
     private bool _isCalm;
     private bool _hasClients = true;
 
-    public DisksWorld(EventLoop loop)
+    public DisksWorld(EventLoop loop, bool changesVoters)
     {
         Loop = loop;
-        Plan = DisksPlan.Draw(loop.Random.Stream("plan"));
+        Plan = changesVoters ? DisksPlan.DrawForVoterChanges(loop.Random.Stream("plan")) : DisksPlan.Draw(loop.Random.Stream("plan"));
+        _fewestVoters = Plan.Voters;
         (_script, _times, Random) = (loop.Random.Stream("script"), loop.Random.Stream("times"), loop.Random.Stream("members"));
         _places = [.. Enumerable.Range(0, Plan.Nodes).Select(i => new Place(i, loop.Random.Stream($"disk/{i}")))];
     }
@@ -80,12 +81,13 @@ internal sealed partial class DisksWorld
         foreach (var done in effects.Commands.Where(c => c.IsDone && Plan.IsMajority))
         {
             _oracle.Acknowledged((string)done.Token);
-            if (_places.Count(place => place.OnDisk >= done.Assigned?.End) <= Plan.Voters / 2)
+            if (_places.Count(place => place.OnDisk >= done.Assigned?.End) <= _fewestVoters / 2)
                 throw new InvariantViolationException("on a majority of disks", $"{process} acknowledges {done.Assigned}");
         }
 
         foreach (var done in effects.Queries.Where(q => q.Outcome == QueryOutcome.Answered && Plan.IsMajority))
             _oracle.Read(process, (int)done.Token, done.Result.IsEmpty ? 0 : done.Result.Span.Count((byte)',') + 1);
+        CheckHandovers(process);
         effects.Clear();
     }
 
@@ -100,7 +102,7 @@ internal sealed partial class DisksWorld
 
     private void Start(Place place)
     {
-        if (place.Process is not null)
+        if (place.Process is not null || place.IsOff)
             return;
         OpenedJournal opened;
         try
@@ -177,7 +179,7 @@ internal sealed partial class DisksWorld
     private void Bond(Process one, Process other)
     {
         var number = ++_bonds;
-        var traits = BondTraits.FoundsAmongMany | BondTraits.Durable;
+        var traits = BondTraits.FoundsAmongMany | BondTraits.Durable | BondTraits.AnnouncesDeparture;
         foreach (var (near, far) in new[] { (one, other), (other, one) })
         {
             near.Give(() =>
@@ -185,7 +187,7 @@ internal sealed partial class DisksWorld
                 foreach (var old in near.Bonds.Values.Where(w => w.To.Place == far.Place).ToArray())
                     near.Bonds.Remove(old.Number);
                 near.Bonds.Add(number, new Wire(far, number));
-                near.Core.BondUp(number, far.Member, isExtended: true, isVoter: true, Loop.Now, near.Effects, traits);
+                near.Core.BondUp(number, far.Member, isExtended: true, isVoter: true, Loop.Now, near.Effects, traits, far.Core.Profile);
             });
         }
     }
@@ -209,7 +211,7 @@ internal sealed partial class DisksWorld
 
     private void Call()
     {
-        if (_places[_script.NextBelow(_places.Length)].Process is not { } process)
+        if (_places[_script.NextBelow(_places.Length)].Process is not { IsStopping: false } process)
             return;
         var (floor, command) = (_oracle.Floor, $"c{++_commands}");
         if (_script.NextBelow(5) == 0)

@@ -1,9 +1,10 @@
 namespace Mosaik.Simulation.Keeping;
 
 /// <summary>The world <c>disks</c>: consensus cores with their real journals, on disks that are slow, fail and lose power.</summary>
-internal sealed class DisksWorldKind : IWorld
+/// <param name="changesVoters">The variant <c>disks/voters</c>: members stop gracefully, change the voter count, and have zones.</param>
+internal sealed class DisksWorldKind(bool changesVoters = false) : IWorld
 {
-    public string Name => "disks";
+    public string Name => changesVoters ? "disks/voters" : "disks";
 
     public int Plan => 1;
 
@@ -12,11 +13,14 @@ internal sealed class DisksWorldKind : IWorld
     public RunResult Run(ulong seed, RunOptions options)
     {
         var loop = new EventLoop(seed, options);
-        var world = new DisksWorld(loop);
+        var world = new DisksWorld(loop, changesVoters);
         Violation? violation = null;
         try
         {
-            world.Run();
+            if (changesVoters)
+                world.RunVoterChanges();
+            else
+                world.Run();
         }
         catch (InvariantViolationException e)
         {

@@ -23,6 +23,17 @@ internal sealed class Place(int index, RandomSource random)
     /// <summary>Bonds exist between places of one side only.</summary>
     public int Side { get; set; }
 
+    /// <summary>Whether it is scaled away: no process starts here.</summary>
+    public bool IsOff { get; set; }
+
+    /// <summary>The voter count of the next process; 0 = that of the plan.</summary>
+    public int DesiredVoters { get; set; }
+
+    public string? Zone { get; set; }
+
+    /// <summary>Whether it joins a group that others bootstrap.</summary>
+    public bool OnlyJoins { get; set; }
+
     /// <summary>Why it may end: its disk is an old copy.</summary>
     public bool IsCopy { get; set; }
 

@@ -28,7 +28,9 @@ internal sealed class Process : IStateStore
             Voters = plan.Voters,
             Members = plan.Members,
             IsDurable = plan.IsMajority,
-            MayFound = !opened.IsRenewed,
+            DesiredVoters = place.DesiredVoters,
+            Zone = place.Zone,
+            MayFound = !opened.IsRenewed && !place.OnlyJoins,
             BootstrapDelay = TimeSpan.FromSeconds(1),
             ElectionTimeoutJitter = TimeSpan.FromSeconds(1),
             VoterReplacementDelay = TimeSpan.FromSeconds(4),
@@ -58,6 +60,12 @@ internal sealed class Process : IStateStore
 
     /// <summary>Its bonds by their numbers: who is at the other end.</summary>
     public SortedDictionary<long, Wire> Bonds { get; } = [];
+
+    /// <summary>Whether it has been told to stop, and takes no more calls.</summary>
+    public bool IsStopping { get; set; }
+
+    /// <summary>Whether the effects of its last turn wait for the disk.</summary>
+    public bool IsHeld => _isHeld;
 
     public bool IsAlive => Place.Process == this;
 

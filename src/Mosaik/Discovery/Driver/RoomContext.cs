@@ -43,6 +43,9 @@ internal abstract class RoomContext(NetworkDiscovery discovery, WireProtocol pro
     public TimeSpan? MaxRtt => discovery.Driver.MaxRtt;
 
     /// <summary>Monotonic time for the pure cores.</summary>
+    /// <inheritdoc cref="LocalNode.Termination"/>
+    public CancellationToken Termination => _node.Termination;
+
     public TimeSpan Now => TimeProvider.GetElapsedTime(_epoch);
 
     /// <summary>Something has happened that people may ask about later.</summary>

@@ -1,5 +1,7 @@
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
@@ -9,6 +11,8 @@ internal sealed partial class GroupDriver
     private static readonly TimeSpan DepartureTime = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan HandOverTime = TimeSpan.FromMilliseconds(250);
+
+    private static readonly TimeSpan DrainTime = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan StepDownTime = TimeSpan.FromSeconds(1);
 
@@ -20,6 +24,13 @@ internal sealed partial class GroupDriver
         _loop.Wake(); // it may be waiting for a disk that hangs
         return leaving;
     }
+
+    /// <summary>
+    /// The first step of a graceful leave: refuses new calls, completes those in flight, and waits until the group can do without this member's
+    /// vote. A second call waits for the first.
+    /// </summary>
+    /// <param name="patience">The longest wait for a standby.</param>
+    public Task HandOverVoteAsync(TimeSpan patience) => _ending.BeginVoteHandover(() => DrainAndWaitAsync(patience));
 
     /// <summary>Gives the lead away, and stays. Whether this node is without it afterwards.</summary>
     public async Task<bool> StepDownAsync()
@@ -34,6 +45,8 @@ internal sealed partial class GroupDriver
 
     private async Task LeaveAsync(bool isGraceful)
     {
+        if (isGraceful)
+            await HandOverVoteAsync(_context.Node.VoteHandoverTime).ConfigureAwait(false);
         Calls.Close(outcome => Terminated(null, outcome));
         if (isGraceful)
         {
@@ -54,8 +67,49 @@ internal sealed partial class GroupDriver
         await _teller.WhenEndedAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Waits until another member leads, if this one does: the successor may need its vote.</summary>
-    private Task HandOverAsync() => HandOverAsync(HandOverTime);
+    private async Task DrainAndWaitAsync(TimeSpan patience)
+    {
+        if (_context.Options.QuorumHoldTime < patience)
+            patience = _context.Options.QuorumHoldTime.Value;
+        using var deadline = new Deadline(_context.TimeProvider, patience, "Handing over a vote", null, null, _context.Node.Termination);
+        Calls.Seal(outcome => Terminated(null, outcome));
+        if (!await TryDrainAsync(deadline.Token).ConfigureAwait(false))
+            return;
+        try
+        {
+            await _loop.PostAsync(() => _core.BeginLeaving(_context.Now, _batches.Filling)).ConfigureAwait(false);
+            await Status.WaitAsync(static s => s.Core.Departure == DeparturePhase.Final, deadline.Token).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is OperationCanceledException or MosaikException)
+        {
+            if (error is OperationCanceledException && _context.CountsVoters && Status.Current.IsVoter && !_context.Node.Termination.IsCancellationRequested)
+                GroupsLog.VoteNotHandedOver(_context.Logger, GroupId, patience);
+            await _loop.PostAsync(() => _core.FinishLeaving(_context.Now, _batches.Filling)).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Waits briefly for the calls in flight. False if the loop does not run: it has ended, or the state machine blocks it.</summary>
+    private async Task<bool> TryDrainAsync(CancellationToken cancellationToken)
+    {
+        Completion? drained = null;
+        try
+        {
+            using (var asking = new Deadline(_context.TimeProvider, _context.Node.VoteHandoverTime, "Reaching a group", null, null, cancellationToken))
+                await _loop.AskAsync(() => (drained = _calls.Drain()) is not null).AsTask().WaitAsync(asking.Token).ConfigureAwait(false);
+            using var deadline = new Deadline(_context.TimeProvider, DrainTime, "Draining calls", null, null, cancellationToken);
+            if (drained is not null)
+                await drained.WaitAsync(deadline.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            // Calls that are still open can complete until the group ends, and fail then.
+        }
+
+        return drained is not null;
+    }
+
+    /// <summary>Waits until another member leads, if this one does: the successor may need its vote, and in Majority has to store it.</summary>
+    private Task HandOverAsync() => HandOverAsync(_context.CountsVoters ? StepDownTime : HandOverTime);
 
     private async Task HandOverAsync(TimeSpan patience)
     {
@@ -64,7 +118,8 @@ internal sealed partial class GroupDriver
         using var deadline = new Deadline(_context.TimeProvider, patience, "Handing over a group");
         try
         {
-            await Status.WaitAsync(static s => s is { IsLeader: false, Leader: not null }, deadline.Token).ConfigureAwait(false);
+            await Status.WaitAsync(static s => s is { IsLeader: false, Leader: not null } || s.Core.Attendance.LacksQuorum, deadline.Token)
+                .ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {

@@ -102,6 +102,12 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <inheritdoc/>
     BondTraits IBondObserver.Traits => _core.Traits;
 
+    /// <inheritdoc/>
+    MemberProfile IBondObserver.Profile => _core.Profile;
+
+    /// <inheritdoc/>
+    bool IBondObserver.IsResized => _core.IsResized;
+
     /// <summary>Starts the loop.</summary>
     public void Start()
     {
@@ -135,7 +141,7 @@ internal sealed partial class GroupDriver : IBondObserver
         Invariant.Holds(_loop.IsCurrent);
         var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.Admits(bond.PeerId);
         var traits = (bond.Extension?.Traits ?? BondTraits.None) | (bond.Pulse is null ? BondTraits.None : BondTraits.Pulsed);
-        _core.BondUp(bond.Number, bond.Member, bond.IsExtended, isVoter, _context.Now, _batches.Filling, traits);
+        _core.BondUp(bond.Number, bond.Member, bond.IsExtended, isVoter, _context.Now, _batches.Filling, traits, bond.Extension?.Profile ?? default);
     }
 
     /// <inheritdoc/>

@@ -8,6 +8,7 @@ internal sealed class GroupEnding(TaskScheduler scheduler)
     private readonly Lock _lock = new();
     private readonly Completion _ended = new(scheduler);
     private Task? _leaving;
+    private Task? _voteHandover;
     private bool _isDue;
 
     /// <summary>Completes when the group has ended on this node; faults with the cause if it failed.</summary>
@@ -24,6 +25,13 @@ internal sealed class GroupEnding(TaskScheduler scheduler)
     {
         lock (_lock)
             return _leaving ??= scheduler.Start(leave);
+    }
+
+    /// <summary>Begins the vote handover, which may precede leaving. Whoever asks again waits for the same.</summary>
+    public Task BeginVoteHandover(Func<Task> handOver)
+    {
+        lock (_lock)
+            return _voteHandover ??= scheduler.Start(handOver);
     }
 
     /// <summary>All bonds have ended: so may the loop.</summary>

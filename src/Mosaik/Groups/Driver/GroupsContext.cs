@@ -29,6 +29,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.Zone"/>
     public string? Zone { get; init; }
 
+    /// <summary>How long a voter that leaves waits for a standby to replace it.</summary>
+    public TimeSpan VoteHandoverTime { get; init; }
+
     /// <summary>Where bonds get their links. Set before a group can be joined.</summary>
     public SharedConnections Connections { get; set; } = null!; // see the summary
 

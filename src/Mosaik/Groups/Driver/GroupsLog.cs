@@ -115,6 +115,19 @@ internal static partial class GroupsLog
     public static partial void VoterRemoved(
         ILogger logger, GroupId group, GroupMember member, string reason, LogIndex index, int members);
 
+    [LoggerMessage(4230, LogLevel.Information, "Group {Group:N}: the voter count was changed to {Voters} at {Index}.")]
+    public static partial void Resized(ILogger logger, GroupId group, int voters, LogIndex index);
+
+    [LoggerMessage(4231, LogLevel.Warning,
+        "Group {Group:N}: refused {Peer:N}, because the voter count of this group was changed and the peer's version of Mosaik cannot read " +
+        "such a group. Update the peer.")]
+    public static partial void OutdatedMember(ILogger logger, GroupId group, PeerId peer);
+
+    [LoggerMessage(4232, LogLevel.Warning,
+        "Group {Group:N}: this voter leaves after {Time} without having been replaced. The group loses its quorum if more voters stop. " +
+        "Stop replicas only when their replacements are ready, or raise ShutdownTimeout.")]
+    public static partial void VoteNotHandedOver(ILogger logger, GroupId group, TimeSpan time);
+
     [LoggerMessage(4044, LogLevel.Warning,
         "Group {Group:N}: Apply has been busy for {Time} with a {Command} ({Count} commands in this batch), and the group stands " +
         "still here. Apply must not wait: not for I/O, and never for a call of its own group, which can only end after it.")]

@@ -84,11 +84,11 @@ internal sealed class ClusterNode
         + $"committed {Core.Committed.Index} [{(Commanded.Count > Shown ? "…," : "")}{string.Join(',', Commanded.TakeLast(Shown))}]";
 
     /// <summary>Tells the core of a bond, which has a number that no other had; one with the same peer is replaced.</summary>
-    public void BondUp(GroupMember member, bool isExtended, bool isVoter)
+    public void BondUp(GroupMember member, bool isExtended, bool isVoter, BondTraits traits = BondTraits.None, MemberProfile profile = default)
     {
         BondDown(member.PeerId);
         Bonds.Add(++_lastBond, member.PeerId);
-        Core.BondUp(_lastBond, member, isExtended, isVoter, Now, Effects);
+        Core.BondUp(_lastBond, member, isExtended, isVoter, Now, Effects, traits, profile);
     }
 
     /// <summary>Forgets the bond with a peer; what is said on it goes nowhere.</summary>

@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -14,6 +15,9 @@ internal sealed partial class RaftCluster
 
     /// <summary>Whether a bond is too slow for entries just now: they are not queued, its peer catches up.</summary>
     public Func<string, string, bool>? SkipsEntries { get; set; }
+
+    /// <summary>Whether a node announces its departure, voter count and zone, and reads those of others. By default none does.</summary>
+    public Func<string, bool> Announces { get; set; } = static _ => false;
 
     /// <summary>Links with something to deliver, in a fixed order.</summary>
     public IReadOnlyList<(string From, string To)> Loaded =>
@@ -152,9 +156,14 @@ internal sealed partial class RaftCluster
 
     private void Join(ClusterNode node, ClusterNode peer, bool isExtended) => Turn(node, Joining(node, peer, isExtended));
 
-    private static ClusterEvent Joining(ClusterNode node, ClusterNode peer, bool isExtended) => new(
+    private ClusterEvent Joining(ClusterNode node, ClusterNode peer, bool isExtended) => new(
         new ClusterInput(InputKind.BondUp) { What = $"bond {peer.Name}", From = peer },
-        _ => node.BondUp(Seen(peer, isExtended), isExtended, peer.Settings.IsVoter));
+        _ => node.BondUp(
+            Seen(peer, isExtended),
+            isExtended,
+            peer.Settings.IsVoter,
+            Announces(node.Name) && Announces(peer.Name) ? BondTraits.AnnouncesDeparture : BondTraits.None,
+            Announces(node.Name) && Announces(peer.Name) ? peer.Core.Profile : default));
 
     private void Part(ClusterNode node, ClusterNode peer, bool hasDeparted) => Turn(node, new ClusterEvent(
         new ClusterInput(InputKind.BondDown) { What = $"lost {peer.Name}", From = peer, HasDeparted = hasDeparted },

@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Tests.Groups.Raft;
@@ -37,7 +38,7 @@ public sealed class HandOverTests
         Assert.True(HandOver());
         var late = _cluster.Execute("A", "late");
         _cluster.DeliverAll();
-        Assert.Equal(OfflineOutcome.Unknown, _cluster["A"].Commands[late].Failure?.Outcome);
+        Assert.Equal(CommandFailure.Redirected, _cluster["A"].Commands[late].Failure);
         _cluster.Settle();
         Assert.All(_cluster.Nodes, n => Assert.Empty(n.Machine.State));
     }
@@ -54,6 +55,63 @@ public sealed class HandOverTests
         _cluster.DeliverAll();
         Assert.True(_cluster["B"].Commands[calls[0]].IsDone);
         Assert.True(_cluster["C"].Commands[calls[1]].IsDone);
+    }
+
+    [Theory]
+    [InlineData(0), InlineData(3)]
+    public void Forwarded_calls_that_were_not_appended_are_redirected(int voters)
+    {
+        Start(voters);
+        var (command, query) = (_cluster.Execute("C", "late"), _cluster.Query("C", isStrong: true));
+        Assert.True(HandOver());
+        _cluster.Cut("A", "C");
+        _cluster.DeliverAll();
+
+        // The successor leads, but C cannot know yet whether A has appended the call.
+        Assert.Equal(QueryOutcome.Redirected, _cluster["C"].Queries[query].Outcome);
+        Assert.DoesNotContain(command, _cluster["C"].Commands.Keys);
+        Assert.True(_cluster["C"].Core.HoldsCalls);
+        _cluster.Uncut("A", "C");
+        _cluster.DeliverAll();
+        Assert.Equal(CommandFailure.Redirected, _cluster["C"].Commands[command].Failure);
+        Assert.False(_cluster["C"].Core.HoldsCalls);
+        Assert.All(_cluster.Nodes, n => Assert.Empty(n.Commanded));
+    }
+
+    [Fact]
+    public void An_appended_call_completes_although_the_successor_overtakes_its_acknowledgement()
+    {
+        Start(3);
+        var call = _cluster.Execute("C", "x1");
+        _cluster.Deliver("C", "A");
+        _cluster.Cut("A", "C");
+        Assert.True(HandOver());
+        _cluster.Deliver("A", "B");
+        _cluster.Deliver("B", "A");
+        _cluster.Deliver("A", "B");
+        _cluster.Deliver("B", "C");
+        Assert.Equal(_cluster["B"].Core.Term, _cluster["C"].Core.Term);
+        _cluster.Uncut("A", "C");
+        _cluster.Settle();
+        Assert.True(_cluster["C"].Commands[call].IsDone);
+    }
+
+    [Fact]
+    public void A_call_that_a_leader_appends_after_a_failed_handover_is_not_redirected()
+    {
+        Start(3);
+        _cluster["B"].Machine.Preference = LeadershipPreference.Observer;
+        Assert.True(HandOver());
+        var call = _cluster.Execute("C", "x1");
+        _cluster.DeliverAll();
+        _cluster.Cut("A", "C");
+        _cluster["B"].Machine.Preference = LeadershipPreference.Normal;
+        _cluster.Step(_cluster["A"], "keeps the lead", n => n.Core.KeepLead());
+        Assert.True(HandOver());
+        _cluster.DeliverAll();
+        Assert.Equal(["x1"], _cluster["C"].Machine.State);
+        _cluster.Pass("C", _cluster["C"].Settings.ForwardTimeout);
+        Assert.Equal(OfflineOutcome.Unknown, _cluster["C"].Commands[call].Failure?.Outcome);
     }
 
     [Fact]

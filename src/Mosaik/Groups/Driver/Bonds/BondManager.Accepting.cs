@@ -43,6 +43,8 @@ internal sealed partial class BondManager
             return CloseCode.GroupNotAllowed;
         if (!offer.IsProven)
             return CloseCode.InvalidProof;
+        if (IsOutdated(peer, extension))
+            return CloseCode.GroupNotAllowed;
         if (offer.Link.Connection.CloseInfo is not null)
             return CloseCode.Cancelled; // it left while it was being judged
 

@@ -102,6 +102,9 @@ internal sealed partial class BondManager
             return await RefuseAsync(link, CloseCode.InvalidProof).ConfigureAwait(false);
         if (!IsSufficient(end.Extension))
             return await RefuseAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
+        if (_context.CountsVoters && end.Extension?.Profile.DesiredVoters is null
+            && await _context.Loop.AskAsync(() => IsOutdated(dial.Peer, end.Extension)).ConfigureAwait(false))
+            return await RefuseAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
         return new Outcome(link, end, null, null);
     }
 

@@ -294,12 +294,22 @@ internal sealed partial class BondManager : IBondOwner
     private BondExtension? OwnExtension()
     {
         var capabilities = BondExtension.TrailingTlvs | (_context.CountsVoters ? BondExtension.FoundsAmongMany : 0)
-            | BondExtension.Pulses | BondExtension.CapabilitiesOf(_observer.Traits);
-        return Understood(new BondExtension(capabilities, _role, _context.Incarnation) { Start = _context.Start });
+            | BondExtension.Pulses | BondExtension.AnnouncesDeparture | BondExtension.CapabilitiesOf(_observer.Traits);
+        return Understood(new BondExtension(capabilities, _role, _context.Incarnation) { Start = _context.Start, Profile = _observer.Profile });
     }
 
     /// <summary>A plain member of a simulation sends no extension, and overlooks those of others.</summary>
     private BondExtension? Understood(BondExtension? extension) => _context.Options.IsPlain ? null : extension;
+
+    /// <summary>Whether a peer has to be refused because its version cannot read the log of a resized group. Logs the refusal.</summary>
+    private bool IsOutdated(PeerId peer, BondExtension? extension)
+    {
+        if (!_observer.IsResized || extension?.Profile.DesiredVoters is not null)
+            return false;
+        if (_context.LogLimiter.TryPass("outdated member", out _))
+            GroupsLog.OutdatedMember(_context.Logger, _context.GroupId, peer);
+        return true;
+    }
 
     /// <summary>Whether a peer's extension is what the group needs.</summary>
     private bool IsSufficient(BondExtension? extension)

@@ -8,6 +8,12 @@ internal interface IBondObserver
     /// <summary>What a handshake says of how far this node is.</summary>
     BondTraits Traits { get; }
 
+    /// <summary>The voter count and zone that a handshake announces.</summary>
+    MemberProfile Profile { get; }
+
+    /// <inheritdoc cref="RaftCore.IsResized"/>
+    bool IsResized { get; }
+
     /// <summary>A bond was made; one with the same peer is replaced.</summary>
     void OnBondUp(BondConnection bond);
 

@@ -47,6 +47,16 @@ internal sealed class CallQueue(int maxCommands, Action wake)
         }
     }
 
+    /// <summary>Whether no call waits here.</summary>
+    public bool IsEmpty
+    {
+        get
+        {
+            lock (_lock)
+                return _calls.Count == 0;
+        }
+    }
+
     /// <summary>Adds a call, or ends it if no more calls are taken.</summary>
     public void Add(GroupCall call)
     {
@@ -89,6 +99,14 @@ internal sealed class CallQueue(int maxCommands, Action wake)
             _commands -= commands;
             _bytes -= bytes;
         }
+    }
+
+    /// <summary>Refuses new calls; those that wait are still taken.</summary>
+    /// <param name="error">As in <see cref="Close"/>.</param>
+    public void Seal(Func<OfflineOutcome?, Exception> error)
+    {
+        lock (_lock)
+            _closed ??= error;
     }
 
     /// <summary>Takes no more calls; those that wait fail.</summary>

@@ -52,11 +52,10 @@ internal class CommandCall(
             Repetition = new Awaited(this, now, patience, cancellationToken);
     }
 
-    public override void Begin(GroupDriver driver)
-    {
-        driver.Submit(this);
-        _commands = []; // the log has them, or a frame
-    }
+    public override void Begin(GroupDriver driver) => driver.Submit(this);
+
+    /// <summary>Drops the commands of a call that will not be submitted again.</summary>
+    public void ReleaseCommands() => _commands = [];
 
     public override void Fail(Exception error) => Result.TrySetException(error);
 

@@ -21,6 +21,10 @@ internal sealed class GroupCalls
     private readonly RepeatedCalls _repeated;
     private readonly FedCommands _fed = new();
     private readonly BatchPace _pace = new();
+
+    // Open calls that a leader did not take before it handed over, in their order. The queue's capacity bounds their commands.
+    private readonly List<GroupCall> _redirected = [];
+    private Completion? _drained;
     private bool _isHeld;
 
     public GroupCalls(GroupContext context, RaftCore core)
@@ -34,6 +38,8 @@ internal sealed class GroupCalls
     /// <summary>Where handles put their calls.</summary>
     public CallQueue Queue { get; }
 
+    private bool CanResubmit => _redirected.Count > 0 && !_core.HoldsCalls;
+
     /// <inheritdoc cref="RepeatedCalls.Attach"/>
     public void Attach(RaftCore core) => _repeated.Attach(_core = core);
 
@@ -42,13 +48,15 @@ internal sealed class GroupCalls
     {
         var next = _early.NextDeadline < _repeated.NextDeadline ? _early.NextDeadline : _repeated.NextDeadline;
         var opensAt = promotion.RenewedBy ?? _pace.OpensAt;
-        return _isHeld && opensAt < next ? opensAt : next;
+        return _isHeld && !_core.HoldsCalls && opensAt < next ? opensAt : next;
     }
 
     /// <summary>Begins a share of the calls in line.</summary>
     public void Begin(GroupDriver driver, bool isHeld, RaftEffects effects)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
+        if (CanResubmit)
+            Resubmit(effects);
         _repeated.Advance(_context.Now, effects);
         Queue.Take(_taken, CallsPerTurn, isHeld);
         foreach (var call in _taken)
@@ -58,11 +66,14 @@ internal sealed class GroupCalls
     }
 
     /// <summary>Whether the next calls with commands stay in line: what is under way comes first.</summary>
-    public bool MustHold(RaftCore core, VoterPromotion promotion) => promotion.HoldsCalls(_context.Now)
+    public bool MustHold(RaftCore core, VoterPromotion promotion) => core.HoldsCalls || promotion.HoldsCalls(_context.Now)
         || (core.Role == RaftRole.Leader && !_pace.IsOpen(core.Committed.Index, _context.Now));
 
     /// <summary>Whether a call can be taken now.</summary>
-    public bool HasWork(bool isHeld) => Queue.HasWork(_isHeld = isHeld) || _repeated.HasWork;
+    public bool HasWork(bool isHeld) => Queue.HasWork(_isHeld = isHeld) || _repeated.HasWork || CanResubmit;
+
+    /// <summary>Completes at the end of the first turn after which no call waits, or in which the waiting calls cannot succeed.</summary>
+    public Completion Drain() => _drained ??= new Completion(_context.Scheduler);
 
     /// <summary>The log of the leader has grown by a batch.</summary>
     public void OnBatch(LogIndex end) => _pace.OnBatch(end, _context.Now);
@@ -116,12 +127,18 @@ internal sealed class GroupCalls
             Queue.Ended(commands, bytes);
         foreach (var completion in batch.Queries)
             Complete(completion, batch.Status);
+        if (_drained is not null && ((_open.Count == 0 && Queue.IsEmpty) || !(_core.Online || _core.HoldsCalls) || batch.Status.Attendance.LacksQuorum))
+            _drained.TrySetResult();
     }
 
     /// <summary>The group has ended.</summary>
     /// <param name="error">As in <see cref="CallQueue.Close"/>.</param>
     public void Fail(Func<OfflineOutcome?, Exception> error)
     {
+        _drained?.TrySetResult();
+        foreach (var call in _redirected)
+            call.Fail(error(call.CommandCount > 0 ? OfflineOutcome.NotSubmitted : null));
+        _redirected.Clear();
         foreach (var call in _taken)
             call.Fail(error(OutcomeOf(call))); // of those that had begun it is said once more, without effect
         foreach (var call in _open)
@@ -137,14 +154,34 @@ internal sealed class GroupCalls
         _ => call.CommandCount > 0 ? OfflineOutcome.Unknown : null,
     };
 
+    private void Resubmit(RaftEffects effects)
+    {
+        foreach (var call in _redirected)
+        {
+            if (call is CommandCall commands)
+                _core.Submit(call, commands.Commands, commands.Mode, _context.Now, effects);
+            else
+                _core.Query(call, ((StrongQueryCall)call).Query, isStrong: true, _context.Now, effects);
+        }
+
+        _redirected.Clear();
+    }
+
     /// <returns>The call, if its commands are no longer under way.</returns>
     private CommandCall? Complete(in CommandCompletion completion, in RaftStatus status, GroupTraces traces)
     {
         var call = (CommandCall)completion.Token; // as submitted
         if (call.Repetition is { } repetition && !_repeated.TryEnd(repetition, completion, _context.Now))
             return null;
+        if (call.Repetition is null && completion.Failure == CommandFailure.Redirected)
+        {
+            _redirected.Add(call);
+            return null;
+        }
+
         if (!_open.Remove(call))
             return null;
+        call.ReleaseCommands();
         _context.Account.OnWriteEnded(call, completion.IsDone);
         if (call is { Mode: SubmitMode.Feed, Trace: { } trace } && completion is { IsDone: true, Assigned: { } fed })
             traces.Fed(trace, fed, status.Term);
@@ -158,6 +195,12 @@ internal sealed class GroupCalls
     private void Complete(in QueryCompletion completion, in RaftStatus status)
     {
         var call = (StrongQueryCall)completion.Token; // as asked
+        if (completion.Outcome == QueryOutcome.Redirected)
+        {
+            _redirected.Add(call);
+            return;
+        }
+
         if (!_open.Remove(call))
             return;
         if (completion.Outcome == QueryOutcome.Diverged)

@@ -55,6 +55,9 @@ internal sealed class RaftEventLog(GroupContext context)
             case RaftEvent.WaitsForCompany e:
                 StorageLog.WaitsForCompany(logger, group, context.Options.ReunionTimeout, e.Missing.Select(static p => p.ToString("N", null)));
                 break;
+            case RaftEvent.Resized e:
+                GroupsLog.Resized(logger, group, e.Voters, e.Index);
+                break;
             case RaftEvent.VoterAdded e:
                 GroupsLog.VoterAdded(logger, group, e.Member, e.Index, e.Members);
                 break;

@@ -1,3 +1,6 @@
+using System.Buffers.Binary;
+using System.Text;
+using System.Text.Unicode;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Postcard;
 
@@ -28,21 +31,31 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>On a shared connection it sends pulses in place of pings, and rests.</summary>
     public const ulong Pulses = 16;
 
+    /// <summary>It announces its departure, and as a leader it releases members that leave.</summary>
+    public const ulong AnnouncesDeparture = 32;
+
     private const uint Version = 1;
     private const uint RoleType = 1;
     private const uint IncarnationType = 2;
     private const uint StartType = 3;
-    private const int LongestTlvs = 2 * (16 + Groups.Incarnation.Length);
+    private const uint DesiredVotersType = 4;
+    private const uint ZoneType = 5;
+    private const int MaxZoneBytes = 256;
+    private const int LongestTlvs = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes;
 
     /// <summary>Drawn at this start by a member with a disk, whose incarnation may be an old one; null from others.</summary>
     public Incarnation? Start { get; init; }
+
+    /// <summary>The sender's voter count and zone.</summary>
+    public MemberProfile Profile { get; init; }
 
     /// <summary>What tells this process from the one before it.</summary>
     public Incarnation? Process => Start ?? Incarnation;
 
     /// <summary>What consensus needs to know of it.</summary>
     public BondTraits Traits => (Start is null ? BondTraits.None : BondTraits.Durable)
-        | TraitOf(FoundsAmongMany, BondTraits.FoundsAmongMany) | TraitOf(IsNew, BondTraits.New) | TraitOf(IsEager, BondTraits.Eager);
+        | TraitOf(FoundsAmongMany, BondTraits.FoundsAmongMany) | TraitOf(IsNew, BondTraits.New) | TraitOf(IsEager, BondTraits.Eager)
+        | TraitOf(AnnouncesDeparture, BondTraits.AnnouncesDeparture);
 
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;
 
@@ -65,6 +78,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
 
         Write(ref tlvs, IncarnationType, Incarnation);
         Write(ref tlvs, StartType, Start);
+        Write(ref tlvs, Profile);
         writer.WriteBytes(tlvs.Written);
         tlvs.Dispose();
     }
@@ -93,10 +107,27 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         known.CopyTo(tlvs.Take(Groups.Incarnation.Length));
     }
 
+    private static void Write(ref PostcardWriter tlvs, MemberProfile profile)
+    {
+        if (profile.DesiredVoters is { } voters)
+        {
+            tlvs.WriteUInt32(DesiredVotersType);
+            tlvs.WriteCount(sizeof(int));
+            BinaryPrimitives.WriteInt32LittleEndian(tlvs.Take(sizeof(int)), voters);
+        }
+
+        if (profile.Zone is { } zone)
+        {
+            tlvs.WriteUInt32(ZoneType);
+            tlvs.WriteBytes(Encoding.UTF8.GetBytes(zone));
+        }
+    }
+
     private static bool TryReadTlvs(ReadOnlySpan<byte> bytes, ulong capabilities, out BondExtension? extension)
     {
         extension = null;
         var (role, incarnation, start) = ((GroupRole?)null, (Incarnation?)null, (Incarnation?)null);
+        MemberProfile profile = default;
         var seen = new HashSet<ulong>();
         var reader = new PostcardReader(bytes);
         while (!reader.IsAtEnd)
@@ -114,12 +145,18 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
                 case StartType when value.Length == Groups.Incarnation.Length:
                     start = Groups.Incarnation.FromRaw(value);
                     break;
-                case RoleType or IncarnationType:
+                case DesiredVotersType when value.Length == sizeof(int) && BinaryPrimitives.ReadInt32LittleEndian(value) is > 0 and < int.MaxValue and var voters:
+                    profile = profile with { DesiredVoters = voters };
+                    break;
+                case ZoneType when value.Length <= MaxZoneBytes && Utf8.IsValid(value):
+                    profile = profile with { Zone = Encoding.UTF8.GetString(value) };
+                    break;
+                case RoleType or IncarnationType or DesiredVotersType or ZoneType:
                     return false;
             }
         }
 
-        extension = new BondExtension(capabilities, role, incarnation) { Start = start };
+        extension = new BondExtension(capabilities, role, incarnation) { Start = start, Profile = profile };
         return true;
     }
 

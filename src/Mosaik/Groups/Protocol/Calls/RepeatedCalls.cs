@@ -38,7 +38,7 @@ internal sealed class RepeatedCalls(RaftCore core, bool isCommitFinal)
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
     /// <summary>Whether those that wait can go on.</summary>
-    public bool HasWork => _line.Count > 0 && _submitted == 0 && core.Online
+    public bool HasWork => _line.Count > 0 && _submitted == 0 && core.Online && !core.HoldsCalls
         && (_inDoubt == 0 || LeaderLives || core.RemainsOf(_submittedIn) is not null);
 
     // It may still append what it has got, at any time.

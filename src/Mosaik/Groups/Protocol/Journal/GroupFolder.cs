@@ -45,10 +45,11 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
     /// </summary>
     /// <param name="journal">Of a member that does not run, and has entries.</param>
     /// <param name="self">Its peer.</param>
-    public static void Recover(OpenedJournal journal, PeerId self) => Recover(journal.Files, journal.Log.Last.Index, journal.Memory.Term, self);
+    public static void Recover(OpenedJournal journal, PeerId self) =>
+        Recover(journal.Files, journal.Log.Last.Index, journal.Memory.Term, self, TargetSizeOf(journal));
 
     /// <summary>The same for files whose log ends at an index, in a term.</summary>
-    public static void Recover(JournalFiles files, LogIndex last, Term current, PeerId self)
+    public static void Recover(JournalFiles files, LogIndex last, Term current, PeerId self, int? targetSize = null)
     {
         // Far above what those can have reached who went on without it: its entry must not be taken for one of theirs.
         const ulong Lead = 1 << 20;
@@ -56,13 +57,24 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
             throw new InvalidOperationException("This member has nothing of the group.");
         var (member, term) = (new GroupMember(self, files.Incarnation), new Term(current.Value + Lead));
         var (index, batch) = (last.Next, new JournalBatch());
-        batch.Append(index, term, RosterEntry.Recovery(member).Encode());
+        batch.Append(index, term, RosterEntry.Recovery(member, targetSize).Encode());
         files.Write(batch, term, member, index);
         files.Write(new JournalBatch(), term, member, index);
     }
 
     /// <summary>It must never be used again, whoever is there to say so at the next start.</summary>
     public void MarkAsOldCopy() => (about with { Condition = FolderCondition.OldCopy }).Write(disk);
+
+    private static int? TargetSizeOf(OpenedJournal journal)
+    {
+        for (var index = journal.Log.Last.Index; journal.Log.TryGet(index, out var entry); index = index.Previous)
+        {
+            if (RosterEntry.IsAboutRoster(entry.Bytes.Span))
+                return RosterEntry.TargetSizeOf(entry.Bytes.Span);
+        }
+
+        return journal.Memory.Roster?.Entry.Roster.TargetSize;
+    }
 
     private OpenedJournal Renew(string damage, ILogStore log, RandomSource random, SegmentSizes sizes)
     {

@@ -28,6 +28,7 @@ internal sealed class JournalBatch
         Founding = 4,
         Company = 5,
         Marks = 6,
+        Resized = 7,
     }
 
     /// <summary>Bytes of the entries in it.</summary>
@@ -54,6 +55,9 @@ internal sealed class JournalBatch
         _entries.Add(bytes);
         EntryBytes += bytes.Length;
     }
+
+    /// <summary>Marks a batch with a roster entry of a resized group, so that an earlier version reports a newer format.</summary>
+    public void MarkResized() => _records.Add(new Record(Kind.Resized, default, default, 0));
 
     /// <inheritdoc cref="IJournalReader.Truncate"/>
     public void Truncate(LogIndex at) => _records.Add(new Record(Kind.Truncate, at, default, 0));
@@ -86,6 +90,8 @@ internal sealed class JournalBatch
         foreach (ref readonly var record in CollectionsMarshal.AsSpan(_records))
         {
             writer.WriteByte((byte)record.Kind);
+            if (record.Kind == Kind.Resized)
+                continue;
             if (record.Kind == Kind.Founding)
             {
                 writer.WriteOption(record.Lineage is not null);
@@ -158,6 +164,8 @@ internal sealed class JournalBatch
 
     private static bool TryReadRecord(Kind kind, ref PostcardReader reader, IJournalReader target)
     {
+        if (kind == Kind.Resized)
+            return true;
         if (kind == Kind.Company)
             return TryReadCompany(ref reader, target);
         if (kind == Kind.Marks)

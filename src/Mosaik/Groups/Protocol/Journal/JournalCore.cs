@@ -44,7 +44,7 @@ internal sealed partial class JournalCore
     public JournalCore(OpenedJournal journal, JournaledLog log, IKeptState? machine, bool isAwaited, JournalLimits limits)
     {
         (_files, _machine, _isAwaited, _limits) = (journal.Files, machine, isAwaited, limits);
-        (Log, log.EntryBytes) = (log, journal.Restored.EntryBytes);
+        (Log, log.EntryBytes, log.HasKinds) = (log, journal.Restored.EntryBytes, isAwaited);
         _begun = _flushed = journal.Memory;
         _saving = new Saving { Bytes = journal.Restored.State?.Bytes ?? 0, Cursor = journal.Restored.State?.Header.Cursor ?? default };
     }

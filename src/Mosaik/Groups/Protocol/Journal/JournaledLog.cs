@@ -1,3 +1,5 @@
+using Mosaik.Groups.Protocol.Raft;
+
 namespace Mosaik.Groups.Protocol.Journal;
 
 /// <summary>A log whose changes are noted for the next batch. The memory stays what everybody reads.</summary>
@@ -30,6 +32,9 @@ internal sealed class JournaledLog(ILogStore memory) : ILogStore
     /// <summary>Those since <see cref="Pin"/>.</summary>
     public long PinnedBytes => _pin is null ? 0 : EntryBytes - _bytesAtPin;
 
+    /// <summary>Whether entries begin with their <see cref="EntryKind"/>, as in Majority.</summary>
+    public bool HasKinds { get; set; }
+
     /// <summary>The log itself.</summary>
     public ILogStore Memory => memory;
 
@@ -53,6 +58,8 @@ internal sealed class JournaledLog(ILogStore memory) : ILogStore
         EntryBytes += entry.Length;
         if (!IsReplaced)
             Notes.Append(index, term, entry);
+        if (!IsReplaced && HasKinds && RosterEntry.IsSized(entry.Span))
+            Notes.MarkResized();
         return index;
     }
 

@@ -21,4 +21,7 @@ internal enum BondTraits
 
     /// <summary>The bond's connection has a pulse, which stands in for heartbeats and their answers.</summary>
     Pulsed = 16,
+
+    /// <summary>It announces its departure, and as a leader it releases members that leave.</summary>
+    AnnouncesDeparture = 32,
 }

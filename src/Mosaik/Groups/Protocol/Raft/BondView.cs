@@ -36,6 +36,21 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <inheritdoc cref="BondTraits.Pulsed"/>
     public bool IsPulsed => (traits & BondTraits.Pulsed) != BondTraits.None;
 
+    /// <inheritdoc cref="BondTraits.AnnouncesDeparture"/>
+    public bool AnnouncesDeparture => (traits & BondTraits.AnnouncesDeparture) != BondTraits.None;
+
+    /// <summary>The peer's voter count and zone.</summary>
+    public MemberProfile Profile { get; init; }
+
+    /// <summary>How far the peer's departure has come. It belongs to the bond, so that a member that restarts from its disk is not affected.</summary>
+    public DeparturePhase Departure { get; set; }
+
+    /// <summary>When the peer's announcement of its departure arrived.</summary>
+    public TimeSpan AnnouncedAt { get; set; }
+
+    /// <summary>Whether the peer has the role Voter and is not leaving.</summary>
+    public bool IsStayingVoter => IsVoter && Departure == DeparturePhase.None;
+
     /// <summary>On a leader: up to where the peer has said that it follows, since the leader woke last; null = it has not.</summary>
     public ulong? Follows { get; set; }
 

@@ -15,4 +15,8 @@ internal readonly record struct CommandCompletion(object Token, CommandFailure? 
 
 /// <summary>What became of the commands of a call that failed, and why.</summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct CommandFailure(OfflineOutcome Outcome, OfflineReason Reason);
+internal readonly record struct CommandFailure(OfflineOutcome Outcome, OfflineReason Reason)
+{
+    /// <summary>The leader has handed over without appending the call. It can be submitted again when <see cref="RaftCore.HoldsCalls"/> is false.</summary>
+    public static CommandFailure Redirected => new(OfflineOutcome.NotSubmitted, OfflineReason.LeadershipLost);
+}

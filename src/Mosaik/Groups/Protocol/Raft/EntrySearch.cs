@@ -30,6 +30,15 @@ internal sealed class EntrySearch(ILogStore log, LogIndex end, bool hasKinds)
         return _lastOf.GetValueOrDefault(command) <= after.Value;
     }
 
+    /// <summary>The index of the last entry of a term or of an earlier one; null if the log does not reach back so far.</summary>
+    public LogIndex? EndOf(Term term)
+    {
+        var index = end;
+        while (log.TermAt(index) > term)
+            index = index.Previous;
+        return log.TermAt(index) is null ? null : index;
+    }
+
     private ReadOnlyMemory<byte>? CommandOf(in LogEntry entry)
     {
         if (!hasKinds)

@@ -7,8 +7,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// Calls of this node that wait: executes for their entry, forwarded calls and queries for their answer.
 /// </summary>
 /// <remarks>
-/// Executes are kept in the order of their indices: indices of one term are assigned in order, and a change of term
-/// empties everything. All forwarded calls wait equally long, so the oldest one is due first; none is due while what is before it on
+/// Executes are kept in the order of their indices: indices of one term are assigned in order, and no call of a later term
+/// is added before those of the earlier term have ended. All forwarded calls wait equally long, so the oldest one is due first; none is due while what is before it on
 /// the bond moves.
 /// </remarks>
 internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bool isCommitFinal)
@@ -203,6 +203,26 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
 
         _commandDeadlines.Clear();
         _queryDeadlines.Clear();
+    }
+
+    /// <summary>Ends the forwarded queries, so that they are asked of the next leader.</summary>
+    public void RedirectQueries(RaftEffects effects)
+    {
+        while (_queryDeadlines.TryDequeue(out var next))
+        {
+            if (_forwarded.Remove(next.Id, out var call))
+                effects.Queries.Add(QueryCompletion.Redirected(call.Token));
+        }
+    }
+
+    /// <summary>Ends the unacknowledged calls that were sent on a bond, in their order. They are known not to be in the log.</summary>
+    public void RedirectCommands(BondView bond, RaftEffects effects)
+    {
+        foreach ((var id, _) in _commandDeadlines)
+        {
+            if (_forwarded.TryGetValue(id, out var call) && call.Bond == bond.Number && _forwarded.Remove(id))
+                effects.Commands.Add(new CommandCompletion(call.Token, CommandFailure.Redirected, null));
+        }
     }
 
     private static TimeSpan Head(Queue<(ulong Id, TimeSpan Deadline)> queue) =>

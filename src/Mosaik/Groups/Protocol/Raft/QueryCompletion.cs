@@ -10,7 +10,10 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// <param name="Error">What the machine threw.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct QueryCompletion(
-    object Token, QueryOutcome Outcome, ReadOnlyMemory<byte> Result, LogIndex Position, Exception? Error);
+    object Token, QueryOutcome Outcome, ReadOnlyMemory<byte> Result, LogIndex Position, Exception? Error)
+{
+    public static QueryCompletion Redirected(object token) => new(token, QueryOutcome.Redirected, default, default, null);
+}
 
 /// <summary>How a query ended.</summary>
 internal enum QueryOutcome
@@ -26,4 +29,7 @@ internal enum QueryOutcome
 
     /// <summary>The machine threw.</summary>
     Failed,
+
+    /// <summary>The leader has handed over. The query can be asked again when <see cref="RaftCore.HoldsCalls"/> is false.</summary>
+    Redirected,
 }

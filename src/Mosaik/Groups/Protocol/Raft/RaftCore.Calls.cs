@@ -48,6 +48,8 @@ internal sealed partial class RaftCore
         EndRest();
         if (!_authorized)
             _turn.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Unauthorized);
+        else if (HoldsCalls)
+            effects.Commands.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
         else if (_election is not null)
             _turn.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Candidate);
         else if (!_provider.TryPrepare(commands[0]))
@@ -84,6 +86,8 @@ internal sealed partial class RaftCore
             effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Diverged, default, Committed.Index, null));
         else if (!isStrong)
             _log.Answer(token, query);
+        else if (HoldsCalls)
+            effects.Queries.Add(QueryCompletion.Redirected(token));
         else if (_leading is { } leading)
             leading.Take(new Read(token, null, 0, query, deadline));
         else if (_following is { } leader && _bonds.Find(leader.Member) is { } bond && State == RaftState.Running)
@@ -95,11 +99,13 @@ internal sealed partial class RaftCore
 
     private bool OnForward(BondView bond, ForwardMessage message)
     {
+        if (message is ForwardMessage.CommandAck && _carried.TermOfAnswersOn(bond) is { } earlier)
+            return OnAnswered(bond, message, earlier);
         if (_leading is { } leading)
             return OnForwarded(leading, bond, message);
 
         // Only the current leader answers calls, and only it is believed.
-        return _following?.Member != bond.Member || OnAnswered(bond, message);
+        return _following?.Member != bond.Member || OnAnswered(bond, message, _term);
     }
 
     private bool OnForwarded(Leadership leading, BondView bond, ForwardMessage message)
@@ -124,7 +130,7 @@ internal sealed partial class RaftCore
         return true;
     }
 
-    private bool OnAnswered(BondView bond, ForwardMessage message)
+    private bool OnAnswered(BondView bond, ForwardMessage message, Term term)
     {
         if (message is ForwardMessage.QueryResponse response && _pending.PlaceOf(response.RequestId) is { } asked)
         {
@@ -135,7 +141,7 @@ internal sealed partial class RaftCore
         if (message is not ForwardMessage.CommandAck ack)
             return true;
         var sent = _pending.PlaceOf(ack.RequestId);
-        if (!_pending.TryAcknowledge(ack.RequestId, ack.Assigned, _term, _turn.Effects))
+        if (!_pending.TryAcknowledge(ack.RequestId, ack.Assigned, term, _turn.Effects))
             return false;
         if (sent is { } place)
             PutOffCalls(bond, place);

@@ -85,7 +85,7 @@ internal sealed partial class RaftCore
     // What the leader asks for needs no patience.
     private void TakeOver()
     {
-        if (Online && MayCampaign && _electorate.MayAsk(_log.Last))
+        if (Online && MayCampaign && Departure != DeparturePhase.Final && _electorate.MayAsk(_log.Last))
             BecomeCandidate(isSuccessor: true);
     }
 
@@ -112,7 +112,7 @@ internal sealed partial class RaftCore
     {
         var committee = _electorate.Elect(election, _log.Last);
         _election = null;
-        _leading = new Leadership(_settings, _turn, _bonds, _log, _pending, committee, _parts, _term);
+        _leading = new Leadership(_settings, _turn, _bonds, _log, _pending, committee, _parts, _departure, _term);
         _timer.Stop();
         _reunion.OnElected();
         _turn.Raise(new RaftEvent.LeaderElected(_settings.Self, _term));
@@ -158,7 +158,8 @@ internal sealed partial class RaftCore
             _founding.Forget();     // who has led without an entry has founded nothing
         _following?.End();
         (_leading, _election, _following) = (null, null, null);
-        _pending.FailAll(_turn.Effects);
+        if (!_carried.TryCarry(_term))
+            _pending.FailAll(_turn.Effects);
     }
 
     private bool OnRequestVote(BondView bond, in RequestVote request)
@@ -168,6 +169,8 @@ internal sealed partial class RaftCore
         bond.HasLog |= !request.Last.Index.IsZero;
         if (IsDisturbance(bond, request))
             return true;
+        if (request.IsSuccessor && _term < request.Term)
+            _carried.Announce(_term, LeaderBond, null);
         if (request.Term > _term)
             BecomeFollower(request.Term);
         var vote = request.Term < _term ? Vote.Denied : Decide(bond.Member, request);

@@ -14,6 +14,8 @@ internal sealed partial class RaftCore
         bond.HasLog |= !message.EndIndex.IsZero;
         if (message.Entries.Count == 0)
             bond.Part = message.Tail.Part;
+        if (message.Tail.Successor is not null)
+            _carried.OnLateHeartbeat(message.Term, bond, message.EndIndex);
         if (message.Term < _term)
         {
             _turn.Send(bond, RaftFrames.AppendEntriesResponse(_term, _log.Last.Index, Vote.Denied, default));
@@ -33,6 +35,8 @@ internal sealed partial class RaftCore
             return true;
         if (!Follow(leader, bond, message))
             return false;
+        if (message.Tail.Successor is not null)
+            _carried.Announce(_term, bond, message.EndIndex);
         if (message.Tail.Successor == _settings.Self)
             TakeOver();
         return true;

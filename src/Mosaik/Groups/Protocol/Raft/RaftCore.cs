@@ -58,6 +58,8 @@ internal sealed partial class RaftCore
     private readonly Parts _parts;
     private readonly Witness _witness;
     private readonly Reunion _reunion;
+    private readonly Departure _departure;
+    private readonly CarriedCalls _carried;
 
     private Term _term;
     private GroupMember? _vote;
@@ -89,8 +91,10 @@ internal sealed partial class RaftCore
         _log = new RaftLog(settings, log, machine, _pending, _founding, _turn, _sync.KeepsHistory, OnCommitted);
         _witness = new Witness(settings, _turn, _bonds, _log);
         _reunion = new Reunion(settings, _turn, _bonds);
+        _departure = new Departure(settings, _turn, _bonds, _log.Rosters);
+        _carried = new CarriedCalls(settings, _turn, _pending);
         _electorate = settings.IsMajority
-            ? new RosterElectorate(settings, _turn, _bonds, _log.Rosters, machine)
+            ? new RosterElectorate(settings, _turn, _bonds, _log.Rosters, machine, _departure)
             : new PresentElectorate(settings, _bonds, machine, random, _reunion);
         _timer = new ElectionTimer(settings, _turn, machine, _electorate, random);
         _headStart = new HeadStart(settings, _turn, _bonds, machine, _electorate);
@@ -139,6 +143,8 @@ internal sealed partial class RaftCore
         IsSettled = Online && _electorate.IsSettled && (!_settings.IsMajority || Committed.Term == _term),
         IsVoter = IsEffectiveVoter,
         Voters = Voters,
+        TargetVoters = _settings.TargetSizeOf(_log.Rosters.Committed),
+        Departure = Departure,
         IsDurable = IsDurable,
         Attendance = _electorate.Attendance,
         HasPeerWithLog = _log.Last.Index.IsZero && _bonds.AnyHasLog,
@@ -184,7 +190,7 @@ internal sealed partial class RaftCore
     public bool IsEffectiveVoter => _electorate.IsEffective;
 
     /// <summary>
-    /// Majority: online, and the last committed roster has n members, each of them this process or bonded with that
+    /// Majority: online, and the last committed roster has its target size, each member being this process or bonded with that
     /// incarnation. In Available: online.
     /// </summary>
     public bool IsRosterComplete => Online && _electorate.IsComplete;
@@ -199,6 +205,7 @@ internal sealed partial class RaftCore
             var next = _leading?.NextDeadline ?? _timer.Deadline;
             next = IsResting ? TimeSpan.MaxValue : Earlier(next, _headStart.Deadline);
             next = Earlier(next, _pending.NextDeadline);
+            next = Earlier(next, Earlier(_carried.Deadline, _departure.Deadline));
             next = Earlier(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
             next = Earlier(next, _witness.NextDeadline(_term));
             return Earlier(next, _provider.NextDeadline);
@@ -239,12 +246,14 @@ internal sealed partial class RaftCore
     /// <param name="now">The time.</param>
     /// <param name="effects">What to do.</param>
     /// <param name="traits">What else it has said of itself.</param>
+    /// <param name="profile">Its voter count and zone.</param>
     public void BondUp(
-        long number, GroupMember member, bool isExtended, bool isVoter, TimeSpan now, RaftEffects effects, BondTraits traits = BondTraits.None)
+        long number, GroupMember member, bool isExtended, bool isVoter, TimeSpan now, RaftEffects effects, BondTraits traits = BondTraits.None,
+        MemberProfile profile = default)
     {
         Enter(now, effects);
         if (State != RaftState.Terminated && member.PeerId != _settings.Self)
-            AddBond(new BondView(number, member, isExtended, isVoter, traits) { MadeAt = now });
+            AddBond(new BondView(number, member, isExtended, isVoter, traits) { MadeAt = now, Profile = profile });
         Leave();
     }
 
@@ -287,23 +296,6 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>
-    /// Gives the lead away as soon as a member has everything: nothing more is appended here. Whoever calls it waits a
-    /// little until this node does not lead any more, and leaves.
-    /// </summary>
-    /// <returns>Whether there is something to wait for.</returns>
-    public bool HandOver(TimeSpan now, RaftEffects effects)
-    {
-        Enter(now, effects);
-        _leading?.Rest.End();
-        var isAnybodyThere = _leading?.HandOver() ?? false;
-        Leave();
-        return isAnybodyThere;
-    }
-
-    /// <summary>Ends a <see cref="HandOver"/> that has found no successor, for a node that stays.</summary>
-    public void KeepLead() => _leading?.KeepLead();
-
     /// <summary>Does what is due.</summary>
     public void Advance(TimeSpan now, RaftEffects effects)
     {
@@ -328,6 +320,7 @@ internal sealed partial class RaftCore
             if (_leading is { } leading && !leading.TryFlush(moreFollows))
                 LeaveLeadToMembers();
             FlushAnswer();
+            FlushHandovers();
         }
 
         Leave();
@@ -380,6 +373,7 @@ internal sealed partial class RaftCore
             RaftMessageKind.StateSync => OnStateSync(bond, message),
             RaftMessageKind.DiskMark => _witness.TryReceive(bond, message.Span, _term),
             RaftMessageKind.Wake => bond.IsPulsed,
+            RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span),
             _ => false,
         };
     }
@@ -409,6 +403,7 @@ internal sealed partial class RaftCore
         if (!bond.IsExtended)
             _founding.BecomeMixed(_following is { IsVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null);
         _witness.OnCome(bond, _term);
+        _departure.Tell(bond);
         _headStart.OnBondsChanged();
         _reunion.OnBondsChanged();
         _electorate.OnCome(bond);
@@ -438,6 +433,7 @@ internal sealed partial class RaftCore
     private void OnCommitted()
     {
         _reunion.OnCommitted();
+        NoteCarriedRemains();
         _provider.Committed(_log.Committed);
         _log.Prune(_provider.SafeToPrune);
     }

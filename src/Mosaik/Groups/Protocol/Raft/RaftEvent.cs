@@ -49,6 +49,9 @@ internal abstract record RaftEvent
     /// Majority: a member was removed from the committed roster. The reason is known on the leader only.
     /// </summary>
     public sealed record VoterRemoved(GroupMember Member, VoterRemoval? Reason, LogIndex Index, int Members) : RaftEvent;
+
+    /// <summary>Majority: a new target size of the roster was committed.</summary>
+    public sealed record Resized(int Voters, LogIndex Index) : RaftEvent;
 }
 
 /// <summary>Why the leader removes a member of the roster.</summary>
@@ -65,4 +68,10 @@ internal enum VoterRemoval
 
     /// <summary>All members are there, and there is one too many.</summary>
     Surplus,
+
+    /// <summary>It is stopping, and a standby has taken its place.</summary>
+    Leaving,
+
+    /// <summary>A standby in a zone with fewer voters has taken its place.</summary>
+    Rebalanced,
 }

@@ -112,6 +112,9 @@ internal sealed partial class RaftLog
             case RosterChangeKind.Add or RosterChangeKind.Rebuild:
                 _turn.Raise(new RaftEvent.VoterAdded(entry.Subject, at, members));
                 break;
+            case RosterChangeKind.Resize:
+                _turn.Raise(new RaftEvent.Resized(_settings.TargetSizeOf(entry.Roster), at));
+                break;
             default:
                 _turn.Raise(new RaftEvent.VoterRemoved(entry.Subject, committee?.Removed(entry.Subject), at, members));
                 break;

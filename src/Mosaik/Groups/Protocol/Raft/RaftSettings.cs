@@ -22,6 +22,9 @@ internal sealed record RaftSettings
     /// <summary>Majority: the failure domain of this node; null = unknown.</summary>
     public string? Zone { get; init; }
 
+    /// <summary>Majority: whether a leaving voter that cannot be replaced stays while members that are not leaving need it for their quorum.</summary>
+    public bool HoldsQuorum { get; init; }
+
     /// <summary>Majority: the most voters that run at the founding, if that was said; 0 = 2n − 1.</summary>
     public int Members { get; init; }
 
@@ -96,4 +99,7 @@ internal sealed record RaftSettings
 
     /// <summary>The local process as a member.</summary>
     public GroupMember Member => new(Self, Incarnation);
+
+    /// <summary>Majority: the voter count that a leader maintains under a roster.</summary>
+    public int TargetSizeOf(Roster? roster) => roster?.TargetSize ?? Voters;
 }

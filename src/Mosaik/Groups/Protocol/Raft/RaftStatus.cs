@@ -42,7 +42,13 @@ internal readonly record struct RaftStatus
     /// <summary>The last committed roster: always the same object for the same one.</summary>
     public IReadOnlyList<GroupMember> Voters { get; init; }
 
-    /// <summary>Whether all of them are known to have a disk.</summary>
+    /// <summary>Majority: the voter count that the last committed roster aims at; 0 in Available.</summary>
+    public int TargetVoters { get; init; }
+
+    /// <summary>How far this node's graceful departure has come.</summary>
+    public DeparturePhase Departure { get; init; }
+
+    /// <summary>Whether all voters are known to have a disk.</summary>
     public bool IsDurable { get; init; }
 
     /// <summary>Who is there of those that a leader needs.</summary>

@@ -5,8 +5,9 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// <summary>The processes that vote and are counted, ascending. Immutable.</summary>
 internal sealed class Roster
 {
-    public Roster(IEnumerable<GroupMember> members)
+    public Roster(IEnumerable<GroupMember> members, int? targetSize = null)
     {
+        TargetSize = targetSize;
         Members = [.. members.Order()];
         List = Members;
     }
@@ -17,6 +18,9 @@ internal sealed class Roster
     /// <summary>The same, for those who publish it: always the same object.</summary>
     public IReadOnlyList<GroupMember> List { get; }
 
+    /// <summary>The voter count that the leader maintains; null in a group that was never resized, where it is the count of the bootstrap.</summary>
+    public int? TargetSize { get; }
+
     /// <summary>How many.</summary>
     public int Count => Members.Length;
 
@@ -25,9 +29,9 @@ internal sealed class Roster
 
     public bool Contains(GroupMember member) => Members.BinarySearch(member) >= 0;
 
-    public Roster With(GroupMember member) => new(Members.Add(member));
+    public Roster With(GroupMember member) => new(Members.Add(member), TargetSize);
 
-    public Roster Without(GroupMember member) => new(Members.Remove(member));
+    public Roster Without(GroupMember member) => new(Members.Remove(member), TargetSize);
 
     public bool IsSameAs(Roster other) => Members.AsSpan().SequenceEqual(other.Members.AsSpan());
 

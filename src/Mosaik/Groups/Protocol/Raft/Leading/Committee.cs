@@ -82,6 +82,15 @@ internal abstract class Committee
         // Nobody is waited for.
     }
 
+    /// <summary>Whether a member could be the next leader, once it has the whole log.</summary>
+    public virtual bool MaySucceed(BondView bond) => bond.Departure != DeparturePhase.Final;
+
+    /// <inheritdoc cref="VoteHandover.TryNoteRequest"/>
+    public virtual bool TryNoteLeavingVoters(ulong committed) => false;
+
+    /// <inheritdoc cref="VoteHandover.MayRelease"/>
+    public virtual bool MayRelease(GroupMember member, bool isRosterSettled) => true;
+
     /// <summary>The change of the roster that is due; null = none.</summary>
     /// <param name="committed">What is committed.</param>
     public virtual RosterEntry? NextChange(ulong committed) => null;

@@ -16,8 +16,9 @@ internal sealed class Leadership
     private readonly QueuedCalls _calls;
     private readonly QueuedReads _reads;
     private readonly Turn _turn;
+    private readonly Departure _departure;
     private bool _isLeaving;
-    private bool _hasSuccessor;
+    private GroupMember? _successor;
 
     /// <summary>A node that was elected. <see cref="Begin"/> tells the others.</summary>
     /// <param name="settings">The settings.</param>
@@ -27,11 +28,13 @@ internal sealed class Leadership
     /// <param name="pending">Calls of this node.</param>
     /// <param name="committee">Who counts.</param>
     /// <param name="parts">Describes this part of the network.</param>
+    /// <param name="departure">Who is leaving.</param>
     /// <param name="term">The term.</param>
     public Leadership(
-        RaftSettings settings, Turn turn, BondTable bonds, RaftLog log, PendingCalls pending, Committee committee, Parts parts, Term term)
+        RaftSettings settings, Turn turn, BondTable bonds, RaftLog log, PendingCalls pending, Committee committee, Parts parts, Departure departure,
+        Term term)
     {
-        (_turn, _bonds, _log, _term, _committee) = (turn, bonds, log, term, committee);
+        (_turn, _bonds, _log, _term, _committee, _departure) = (turn, bonds, log, term, committee, departure);
         _replicator = new Replicator(settings, turn, bonds, log, parts, term);
         _calls = new QueuedCalls(settings, turn, pending);
         _reads = new QueuedReads(turn, log);
@@ -62,6 +65,9 @@ internal sealed class Leadership
             return next < _committee.Deadline ? next : _committee.Deadline;
         }
     }
+
+    // One change at a time, and none before the leader knows that no change of an earlier term can still win.
+    private bool IsRosterSettled => _log.Committed.Term == _term && _log.Rosters.LastIndex <= _log.Committed.Index.Value;
 
     /// <summary>The first messages of the term.</summary>
     public void Begin()
@@ -129,7 +135,7 @@ internal sealed class Leadership
         _reads.Expire();
         if (_turn.Now < _replicator.Deadline)
             return true;
-        if (Waiting > 0 || _isLeaving || !Rest.TryBegin())
+        if (Waiting > 0 || _isLeaving || _departure.IsAnyAnnounced || !Rest.TryBegin())
             _replicator.Heartbeat();
         _committee.OnHeartbeat(_log.Committed.Index.Value);
         return true;
@@ -150,20 +156,33 @@ internal sealed class Leadership
         if (_replicator.IsWanted || (!moreFollows && _replicator.HasNews))
             _replicator.Heartbeat();
         _reads.Answer(_committee);
+        ReleaseLeavingMembers();
         return true;
     }
 
     /// <summary>
-    /// Gives the lead away as soon as a member has everything: nothing more is appended here. Whether there is anybody.
+    /// Gives the lead away as soon as a member has everything: nothing more is appended here. False if no member could take over.
     /// </summary>
-    public bool HandOver() => _isLeaving = _bonds.Count > 0;
+    public bool HandOver()
+    {
+        foreach (var bond in _bonds)
+            _isLeaving |= _committee.MaySucceed(bond);
+        return _isLeaving;
+    }
 
     /// <summary>Nobody has taken over, and this node stays: it appends again. A successor that campaigns late is a candidate like others.</summary>
-    public void KeepLead() => (_isLeaving, _hasSuccessor) = (false, false);
+    public void KeepLead() => (_isLeaving, _successor) = (false, null);
 
-    /// <summary>The lead is over: nobody can say how the calls end that wait here.</summary>
+    /// <summary>The lead is over, and the calls that wait here end. After a handover their callers send them to the successor.</summary>
     public void End()
     {
+        if (_isLeaving)
+        {
+            _calls.Redirect();
+            _reads.Redirect();
+            return;
+        }
+
         _calls.Fail();
         _reads.Fail();
     }
@@ -183,18 +202,39 @@ internal sealed class Leadership
     /// <summary>Majority: appends the next change if one is due. False: this node was removed.</summary>
     private bool TryChangeRoster()
     {
-        var committed = _log.Committed;
-        if (_log.Rosters.Current is null || committed.Term != _term || _log.Rosters.LastIndex > committed.Index.Value)
+        var committed = _log.Committed.Index.Value;
+        if (_committee.TryNoteLeavingVoters(committed))
+            _replicator.Want();
+        if (_log.Rosters.Current is null || !IsRosterSettled)
             return true;
         if (!_committee.HasLeader)
         {
+            // A leaving leader names its successor first, so that the others need no election timeout.
+            if (_departure.Phase != DeparturePhase.None)
+                return true;
             _replicator.Heartbeat();
             return false;
         }
 
-        if (_committee.NextChange(committed.Index.Value) is { } change)
+        if (!_isLeaving && _committee.NextChange(committed) is { } change)
+        {
+            Rest.End();
             AppendOwn(change.Encode());
+        }
+
         return true;
+    }
+
+    // The successor is not released: it leads next, and then decides for itself.
+    private void ReleaseLeavingMembers()
+    {
+        if (!_departure.IsAnyAnnounced)
+            return;
+        foreach (var member in _departure.Waiting)
+        {
+            if (member != _successor && _committee.MayRelease(member, IsRosterSettled))
+                _departure.Release(member);
+        }
     }
 
     private void AppendOwn(ReadOnlyMemory<byte> bytes)
@@ -209,16 +249,27 @@ internal sealed class Leadership
     // So that the others need not miss this leader first (docs/protocol/groups.md#handing-over).
     private void NameSuccessor()
     {
-        if (!_isLeaving || _hasSuccessor || _log.Committed.Index != _log.Last.Index)
+        if (!_isLeaving || _successor is not null || _log.Committed.Index != _log.Last.Index)
             return;
+
+        // A member that is leaving too is chosen only if no other could take over.
+        var phase = DeparturePhase.Announced;
         foreach (var bond in _bonds)
         {
+            if (bond is { IsExtended: true, Departure: DeparturePhase.None } && _committee.MaySucceed(bond) && _committee.AcknowledgedBy(bond) is not null)
+                phase = DeparturePhase.None;
+        }
+
+        foreach (var bond in _bonds)
+        {
+            if (bond.Departure != phase || !_committee.MaySucceed(bond))
+                continue;
             if (!bond.IsExtended || _committee.AcknowledgedBy(bond) is not { } acknowledged || acknowledged < _log.Last.Index.Value)
                 continue;
 
             // Once: who does not want to lead is not asked again, and the others find out by themselves. Everybody is told, because
             // the calls of all members end well if they hear of the last commit before the lead is gone.
-            _hasSuccessor = true;
+            _successor = bond.Member;
             _replicator.Heartbeat(bond.Peer);
             return;
         }

@@ -76,6 +76,16 @@ internal sealed class QueuedCalls(RaftSettings settings, Turn turn, PendingCalls
         }
     }
 
+    /// <summary>The lead was handed over. The callers on other members conclude from the log that their calls were not appended.</summary>
+    public void Redirect()
+    {
+        foreach (var call in _calls)
+        {
+            if (call.Token is { } token)
+                turn.Effects.Commands.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
+        }
+    }
+
     private void Appended(int first, int end, ulong previous, Term term)
     {
         for (var i = first; i < end; i++)

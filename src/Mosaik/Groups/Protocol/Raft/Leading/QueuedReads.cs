@@ -83,6 +83,16 @@ internal sealed class QueuedReads(Turn turn, RaftLog log)
             Fail(read);
     }
 
+    /// <summary>The lead was handed over: the successor is to be asked.</summary>
+    public void Redirect()
+    {
+        foreach (var read in _reads)
+        {
+            if (read.Token is { } token)
+                turn.Effects.Queries.Add(QueryCompletion.Redirected(token));
+        }
+    }
+
     public void DropThoseOf(BondView bond) => _reads.RemoveAll(r => r.From == bond);
 
     private void Fail(Read read)

@@ -18,6 +18,7 @@ internal sealed class RosterCommittee : Committee
     private readonly BondTable _bonds;
     private readonly VoterProgress _progress;
     private readonly VoterReplacement _replacement;
+    private readonly VoteHandover _handover;
 
     public RosterCommittee(
         RaftSettings settings, Turn turn, BondTable bonds, RosterLog rosters, RosterElectorate electorate, Absences absences,
@@ -25,7 +26,8 @@ internal sealed class RosterCommittee : Committee
     {
         (_settings, _turn, _bonds, _rosters, _electorate) = (settings, turn, bonds, rosters, electorate);
         _progress = new VoterProgress(turn.Now);
-        _replacement = new VoterReplacement(settings, turn, bonds, rosters, absences, _progress);
+        _handover = new VoteHandover(settings, turn, bonds, rosters, electorate.Departure, _progress);
+        _replacement = new VoterReplacement(settings, turn, bonds, rosters, absences, _progress, electorate.Departure, _handover);
         Opening = opening;
     }
 
@@ -82,6 +84,12 @@ internal sealed class RosterCommittee : Committee
         _replacement.OnHeartbeat(committed);
         _electorate.ReportSurplus();
     }
+
+    public override bool MaySucceed(BondView bond) => base.MaySucceed(bond) && bond.IsVoter && AcknowledgedBy(bond) is not null;
+
+    public override bool TryNoteLeavingVoters(ulong committed) => _handover.TryNoteRequest(committed);
+
+    public override bool MayRelease(GroupMember member, bool isRosterSettled) => _handover.MayRelease(member, isRosterSettled);
 
     public override RosterEntry? NextChange(ulong committed) => _replacement.Next(committed);
 

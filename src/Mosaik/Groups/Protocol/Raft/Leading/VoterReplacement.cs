@@ -3,12 +3,16 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Majority: lost voters are replaced one by one through the log: first one is added, then one removed
-/// (docs/protocol/groups.md#replacing-voters).
+/// Majority: chooses the next roster change. Voters that are lost, leaving or in a crowded zone are replaced one by one through the log: first
+/// one is added, then one removed (docs/protocol/groups.md#replacing-voters).
 /// </summary>
 internal sealed class VoterReplacement(
-    RaftSettings settings, Turn turn, BondTable bonds, RosterLog rosters, Absences absences, VoterProgress progress)
+    RaftSettings settings, Turn turn, BondTable bonds, RosterLog rosters, Absences absences, VoterProgress progress, Departure departure,
+    VoteHandover handover)
 {
+    private readonly Zones _zones = new(settings, bonds);
+    private readonly SizeAgreement _agreement = new(settings, bonds);
+
     // What was proposed last.
     private (GroupMember Member, VoterRemoval Reason)? _removal;
 
@@ -28,9 +32,12 @@ internal sealed class VoterReplacement(
     {
         if (rosters.Current is not { } roster)
             return null;
-        if (roster.Count < settings.Voters)
+        var size = settings.TargetSizeOf(roster);
+        if (ProposeResize(roster, size, committed) is { } resize)
+            return resize;
+        if (roster.Count < size)
             return ProposeRebuild(roster, committed);
-        var change = roster.Count <= settings.Voters ? ProposeAdd(roster, committed) : ProposeRemove(roster);
+        var change = roster.Count <= size ? ProposeAdd(roster, committed) : ProposeRemove(roster);
         return change is not null && CanCommit(change.Roster) ? change : null;
     }
 
@@ -44,22 +51,41 @@ internal sealed class VoterReplacement(
 
     private bool IsPresent(GroupMember member) => member == settings.Member || bonds.HasVoter(member);
 
-    /// <summary>A roster that was made anew from one member grows to its size by whoever comes.</summary>
+    // The entry changes only the target, so the quorum of the current roster commits it. The steps that follow change one member each.
+    private RosterEntry? ProposeResize(Roster roster, int size, ulong committed)
+    {
+        var wanted = _agreement.Of(size);
+        if (wanted == size || !CanCommit(roster))
+            return null;
+        var available = 0;
+        foreach (var member in roster.Members)
+            available += departure.PhaseOf(member) == DeparturePhase.None ? 1 : 0;
+        foreach (var bond in bonds)
+            available += IsCandidate(bond, roster, committed) ? 1 : 0;
+        return wanted < size || available >= wanted ? new RosterEntry(RosterChangeKind.Resize, settings.Member, new Roster(roster.Members, wanted)) : null;
+    }
+
+    /// <summary>A roster below its target size, after a recovery or a resize, grows by whoever has caught up.</summary>
     private RosterEntry? ProposeRebuild(Roster roster, ulong committed)
     {
+        BondView? chosen = null;
         foreach (var bond in bonds)
         {
-            if (IsCandidate(bond, roster, committed) && roster.With(bond.Member) is var grown && CanCommit(grown))
-                return new RosterEntry(RosterChangeKind.Rebuild, bond.Member, grown);
+            if ((IsCandidate(bond, roster, committed) || handover.CanTakeOver(bond, roster)) && CanCommit(roster.With(bond.Member)))
+                chosen = Better(chosen, bond, roster);
         }
 
-        return null;
+        return chosen is null ? null : new RosterEntry(RosterChangeKind.Rebuild, chosen.Member, roster.With(chosen.Member));
     }
 
     private RosterEntry? ProposeAdd(Roster roster, ulong committed)
     {
-        GroupMember? chosen = null;
-        var isSuccessor = false;
+        var chosen = ReplaceLost(roster, committed) ?? ReplaceLeaving(roster) ?? Rebalance(roster, committed);
+        return chosen is null ? null : new RosterEntry(RosterChangeKind.Add, chosen.Member, roster.With(chosen.Member));
+    }
+
+    private BondView? ReplaceLost(Roster roster, ulong committed)
+    {
         var isAnyLost = false;
         foreach (var member in roster.Members)
         {
@@ -68,27 +94,70 @@ internal sealed class VoterReplacement(
             isAnyLost = true;
 
             // The one that comes back under the same name, if it is there.
-            if (!isSuccessor && bonds.Find(member.PeerId) is { } bond && IsCandidate(bond, roster, committed))
-            {
-                chosen = bond.Member;
-                isSuccessor = true;
-            }
+            if (bonds.Find(member.PeerId) is { } restarted && IsCandidate(restarted, roster, committed))
+                return restarted;
         }
 
         if (!isAnyLost)
             return null;
+        BondView? chosen = null;
         foreach (var bond in bonds)
         {
-            if (chosen is null && IsCandidate(bond, roster, committed))
-                chosen = bond.Member;
+            if (IsCandidate(bond, roster, committed))
+                chosen = Better(chosen, bond, roster);
         }
 
-        return chosen is { } added ? new RosterEntry(RosterChangeKind.Add, added, roster.With(added)) : null;
+        return chosen;
     }
+
+    private BondView? ReplaceLeaving(Roster roster)
+    {
+        if (!handover.IsRequested)
+            return null;
+        BondView? chosen = null;
+        foreach (var bond in bonds)
+        {
+            if (handover.CanTakeOver(bond, roster))
+                chosen = Better(chosen, bond, roster);
+        }
+
+        return chosen;
+    }
+
+    /// <summary>A standby whose zone has at least two voters fewer than another zone. Each such swap evens the zones out, so they end.</summary>
+    private BondView? Rebalance(Roster roster, ulong committed)
+    {
+        if (!_zones.AreSeveral)
+            return null;
+        var needsDisk = false;
+        foreach (var member in roster.Members)
+        {
+            if (departure.PhaseOf(member) != DeparturePhase.None)
+                return null;
+            needsDisk |= handover.HasDisk(member);
+        }
+
+        BondView? chosen = null;
+        var most = _zones.MostBeside(roster);
+        foreach (var bond in bonds)
+        {
+            if (most > 0 && (bond.IsDurable || !needsDisk) && IsCandidate(bond, roster, committed) && IsAnswering(bond.Member)
+                && _zones.VotersBeside(bond.Member, roster) < most)
+                chosen = Better(chosen, bond, roster);
+        }
+
+        return chosen;
+    }
+
+    // Bonds come in ascending order, so the smallest id wins among zones with equally many voters.
+    private BondView Better(BondView? best, BondView next, Roster roster) =>
+        best is null || Crowding(next.Member, roster) < Crowding(best.Member, roster) ? next : best;
+
+    private int Crowding(GroupMember member, Roster roster) => _zones.VotersBeside(member, roster, countsSelf: departure.Phase == DeparturePhase.None);
 
     private bool IsCandidate(BondView bond, Roster roster, ulong committed)
     {
-        if (!bond.IsVoter || roster.Contains(bond.Member))
+        if (!bond.IsVoter || roster.Contains(bond.Member) || bond.Departure != DeparturePhase.None)
             return false;
         return progress.HeardAt(bond.Member) is not null
             && progress.IndexOf(bond.Member) >= Math.Min(committed, _commitAtPreviousTick);
@@ -111,12 +180,37 @@ internal sealed class VoterReplacement(
             }
         }
 
+        var isReplacing = rosters.Last?.Change == RosterChangeKind.Add;
+        if (chosen is null && isAnyAbsent && !isReplacing)
+            chosen = (roster.Members.First(member => !IsPresent(member)), VoterRemoval.Absent);
+        chosen ??= NextLeaving(roster);
         if (chosen is null && isAnyAbsent)
             return null;
-        _removal = chosen ?? (rosters.Last?.Subject ?? default, VoterRemoval.Surplus);
+        _removal = chosen ?? (isReplacing ? Displaced(roster) : (MostCrowded(roster), VoterRemoval.Surplus));
         var removed = _removal.Value.Member;
         return roster.Contains(removed) ? new RosterEntry(RosterChangeKind.Remove, removed, roster.Without(removed)) : null;
     }
+
+    // Members that may be gone at any moment come first. The leader comes last, so that the leadership changes only once.
+    private (GroupMember, VoterRemoval)? NextLeaving(Roster roster)
+    {
+        GroupMember[] leaving = [.. roster.Members.Where(member => departure.PhaseOf(member) > DeparturePhase.None)];
+        return leaving.Length == 0
+            ? null
+            : (leaving.MinBy(m => (departure.PhaseOf(m) != DeparturePhase.Final, handover.HasDisk(m), m == settings.Member)), VoterRemoval.Leaving);
+    }
+
+    /// <summary>All members are present after an addition: it is undone, unless it has evened out the zones.</summary>
+    private (GroupMember, VoterRemoval) Displaced(Roster roster)
+    {
+        var added = rosters.Last?.Subject ?? default;
+        var crowded = MostCrowded(roster);
+        return Crowding(crowded, roster) > Crowding(added, roster) ? (crowded, VoterRemoval.Rebalanced) : (added, VoterRemoval.Surplus);
+    }
+
+    // Never the leader: removing it would cost an election, and a crowded zone always has another voter.
+    private GroupMember MostCrowded(Roster roster) =>
+        roster.Members.Where(member => member != settings.Member).MaxBy(member => (Crowding(member, roster), !handover.HasDisk(member), member));
 
     // Superseded ones first, then departed ones, then the one longest without a bond; members come in ascending order.
     private bool IsBefore(GroupMember one, VoterRemoval oneReason, GroupMember other, VoterRemoval otherReason)
@@ -146,12 +240,10 @@ internal sealed class VoterReplacement(
     {
         var answering = 0;
         foreach (var member in proposed.Members)
-        {
-            var isAnswering = member == settings.Member || (bonds.HasVoter(member)
-                && progress.HeardAt(member) is { } heard && turn.Now - heard <= settings.ElectionTimeout);
-            answering += isAnswering ? 1 : 0;
-        }
-
+            answering += IsAnswering(member) && departure.PhaseOf(member) != DeparturePhase.Final ? 1 : 0;
         return answering >= proposed.Quorum;
     }
+
+    private bool IsAnswering(GroupMember member) => member == settings.Member || (bonds.HasVoter(member)
+        && progress.HeardAt(member) is { } heard && turn.Now - heard <= settings.ElectionTimeout);
 }

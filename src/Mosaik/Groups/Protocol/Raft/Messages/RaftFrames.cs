@@ -135,6 +135,14 @@ internal static class RaftFrames
         return Seal(frame, ref writer);
     }
 
+    public static SharedFrame Leaving(LeavingStep step)
+    {
+        var frame = SharedFrame.Rent(MaxSmall);
+        var writer = Begin(frame, RaftMessageKind.Leaving);
+        writer.WriteByte((byte)step);
+        return Seal(frame, ref writer);
+    }
+
     /// <summary>Starts a message in a frame that has room for all of it.</summary>
     public static PostcardWriter Begin(SharedFrame frame, RaftMessageKind kind)
     {

@@ -105,4 +105,7 @@ internal enum RaftMessageKind : byte
 
     /// <summary>A follower does not rest, and needs heartbeats; only on bonds with a pulse.</summary>
     Wake = 65,
+
+    /// <summary>A step of a graceful departure; only between members that announce departures.</summary>
+    Leaving = 66,
 }

@@ -11,7 +11,7 @@ internal sealed class Absences(RaftSettings settings, Turn turn, RosterLog roste
     {
         if (rosters.Current?.Contains(member) == true)
             _losses[member] = new Loss(turn.Now, departed);
-        if (_losses.Count > 4 * (settings.Voters + 1))
+        if (_losses.Count > 4 * ((rosters.Current?.Count ?? settings.Voters) + 1))
             ForgetStrangers();
     }
 

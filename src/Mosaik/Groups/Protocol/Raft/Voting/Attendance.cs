@@ -13,4 +13,7 @@ internal readonly record struct Attendance(int Members, int Needed, int Present,
 {
     /// <summary>Whether the founders count, not a roster.</summary>
     public bool IsFounding => Members == 0 && Needed > 0;
+
+    /// <summary>Whether too few voters are present to elect a leader or to commit.</summary>
+    public bool LacksQuorum => Present < Needed;
 }

@@ -24,6 +24,9 @@ internal sealed class ElectionTimer(
     /// <summary>When it fires; <see cref="TimeSpan.MaxValue"/> = not at all.</summary>
     public TimeSpan Deadline { get; private set; }
 
+    /// <summary>Whether this node is leaving, and lets the timers of the other voters fire first.</summary>
+    public bool Yields { get; set; }
+
     /// <summary>Whether this node has just joined: others may know more.</summary>
     public bool IsYoung => turn.Now < _joinedAt + settings.BootstrapDelay;
 
@@ -53,6 +56,8 @@ internal sealed class ElectionTimer(
         // An outsider leaves the lead at once: if the members are reluctant, it has to wait ever longer until one is first.
         var patience = IsOutsider ? 1 << _vainLeads : _vainCatchUps == 0 ? 1 : 2 << _vainCatchUps;
         Deadline = turn.Now + (DrawTimeout() * Factor * patience);
+        if (Yields)
+            Deadline += settings.ElectionTimeoutJitter;
         if (Deadline < Earliest)
             Deadline = Earliest;
     }

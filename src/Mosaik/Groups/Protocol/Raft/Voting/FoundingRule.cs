@@ -32,8 +32,17 @@ internal sealed class FoundingRule(RaftSettings settings, RosterLog rosters)
     /// <summary>A voter of an earlier version counts by the roster alone: with it there must be exactly n, and that is enough.</summary>
     public void OnCome(BondView bond) => _knowsOnlyRosters |= bond is { IsVoter: true, FoundsAmongMany: false };
 
-    /// <summary>The first roster: the founder, then those with a disk, then by id.</summary>
-    public Roster Choose(Election election, BondTable bonds) => new(election.Granted
-        .OrderByDescending(m => (m == settings.Member, bonds.Find(m) is { IsDurable: true }))
-        .Take(settings.Voters));
+    /// <summary>The first roster: the founder, then those with a disk, then those in the zone with the fewest voters, then by id.</summary>
+    public Roster Choose(Election election, BondTable bonds)
+    {
+        var zones = new Zones(settings, bonds);
+        var roster = new Roster([settings.Member]);
+        while (roster.Count < settings.Voters)
+        {
+            roster = roster.With(election.Granted.Where(m => !roster.Contains(m))
+                .MinBy(m => (bonds.Find(m) is not { IsDurable: true }, zones.VotersBeside(m, roster), m)));
+        }
+
+        return roster;
+    }
 }

@@ -6,7 +6,8 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// <summary>
 /// Majority: the members of the last roster in the log vote and count, whoever is there (docs/protocol/groups.md#quorums-and-votes).
 /// </summary>
-internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTable bonds, RosterLog rosters, IRaftMachine machine)
+internal sealed class RosterElectorate(
+    RaftSettings settings, Turn turn, BondTable bonds, RosterLog rosters, IRaftMachine machine, Departure departure)
     : Electorate(machine)
 {
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(30);
@@ -25,12 +26,12 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
     public override bool IsEffective => rosters.Committed?.Contains(settings.Member) == true;
 
     /// <inheritdoc/>
-    /// <remarks>The last committed roster has n members, each of them this process or bonded with that incarnation.</remarks>
+    /// <remarks>The last committed roster has its target size, and each member is this process or bonded with that incarnation.</remarks>
     public override bool IsComplete
     {
         get
         {
-            if (rosters.Committed is not { } roster || roster.Count != settings.Voters)
+            if (rosters.Committed is not { } roster || roster.Count != settings.TargetSizeOf(roster))
                 return false;
             foreach (var member in roster.Members)
             {
@@ -45,7 +46,7 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
     /// <inheritdoc/>
     /// <remarks>Between adding a voter and removing the one it replaces the roster has one more, and the loss of another ends its majority.</remarks>
     public override bool IsSettled => !_rule.IsInForce
-        && (!_isVoter || rosters.Committed is not { } roster || IsComplete || (IsEffective && roster.Count <= settings.Voters));
+        && (!_isVoter || rosters.Committed is not { } roster || IsComplete || (IsEffective && roster.Count <= settings.TargetSizeOf(roster)));
 
     public override Attendance Attendance
     {
@@ -68,6 +69,9 @@ internal sealed class RosterElectorate(RaftSettings settings, Turn turn, BondTab
 
     /// <summary>How many voters are needed besides a quorum of the roster.</summary>
     public FoundingRule Rule => _rule;
+
+    /// <summary>Who is leaving.</summary>
+    public Departure Departure => departure;
 
     public override bool KeepsLeader => true;
 

@@ -10,7 +10,7 @@ using Orleans.Runtime;
 namespace Mosaik.Integrations.Tests.Silos;
 
 /// <summary>Silos that stop at about the same time, under simulated time: each writes that it is dead, and its node leaves.</summary>
-public sealed class LastVoteTests
+public sealed class SiloShutdownTests
 {
     public static MatrixTheoryData<int, int> Clusters => new([3, 5], Enumerable.Range(1, 20));
 
@@ -76,7 +76,7 @@ public sealed class LastVoteTests
     {
         await silos[1].WriteAsync(SiloStatus.Dead);
         var start = world.Time.GetTimestamp();
-        await silos[1].Group.WaitWhileNeededAsync(silos[1].Address, default);
+        await silos[1].Group.DisposeAsync();
         Assert.InRange(world.Time.GetElapsedTime(start), TimeSpan.Zero, TimeSpan.FromMilliseconds(200));
     });
 
@@ -102,7 +102,7 @@ public sealed class LastVoteTests
         var leaving = silos[1].LeaveAsync();
         await world.DelayAsync(TimeSpan.FromSeconds(1));
         Assert.False(leaving.IsCompleted);
-        await silos[2].Node.DisposeAsync();
+        await silos[2].LeaveAsync();
         await leaving;
     });
 
@@ -120,9 +120,9 @@ public sealed class LastVoteTests
             {
                 if (silos.Count == 3)
                     await silos[0].Group.When.RosterComplete();
-                var node = await world.StartAsync("shop", new NetworkOptions { Replicas = 3 });
+                var node = await world.StartAsync("shop", new NetworkOptions { Replicas = 3, ShutdownTimeout = TimeSpan.FromSeconds(30) });
                 var cluster = new ClusterOptions { ServiceId = "shop", ClusterId = "blue" };
-                silos.Add(new Silo(node, new TableGroup(node, cluster, new MosaikClusteringOptions(), GroupRole.Voter), silos.Count));
+                silos.Add(new Silo(node, new TableGroup(node, cluster, new MosaikClusteringOptions(), GroupRole.Voter), silos.Count, world.Time));
             }
 
             await Task.WhenAll(silos.Select(static silo => silo.WriteAsync(SiloStatus.Active)));
@@ -131,7 +131,7 @@ public sealed class LastVoteTests
         });
     }
 
-    private sealed record Silo(Network Node, TableGroup Group, int Port)
+    private sealed record Silo(Network Node, TableGroup Group, int Port, TimeProvider Time)
     {
         public SiloAddress Address => SiloAddress.New(IPAddress.Loopback, Port, 77);
 
@@ -152,8 +152,9 @@ public sealed class LastVoteTests
 
         public async Task LeaveAsync()
         {
-            await Group.WaitWhileNeededAsync(Address, default);
+            var start = Time.GetTimestamp();
             await Node.DisposeAsync();
+            Assert.True(Time.GetElapsedTime(start) < new MosaikClusteringOptions().Timeout, "The silo has waited for its timeout.");
         }
     }
 }

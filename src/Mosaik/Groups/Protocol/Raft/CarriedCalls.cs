@@ -1,0 +1,93 @@
+namespace Mosaik.Groups.Protocol.Raft;
+
+/// <summary>
+/// Carries this node's pending calls across a leadership handover, where any other change of term fails them with an unknown outcome
+/// (docs/protocol/groups.md#calls-during-a-handover).
+/// </summary>
+/// <remarks>
+/// The heartbeat that names the successor follows, on the same bond, the acknowledgements of all calls up to the end of the leader's log. If
+/// the successor's log has nothing more of that term, no unacknowledged call is in the log.
+/// </remarks>
+internal sealed class CarriedCalls(RaftSettings settings, Turn turn, PendingCalls pending)
+{
+    // The last handover that was announced, and the one whose calls are still pending.
+    private Handover? _latest;
+    private Handover? _carried;
+
+    /// <summary>When the wait for a successor ends; <see cref="TimeSpan.MaxValue"/> if no handover was announced lately.</summary>
+    public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
+
+    /// <summary>Whether a handover was announced lately.</summary>
+    public bool IsAnnounced => _latest is not null;
+
+    /// <summary>The term whose calls are carried; null if there are none.</summary>
+    public Term? Term => _carried?.Term;
+
+    /// <summary>The leader of the current term is handing over.</summary>
+    /// <param name="term">The current term.</param>
+    /// <param name="leader">The bond with the leader; null if this node leads, or has no such bond.</param>
+    /// <param name="end">The end of the leader's log, if the leader itself has said so.</param>
+    public void Announce(Term term, BondView? leader, LogIndex? end)
+    {
+        if (_latest?.Term != term || _latest.Leader != leader)
+            _latest = new Handover(term, leader);
+        _latest.End = end ?? _latest.End;
+        Deadline = turn.Now + settings.ForwardTimeout;
+    }
+
+    /// <summary>The heartbeat that names the successor was overtaken by the successor's request for votes.</summary>
+    public void OnLateHeartbeat(Term term, BondView bond, LogIndex end)
+    {
+        if (_carried is { } carried && carried.Term == term && carried.Leader == bond)
+            carried.End = end;
+    }
+
+    /// <summary>The term to which an acknowledgement on a bond belongs, if carried calls wait for one there.</summary>
+    public Term? TermOfAnswersOn(BondView bond) => _carried?.Leader == bond ? _carried.Term : null;
+
+    /// <summary>This node leaves the leader of a term. False if that is no handover, so that the pending calls have to fail.</summary>
+    public bool TryCarry(Term term)
+    {
+        if (_carried is null && _latest?.Term != term)
+            return false;
+        pending.RedirectQueries(turn.Effects);
+        _carried ??= pending.Count > 0 ? _latest : null;
+        return true;
+    }
+
+    /// <summary>Notes where the carried term ends in the log of the successor. Called before the log is pruned.</summary>
+    public void NoteRemains(EntrySearch? remains)
+    {
+        if (_carried is { } carried)
+            carried.LastKept ??= remains?.EndOf(carried.Term);
+    }
+
+    /// <summary>Ends a turn: redirects the calls that are known not to be in the log, and gives up at the deadline.</summary>
+    public void Settle()
+    {
+        if (_carried is { Leader: { } bond } carried && carried.LastKept <= carried.End)
+            pending.RedirectCommands(bond, turn.Effects);
+        if (turn.Now >= Deadline)
+        {
+            if (_carried is not null)
+                pending.FailAll(turn.Effects);
+            (_latest, Deadline) = (null, TimeSpan.MaxValue);
+        }
+
+        if (pending.Count == 0)
+            _carried = null;
+    }
+
+    private sealed class Handover(Term term, BondView? leader)
+    {
+        public Term Term => term;
+
+        public BondView? Leader => leader;
+
+        /// <summary>The index up to which the leader's acknowledgements have arrived.</summary>
+        public LogIndex? End { get; set; }
+
+        /// <summary>The last index of the term that the successor has kept.</summary>
+        public LogIndex? LastKept { get; set; }
+    }
+}

@@ -1,0 +1,165 @@
+using Mosaik.Groups.Protocol.Raft.Messages;
+
+namespace Mosaik.Groups.Protocol.Raft;
+
+/// <summary>
+/// Graceful departures: which members are leaving, and when this node may go (docs/protocol/groups.md#leaving).
+/// </summary>
+/// <remarks>
+/// The leader releases each leaving member, because only the leader knows whether a roster change is about to depend on that member. The
+/// rules here decide when there is no leader, when the leader is of an earlier version, and when it does not answer.
+/// </remarks>
+internal sealed class Departure(RaftSettings settings, Turn turn, BondTable bonds, RosterLog rosters)
+{
+    // The end of a grace period that is running.
+    private TimeSpan? _due;
+
+    /// <summary>How far this node's own departure has come.</summary>
+    public DeparturePhase Phase { get; private set; }
+
+    /// <summary>When <see cref="Review"/> may decide otherwise without any input.</summary>
+    public TimeSpan Deadline => Phase == DeparturePhase.Announced && _due is { } due && due > turn.Now ? due : TimeSpan.MaxValue;
+
+    /// <summary>Whether this node or a bonded member waits to be released.</summary>
+    public bool IsAnyAnnounced => Phase == DeparturePhase.Announced || HasBond(static (_, bond) => bond.Departure == DeparturePhase.Announced);
+
+    /// <summary>The members that wait to be released, in the order of their announcements. This node comes last.</summary>
+    public List<GroupMember> Waiting
+    {
+        get
+        {
+            List<BondView> announced = [];
+            foreach (var bond in bonds)
+            {
+                if (bond.Departure == DeparturePhase.Announced)
+                    announced.Add(bond);
+            }
+
+            List<GroupMember> members = [.. announced.OrderBy(static bond => bond.AnnouncedAt).Select(static bond => bond.Member)];
+            if (Phase == DeparturePhase.Announced)
+                members.Add(settings.Member);
+            return members;
+        }
+    }
+
+    /// <summary>Whether <see cref="RaftSettings.HoldsQuorum"/> applies, because a voter or standby is not leaving.</summary>
+    public bool HoldsQuorum => settings.HoldsQuorum && (Phase == DeparturePhase.None || HasBond(static (_, bond) => bond.IsStayingVoter));
+
+    // Long enough for an answer, and for announcements that cross each other.
+    private TimeSpan GracePeriod => settings.HeartbeatInterval / 2;
+
+    /// <summary>The phase of this node or of a member that is bonded as a voter; null if the member is absent.</summary>
+    public DeparturePhase? PhaseOf(GroupMember member) =>
+        member == settings.Member ? Phase : bonds.Find(member) is { IsVoter: true } bond ? bond.Departure : null;
+
+    /// <summary>Whether a member is in the roster in force or in the last committed one.</summary>
+    public bool HasVote(GroupMember member) => rosters.Current?.Contains(member) == true || rosters.Committed?.Contains(member) == true;
+
+    /// <summary>This node begins to leave.</summary>
+    public void Announce() => Reach(DeparturePhase.Announced);
+
+    /// <summary>This node waits no longer.</summary>
+    public void Finish() => Reach(DeparturePhase.Final);
+
+    /// <summary>On the leader: lets a waiting member go.</summary>
+    public void Release(GroupMember member)
+    {
+        if (bonds.Find(member) is not { } bond)
+        {
+            Finish();
+            return;
+        }
+
+        bond.Departure = DeparturePhase.Final;
+        turn.Send(bond, RaftFrames.Leaving(LeavingStep.Released));
+    }
+
+    /// <summary>Tells a bond how far this node is. On a new bond that precedes every answer, so no leader takes this node for a standby.</summary>
+    public void Tell(BondView bond)
+    {
+        if (Phase != DeparturePhase.None && bond.AnnouncesDeparture)
+            turn.Send(bond, RaftFrames.Leaving(Phase == DeparturePhase.Final ? LeavingStep.Final : LeavingStep.Announced));
+    }
+
+    /// <summary>Handles the message Leaving; false if it is malformed.</summary>
+    public bool TryReceive(BondView bond, ReadOnlySpan<byte> message)
+    {
+        if (!bond.AnnouncesDeparture || message is not [_, <= (byte)LeavingStep.Released and var step, ..])
+            return false;
+        if ((LeavingStep)step == LeavingStep.Final)
+            bond.Departure = DeparturePhase.Final;
+        else if ((LeavingStep)step == LeavingStep.Announced && bond.Departure == DeparturePhase.None)
+            (bond.Departure, bond.AnnouncedAt) = (DeparturePhase.Announced, turn.Now);
+        else if ((LeavingStep)step == LeavingStep.Released && Phase == DeparturePhase.Announced)
+            Finish();
+        return true;
+    }
+
+    /// <summary>Decides at the end of a turn whether this node goes without having been released.</summary>
+    /// <param name="leader">The leader: this node, or a bonded member; null if there is none.</param>
+    /// <param name="awaitsSuccessor">Whether the successor of a leader is being elected, which may need this node's vote.</param>
+    public void Review(GroupMember? leader, bool awaitsSuccessor)
+    {
+        if (Phase != DeparturePhase.Announced)
+            return;
+        var roster = rosters.Current;
+        if (settings.IsMajority && (roster is null || Remaining(roster) < roster.Quorum))
+        {
+            Finish();   // no roster change can be committed, with or without this node
+            return;
+        }
+
+        var isNeeded = roster is not null && IsNeeded(roster);
+        var isReleasing = leader is { } known && bonds.Find(known) is not { AnnouncesDeparture: false };
+        if (awaitsSuccessor)
+            _due = null;
+        else if (!isNeeded && !isReleasing)
+            Finish();
+        else if (!isNeeded || (leader is not null && !isReleasing && IsOwnTurn(roster!))) // only a member of a roster is needed
+            FinishAfterGrace();
+        else
+            _due = null;
+    }
+
+    private void Reach(DeparturePhase phase)
+    {
+        if (phase <= Phase)
+            return;
+        Phase = phase;
+        foreach (var bond in bonds)
+            Tell(bond);
+    }
+
+    private void FinishAfterGrace()
+    {
+        _due ??= turn.Now + GracePeriod;
+        if (turn.Now >= _due)
+            Finish();
+    }
+
+    /// <summary>How many members of a roster can still be counted on.</summary>
+    private int Remaining(Roster roster) => roster.Members.Count(member => PhaseOf(member) < DeparturePhase.Final);
+
+    private bool IsChanging(Roster roster) => roster != rosters.Committed || roster.Count > settings.TargetSizeOf(roster);
+
+    private bool IsNeeded(Roster roster) => HasVote(settings.Member)
+        && (IsChanging(roster) || HoldsQuorum || HasBond(static (self, bond) => self.IsStandby(bond)));
+
+    private bool IsStandby(BondView bond) => bond.IsStayingVoter && !HasVote(bond.Member) && (bond.IsDurable || !settings.IsDurable);
+
+    // A leader of an earlier version replaces a voter only after it has departed. Leaving voters therefore depart one at a time, by id, each
+    // when the others and one standby are a quorum of the enlarged roster.
+    private bool IsOwnTurn(Roster roster) => !IsChanging(roster) && Remaining(roster) > (roster.Count + 1) / 2
+        && !roster.Members.Any(member => member < settings.Member && PhaseOf(member) == DeparturePhase.Announced);
+
+    private bool HasBond(Func<Departure, BondView, bool> isMatch)
+    {
+        foreach (var bond in bonds)
+        {
+            if (isMatch(this, bond))
+                return true;
+        }
+
+        return false;
+    }
+}

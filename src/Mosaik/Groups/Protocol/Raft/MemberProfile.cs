@@ -1,0 +1,9 @@
+using System.Runtime.InteropServices;
+
+namespace Mosaik.Groups.Protocol.Raft;
+
+/// <summary>Majority: the settings of a member by which a leader chooses voters. The member announces them in its handshake.</summary>
+/// <param name="DesiredVoters">Its configured voter count; null from an earlier version, which wants the count of the bootstrap.</param>
+/// <param name="Zone">Its failure domain; null = unknown.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct MemberProfile(int? DesiredVoters, string? Zone);

@@ -1,0 +1,84 @@
+using System.Text;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Simulation.Raft.Cluster;
+
+namespace Mosaik.Tests.Groups.Raft;
+
+/// <summary>Cores of a Majority group, each named by one letter, that announce departures, voter counts and zones. A leads first.</summary>
+internal sealed class RosterStage
+{
+    private readonly int _voters;
+
+    /// <param name="voters">The names of the first roster.</param>
+    /// <param name="configure">Changes the settings of these members.</param>
+    /// <param name="outdated">The names of members of an earlier version.</param>
+    public RosterStage(string voters, Func<string, RaftSettings, RaftSettings>? configure = null, string outdated = "")
+    {
+        _voters = voters.Length;
+        Cluster.Announces = name => !outdated.Contains(name, StringComparison.Ordinal);
+        foreach (var name in Names(voters))
+            Cluster.Start(name, s => configure?.Invoke(name, s with { Voters = _voters }) ?? s with { Voters = _voters });
+        Cluster.Mesh();
+        AvailableScheduleTests.Elect(Cluster, "A");
+        Cluster.Settle();
+    }
+
+    public RaftCluster Cluster { get; } = new();
+
+    public ClusterNode Leader => Cluster.Leaders.Single();
+
+    /// <summary>The names in the leader's committed roster.</summary>
+    public string Roster => string.Concat(Leader.Core.Voters.Select(static m => Encoding.UTF8.GetString(m.PeerId.AsSpan()[..1])));
+
+    public ClusterNode this[string name] => Cluster[name];
+
+    public static IEnumerable<string> Names(string letters) => letters.Select(static letter => letter.ToString());
+
+    /// <summary>Starts members, and lets them catch up.</summary>
+    public void Join(string names, int desired = 0, string? zone = null)
+    {
+        foreach (var name in Names(names))
+            Cluster.Start(name, s => s with { Voters = _voters, DesiredVoters = desired, Zone = zone });
+        Cluster.Mesh();
+        Cluster.Settle();
+    }
+
+    public void Announce(string names)
+    {
+        foreach (var name in Names(names))
+            Cluster.Step(Cluster[name], "begins to leave", static n => n.Core.BeginLeaving(n.Now, n.Effects));
+    }
+
+    /// <summary>Members go as their drivers make them, as soon as they may. No timer fires.</summary>
+    public void Depart(string names)
+    {
+        foreach (var name in Names(names))
+        {
+            Cluster.DeliverAll();
+            Assert.Equal(DeparturePhase.Final, Cluster[name].Core.Departure);
+            Cluster.Step(Cluster[name], "hands over", static n => n.Core.HandOver(n.Now, n.Effects));
+            Cluster.DeliverAll();
+            Cluster.Crash(name, departs: true);
+        }
+
+        Cluster.DeliverAll();
+    }
+
+    /// <summary>A rolling restart with another voter count.</summary>
+    public void Restart(string names, int desired)
+    {
+        foreach (var name in Names(names))
+        {
+            Announce(name);
+            Depart(name);
+            Join(name, desired);
+        }
+    }
+
+    public void AssertWritable()
+    {
+        var call = Cluster.Execute(Leader.Name, $"x{Leader.Core.LogPosition.Index}");
+        Cluster.DeliverAll();
+        Assert.True(Leader.Commands.TryGetValue(call, out var done) && done.IsDone, Cluster.ToString());
+    }
+}
