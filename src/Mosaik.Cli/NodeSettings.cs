@@ -99,12 +99,19 @@ internal sealed record NodeSettings
         LogLevel = parsed.GetValue(NodeOptions.Verbose) ? LogLevel.Debug : LogLevel.Warning,
     };
 
-    /// <summary>The same for a command that shows how far away all others are.</summary>
+    /// <summary>
+    /// The settings of a command that looks at a network without changing it. A command that has no way to find a node can only be a
+    /// seed node for others, so it joins as a member.
+    /// </summary>
     public static NodeSettings OfObserver(ParseResult parsed)
     {
         var settings = Of(parsed);
-        return settings with { Discovery = settings.Discovery with { RttProbe = RttProbe.Always } };
+        var searches = settings.BootstrapPeers.Count > 0 || settings.Mdns || settings.DhtNodes.Count > 0;
+        return settings with { Discovery = settings.Discovery with { IsObserver = searches } };
     }
+
+    /// <summary>The same settings for a command that shows the round-trip time to every node.</summary>
+    public NodeSettings WithRoundTrips() => this with { Discovery = Discovery with { RttProbe = RttProbe.Always } };
 
     /// <summary>The intervals that were given.</summary>
     public static DiscoveryOptions DiscoveryOf(ParseResult parsed)

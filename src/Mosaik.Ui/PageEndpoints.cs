@@ -36,7 +36,7 @@ internal sealed class PageEndpoints(string? key)
         if (!await IsDecidedAsync(context).ConfigureAwait(false) && !IsLocal(context))
         {
             await RefuseAsync(
-                context, StatusCodes.Status403Forbidden, "This page is for this machine, as localhost. For others add RequireAuthorization to MapMosaikUi.").ConfigureAwait(false);
+                context, StatusCodes.Status403Forbidden, "The dashboard is available only on localhost. To allow other hosts, add RequireAuthorization to MapMosaikUi.").ConfigureAwait(false);
             return;
         }
 
@@ -68,7 +68,7 @@ internal sealed class PageEndpoints(string? key)
         {
             if (Interlocked.Increment(ref _open) > Page.MaxOpen)
             {
-                await RefuseAsync(context, StatusCodes.Status503ServiceUnavailable, "Too many pages are open: close one.").ConfigureAwait(false);
+                await RefuseAsync(context, StatusCodes.Status503ServiceUnavailable, "Too many dashboards are open. Close one and try again.").ConfigureAwait(false);
                 return;
             }
 

@@ -73,8 +73,8 @@ public sealed partial class Network
     /// <summary>The same with another gossip, or (null) without: then peers are kept alive by syncs.</summary>
     internal static IEnumerable<ISubsystem> Compose(Network network, Func<Network, IGossip?> makeGossip) =>
     [
-        network.AddDiscovery(makeGossip(network)), .. network.AddSearches(), network.AddStreams(), network.AddGroups(),
-        network.AddProtocols(),
+        network.AddDiscovery(network._options.Discovery.IsObserver ? null : makeGossip(network)), .. network.AddSearches(), network.AddStreams(),
+        network.AddGroups(), network.AddProtocols(),
     ];
 
     private ILogger LoggerOf(string room) =>
@@ -203,7 +203,9 @@ public sealed partial class Network
     private void AddMonitor()
     {
         var acquaintances = new Acquaintances(Local);
-        var source = new FiguresSource(Discovery, Streams, Groups, Collections, acquaintances);
+        var seeds = SharedNames.Count() + NamedPeers.Sum(static peer => Math.Max(1, peer.Hosts.Count)) + _options.Discovery.BootstrapPeers.Length
+            + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0);
+        var source = new FiguresSource(Discovery, Streams, Groups, Collections, acquaintances, seeds);
         _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, HasSockets ? PortKnock.IsClosedAsync : null));
         if (_options.Name is not null)
             Local.PartnerMet = acquaintances.Meet;

@@ -55,9 +55,9 @@ public sealed class ScreenTests
     public void A_narrow_terminal_keeps_what_matters_and_a_low_one_says_how_much_is_missing()
     {
         var narrow = string.Join('\n', Screen.Lines(Example, 32));
-        Assert.StartsWith("Everything works, but web-7 does\nnot answer.\nWhy    web-7: nothing listens on\n       its port", narrow, StringComparison.Ordinal);
+        Assert.StartsWith("web-7 does not answer.\nCause  web-7: its port is\n       closed, so", narrow, StringComparison.Ordinal);
         Assert.Contains("ROLE", narrow, StringComparison.Ordinal);
-        Assert.DoesNotContain("MACHINE", narrow, StringComparison.Ordinal);
+        Assert.DoesNotContain("TYPE", narrow, StringComparison.Ordinal);
         var low = string.Join('\n', Screen.Lines(Example, 200, 40));
         Assert.Contains("NODES (and ", low, StringComparison.Ordinal);
         Assert.Contains("STREAMS", low, StringComparison.Ordinal);

@@ -60,14 +60,14 @@ public sealed class TopTests
         await member.AddressAsync();
         await using var terminal = await Terminal.OpenAsync(
             width, "dotnet", Programs.Tool, "top", "--network", network, "--listen", "127.0.0.1:0", "--peer", address);
-        await terminal.ShowsAsync("All is well.", "COLLECTIONS", "prices      0");
+        await terminal.ShowsAsync("The network is healthy.", "COLLECTIONS", "prices      0");
         await using var write = ToolProcess.Mosaik(
             "map", "set", "prices", "ETH", "1", "--network", network, "--listen", "127.0.0.1:0", "--peer", address, "--wait", "300s");
         Assert.Equal(0, await write.ExitAsync());
         var screen = await terminal.ShowsAsync("prices      1");
         Assert.All(screen.Split('\n'), line => Assert.InRange(line.Length, 0, width));
         await terminal.PressAsync("e");
-        await terminal.ShowsAsync("EVENTS", " leads prices");
+        await terminal.ShowsAsync("EVENTS", " became the leader of prices");
         await terminal.PressAsync("q");
         await terminal.EndsAsync();
     }
@@ -129,19 +129,19 @@ public sealed class TopTests
         await using Network first = await StartAsync("first"), second = await StartAsync("<second>");
         await second.SyncWithAsync(first.Local.Address, TestContext.Current.CancellationToken);
         string[] options = ["--network", Places, "--listen", "127.0.0.1:0", "--peer", first.Local.Address.ToString(), "--wait", "300s"];
-        await UntilAsync(["status", .. options], 0, "All is well.");
+        await UntilAsync(["status", .. options], 0, "The network is healthy.");
         await using var events = ToolProcess.Mosaik(["events", "--follow", "--node-name", "listener", .. options]);
         await events.OutputAsync(static output => output.Contains("<second> joined.", StringComparison.Ordinal), "an event from before it began");
 
         second.Abort();
         await second.Completion;
-        await events.OutputAsync(static output => output.Contains("! <second> does not answer.", StringComparison.Ordinal), "the silence");
-        var status = await UntilAsync(["status", "--json", .. options], 3, "so the process has ended");
+        await events.OutputAsync(static output => output.Contains("! <second> stopped answering.", StringComparison.Ordinal), "the silence");
+        var status = await UntilAsync(["status", "--json", .. options], 3, "so the process has exited");
         using var verdict = JsonDocument.Parse(status.Output);
-        Assert.Equal("Everything works, but <second> does not answer.", verdict.RootElement.GetProperty("sentence").GetString());
+        Assert.Equal("<second> does not answer.", verdict.RootElement.GetProperty("sentence").GetString());
         await using var peers = ToolProcess.Mosaik(["peers", .. options]);
         Assert.Equal(0, await peers.ExitAsync());
-        Assert.Matches($"{second.Local.Id:S} +<second> +- +- +- +- .* silent since ", peers.Output);
+        Assert.Matches($"{second.Local.Id:S} +<second> +- +- +- +- .* no answer since ", peers.Output);
 
         // On a busy machine others are late for a moment, and are named too.
         static async Task<ToolCall> UntilAsync(string[] arguments, int code, string text)
@@ -150,7 +150,7 @@ public sealed class TopTests
             while (true)
             {
                 var call = await ToolCall.RunAsync(arguments);
-                if (call.ExitCode == code && call.Output.Contains(text, StringComparison.Ordinal) && !call.Output.Contains("nothing comes back", StringComparison.Ordinal))
+                if (call.ExitCode == code && call.Output.Contains(text, StringComparison.Ordinal) && !call.Output.Contains("requests time out", StringComparison.Ordinal))
                     return call;
                 Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Patience, $"still {call}");
             }

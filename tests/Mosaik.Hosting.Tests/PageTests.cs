@@ -56,7 +56,7 @@ public sealed class PageTests
         using var events = new StreamReader(await client.GetStreamAsync("/open/events"));
         await UntilAsync(events, "\"name\":\"audit-1\"");
         other.Abort();
-        const string sentence = "Everything works, but audit-1 does not answer.";
+        const string sentence = "audit-1 does not answer.";
         await UntilAsync(events, sentence);
 
         var check = (await Hosts.CheckAsync(app, "network")).Entries["mosaik-network"];

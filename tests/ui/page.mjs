@@ -8,7 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
 
 const [net, tool, executablePath, pageFile, feedFile, shots] = process.argv.slice(2);
-const Limit = 5, Patience = 60_000, Well = 'All is well.', Markup = '<img src=x onerror=alert(1)>';
+const Limit = 5, Patience = 60_000, Well = 'The network is healthy.', Markup = '<img src=x onerror=alert(1)>';
 const hosts = { ops: '10.71.0.1', ams: '10.71.0.2', fra: '10.71.0.3' }, running = new Map(), ports = new Map();
 let passed = 0, failed = 0, first;
 
@@ -89,15 +89,15 @@ async function realNetwork(browser, faults) {
   check((await page.textContent('#nodes')).includes(Markup) && await page.locator('img').count() === 0, 'a tag with markup is text');
 
   await kill('orders-2');
-  await says(page, 'Everything works, but orders-2 does not answer.', 'a node is killed');
-  await examine(page, 'killed', 'Start orders-2 again.', 3);
+  await says(page, 'orders-2 does not answer.', 'a node is killed');
+  await examine(page, 'killed', 'Restart orders-2.', 3);
   await startVoter('orders-2', 'fra');
   await says(page, Well, 'it runs again');
 
   await pause(3000);
   split('on');
-  await says(page, 'The network is split: ams and fra do not reach each other.', 'a split');
-  await examine(page, 'split', 'Let UDP through between ams and fra', 4);
+  await says(page, 'The network is partitioned: ams and fra cannot reach each other.', 'a split');
+  await examine(page, 'split', 'Allow UDP between ams and fra', 4);
   split('off');
   await says(page, Well, 'it is mended');
 
@@ -107,15 +107,15 @@ async function realNetwork(browser, faults) {
   audit.stdout.pause();
   const stream = async () => (await (await fetch(url + 'state.json')).json()).streams[0];
   for (const before = (await stream()).missed, end = Date.now() + Patience; (await stream()).missed === before && Date.now() < end;) await pause(100);
-  await says(page, 'Everything works, but audit-1 is too slow for prices and misses items.', 'a slow consumer', Limit - 1);
-  await examine(page, 'slow', 'Let audit-1 read faster', 3);
+  await says(page, 'audit-1 is too slow for prices and misses messages.', 'a slow consumer', Limit - 1);
+  await examine(page, 'slow', 'Speed up the consumer on audit-1', 3);
   audit.stdout.resume();
   await says(page, Well, 'it reads again');
   clearInterval(writing);
 
   await kill('orders-2', 'orders-3');
-  await says(page, 'carts takes no writes: 2 of 3 voters are gone.', 'two of three voters are killed');
-  await examine(page, 'voters', 'Start orders-2 and orders-3 again', 4);
+  await says(page, 'carts has lost its quorum: 2 of 3 voters are unavailable.', 'two of three voters are killed');
+  await examine(page, 'voters', 'Restart orders-2 and orders-3', 4);
   await Promise.all([startVoter('orders-2', 'fra'), startVoter('orders-3', 'ams')]);
   await says(page, Well, 'they run again');
 
@@ -124,7 +124,7 @@ async function realNetwork(browser, faults) {
   check(await page.locator('#nodes .name').count() === 1 && (await page.textContent('#groups .more')).includes('orders-2: '), 'a name leads to all that has to do with it');
   await page.keyboard.press('Escape');
   await kill('ops-laptop');
-  await says(page, 'This page is cut off from its server.', 'mosaik ui is killed');
+  await says(page, 'The dashboard has lost the connection to its server.', 'mosaik ui is killed');
   await page.close();
 }
 

@@ -14,20 +14,20 @@ internal static class EventsCommand
 
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
 
-    private static readonly Option<bool> Follow = new("--follow", "-f") { Description = "Stays, and prints each new event." };
+    private static readonly Option<bool> Follow = new("--follow", "-f") { Description = "Keeps running and prints each new event." };
 
     private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
-        "--wait", "How long to look for nodes; ends earlier when all have answered. Default: 5s.");
+        "--wait", "The longest time to wait for the nodes to answer. Default: 5s.");
 
     public static Command Create()
     {
-        var command = new Command("events", "Prints what has happened in a network, with reasons: the last 200 events that its nodes remember.")
+        var command = new Command("events", "Prints the last 200 events of a network, with their causes.")
         {
             NodeOptions.Network, Follow, Wait,
         };
         WatchOptions.AddTo(command, keepsData: false);
         command.SetAction(static (parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.Of(parsed) with { ShowsAddress = false, Goal = parsed.GetValue(Follow) ? null : "the events were listed" }, RunAsync, cancellation));
+            parsed, NodeSettings.OfObserver(parsed) with { ShowsAddress = false, Goal = parsed.GetValue(Follow) ? null : "the events were listed" }, RunAsync, cancellation));
         return command;
     }
 

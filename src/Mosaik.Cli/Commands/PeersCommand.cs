@@ -7,7 +7,7 @@ using Mosaik.Monitoring.Driver;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik peers</c>: joins a network and shows who is there.</summary>
+/// <summary><c>mosaik peers</c>: lists the nodes of a network.</summary>
 internal static class PeersCommand
 {
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(200);
@@ -16,7 +16,7 @@ internal static class PeersCommand
 
     private static readonly Option<bool> Watch = new("--watch", "-W")
     {
-        Description = "Stays, and shows every change; on a terminal as a live table. Default: one table, then the node leaves.",
+        Description = "Joins the network as a node and shows every change, on a terminal as a live table. Default: prints one table without joining.",
     };
 
     private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
@@ -24,15 +24,18 @@ internal static class PeersCommand
 
     public static Command Create()
     {
-        var command = new Command("peers", "Joins a network as a node and lists the other nodes.")
+        var command = new Command("peers", "Lists the nodes of a network.")
         {
             NodeOptions.Network, Watch, Wait,
         };
         NodeOptions.AddTo(command);
-        command.SetAction((parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.OfObserver(parsed) with { Goal = parsed.GetValue(Watch) ? null : "the peers were listed" }, RunAsync, cancellation));
+        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, SettingsOf(parsed).WithRoundTrips(), RunAsync, cancellation));
         return command;
     }
+
+    /// <summary>With <c>--watch</c> the command is a member, which other nodes list.</summary>
+    private static NodeSettings SettingsOf(ParseResult parsed) =>
+        parsed.GetValue(Watch) ? NodeSettings.Of(parsed) : NodeSettings.OfObserver(parsed) with { Goal = "the peers were listed" };
 
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {

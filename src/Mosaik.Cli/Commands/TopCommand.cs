@@ -15,21 +15,21 @@ internal static class TopCommand
 
     private static readonly Option<bool> Once = new("--once")
     {
-        Description = "Prints one picture and ends; the default where the output is no terminal, unless there is --json.",
+        Description = "Prints the tables once and exits. This is the default when the output is not a terminal, except with --json.",
     };
 
     private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
-        "--wait", "With --once: how long to look for nodes; ends earlier when all have answered. Default: 5s.");
+        "--wait", "With --once: the longest time to wait for the nodes to answer. Default: 5s.");
 
     public static Command Create()
     {
-        var command = new Command("top", "Shows a running network: what is wrong, nodes, rates of streams, leaders and lag of groups, sizes of collections.")
+        var command = new Command("top", "Shows a live view of a network: problems, nodes, stream rates, group leaders and lag, and collection sizes.")
         {
             NodeOptions.Network, Once, Wait,
         };
         WatchOptions.AddTo(command);
         command.SetAction((parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.OfObserver(parsed) with { Goal = IsOnce(parsed) ? "the picture was printed" : null }, RunAsync, cancellation));
+            parsed, NodeSettings.OfObserver(parsed).WithRoundTrips() with { Goal = IsOnce(parsed) ? "the picture was printed" : null }, RunAsync, cancellation));
         return command;
     }
 

@@ -7,18 +7,18 @@ namespace Mosaik.Cli.Commands;
 internal static class UiCommand
 {
     private static readonly Option<int?> Port = StreamOptions.Number<int>(
-        "--port", "The port of the page on this machine. Default: a free one.", 0, ushort.MaxValue);
+        "--port", "The local port of the dashboard. Default: a free port.", 0, ushort.MaxValue);
 
     public static Command Create()
     {
         Port.HelpName = "PORT";
-        var command = new Command("ui", "Shows a running network, as top does, on a web page for this machine.")
+        var command = new Command("ui", "Serves a web dashboard for a network on localhost.")
         {
             NodeOptions.Network, Port,
         };
         WatchOptions.AddTo(command);
         command.Options.Remove(NodeOptions.Json);
-        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, NodeSettings.OfObserver(parsed), RunAsync, cancellation));
+        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, NodeSettings.OfObserver(parsed).WithRoundTrips(), RunAsync, cancellation));
         return command;
     }
 

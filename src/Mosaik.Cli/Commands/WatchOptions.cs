@@ -10,12 +10,12 @@ internal static class WatchOptions
     private static readonly TimeSpan DefaultInterval = TimeSpan.FromMilliseconds(500);
 
     private static readonly Option<TimeSpan?> Interval = NodeOptions.Timer(
-        "--interval", "How often nodes are asked; at least 100ms. Default: 500ms.");
+        "--interval", "How often each node is polled; at least 100ms. Default: 500ms.");
 
     private static readonly Option<string[]> Names = new("--name")
     {
         HelpName = "TEXT",
-        Description = "The name of a stream, a collection or a tag that no node tells, to be shown instead of its id. May be given several times.",
+        Description = "The name of a stream, collection or tag that no node reports, to show instead of its id. Can be repeated.",
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
         AllowMultipleArgumentsPerToken = false,

@@ -35,7 +35,7 @@ internal static class StatusCommand
         };
         NodeOptions.AddTo(command, keepsData: false);
         command.SetAction(static (parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.Of(parsed) with { ShowsAddress = false, Goal = "the members had answered" }, RunAsync, cancellation));
+            parsed, NodeSettings.OfObserver(parsed) with { ShowsAddress = false, Goal = "the members had answered" }, RunAsync, cancellation));
         return command;
     }
 
@@ -92,7 +92,7 @@ internal static class StatusCommand
 
         var state = ObstacleOf(group) is { } obstacle ? $"cannot write: {obstacle}"
             : group.Leader is { } leader ? $"is led by {leader:S}"
-            : "has no member that tells figures";
+            : "has no member that sends status reports";
         var title = $"group {group.Id:S} {(group.Type.Length == 0 ? "" : group.Name == group.Type ? $"({group.Type}) " : $"({group.Name}: {group.Type}) ")}{state}";
         return [.. isFirst ? (string[])[] : [""], title, .. table.Lines(int.MaxValue, table.Count)];
     }

@@ -47,7 +47,7 @@ internal sealed class PageServer : IAsyncDisposable
     {
         var headers = $"Content-Security-Policy: {_page.Policy}\r\nReferrer-Policy: no-referrer\r\n";
         if (!Page.IsLoopback(exchange.Host))
-            await exchange.AnswerAsync("421 Misdirected Request", "text/plain", "Ask for it as localhost.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
+            await exchange.AnswerAsync("421 Misdirected Request", "text/plain", "Open the dashboard as localhost.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
         else if (exchange.Path == "/")
             await exchange.AnswerAsync("200 OK", "text/html; charset=utf-8", _page.Bytes, headers, cancellation).ConfigureAwait(false);
         else if (exchange.Path == "/state.json")
@@ -55,7 +55,7 @@ internal sealed class PageServer : IAsyncDisposable
         else if (exchange.Path == "/events")
             await SendEventsAsync(exchange, cancellation).ConfigureAwait(false);
         else
-            await exchange.AnswerAsync("404 Not Found", "text/plain", "There is / and /state.json.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
+            await exchange.AnswerAsync("404 Not Found", "text/plain", "Not found. The paths are / and /state.json.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
     }
 
     /// <summary>A message per picture, until the page is closed.</summary>
@@ -65,7 +65,7 @@ internal sealed class PageServer : IAsyncDisposable
         {
             if (Interlocked.Increment(ref _pages) > Page.MaxOpen)
             {
-                await exchange.AnswerAsync("503 Service Unavailable", "text/plain", "Too many pages are open: close one.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
+                await exchange.AnswerAsync("503 Service Unavailable", "text/plain", "Too many dashboards are open. Close one and try again.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
                 return;
             }
 

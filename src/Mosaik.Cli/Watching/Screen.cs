@@ -25,7 +25,7 @@ internal static class Screen
         if (view.ShowsEvents)
         {
             lines.AddRange("", TextWidth.Cut("EVENTS", width));
-            lines.AddRange(picture.Events.Select(item => VerdictText.Of(item, picture.At)).Where(line => view.Finds([line])).Select(line => TextWidth.Cut(line, width)));
+            lines.AddRange(picture.Digest.Select(item => VerdictText.Of(item, picture.At)).Where(line => view.Finds([line])).Select(line => TextWidth.Cut(line, width)));
             return [.. lines.Take(height)];
         }
 
@@ -53,9 +53,9 @@ internal static class Screen
     /// <summary>Whether a node answers, and since when.</summary>
     public static string StateOf(NodeView node, DateTimeOffset now) => node switch
     {
-        { Silence: { } silence } => $"{(node.State == NodeState.Silent ? "silent" : "not reached")} since {VerdictText.TimeOf(silence.Since, now)}",
+        { Silence: { } silence } => $"{(node.State == NodeState.Silent ? "no answer" : "unreachable")} since {VerdictText.TimeOf(silence.Since, now)}",
         { State: NodeState.Up, Uptime: { } uptime } => $"up {DurationText.Of(TimeSpan.FromSeconds(Math.Max(1, Math.Floor(uptime.TotalSeconds))))}",
-        { State: NodeState.Mute } => "tells no figures",
+        { State: NodeState.Mute } => "up, no status report",
         _ => Unknown,
     };
 
@@ -71,8 +71,10 @@ internal static class Screen
 
     private static TextTable Nodes(Picture picture, ScreenView view)
     {
+        var hasZones = picture.Nodes.Any(static node => node.Zone is not null);
+        (string, int)[] zoneColumn = hasZones ? [("ZONE", 3)] : [];
         var table = new TextTable(
-            ("NAME", 0), ("STATE", 0), ("REACHES", 3), ("LEADS", 5), ("PATH", 2), ("RTT", 1), ("CPU %", 4), ("ID", 6), ("ADDRESS", 8), ("VERSION", 9), ("TAGS", 7));
+            [("NAME", 0), ("STATE", 0), ("REACHES", 3), ("LEADS", 5), ("PATH", 2), ("RTT", 1), ("CPU %", 4), .. zoneColumn, ("ID", 6), ("ADDRESS", 8), ("VERSION", 9), ("TAGS", 7)]);
         var running = picture.Nodes.Where(static node => node.State != NodeState.Silent).Select(static node => node.Id).ToHashSet();
         var ways = picture.Paths.Where(path => running.Contains(path.To)).ToLookup(static path => path.From, static path => path.State != ContactState.Silent);
         var led = picture.Groups.ToLookup(static group => group.Leader, static group => group.Name);
@@ -87,6 +89,7 @@ internal static class Screen
                 VerdictText.MarkOf(picture.Verdict.LevelOf(node.Id)) + node.Name, StateOf(node, picture.At),
                 tried == 0 ? Unknown : reached == tried ? $"all {tried}" : $"{reached} of {tried}", led[node.Id].Any() ? Words.List(led[node.Id]) : Unknown,
                 PictureJson.NameOf(node.Path) ?? Unknown, Text(node.Rtt), node.Processor?.ToString("0", CultureInfo.InvariantCulture) ?? Unknown,
+                .. hasZones ? [node.Zone ?? Unknown] : (string[])[],
                 node.Id.ToString("S"), node.Address ?? Unknown, node.Version ?? Unknown, string.Join(",", node.Tags.Select(static tag => tag.Name)),
             ];
             if (view.Finds(row.Concat(work[node.Id])))
@@ -99,7 +102,7 @@ internal static class Screen
     private static TextTable Streams(Picture picture, ScreenView view)
     {
         var table = new TextTable(
-            ("NAME", 0), ("TYPE", 6), ("PRODUCERS", 7), ("CONSUMERS", 4), ("SENT/S", 1), ("TAKEN/S", 3), ("BYTES/S", 8), ("MISSED", 2), ("SLOWEST", 5), ("ID", 9));
+            ("NAME", 0), ("TYPE", 6), ("PRODUCERS", 7), ("CONSUMERS", 4), ("SENT/S", 1), ("READ/S", 3), ("BYTES/S", 8), ("MISSED", 2), ("SLOWEST", 5), ("ID", 9));
         var streams = picture.Streams.Where(s => view.Finds([s.Name, s.Type, .. s.Producers.Concat(s.Consumers.Select(static c => c.Node)).Select(picture.NameOf)]));
         foreach (var stream in view.Sort(streams, s => (s.Name, picture.Verdict.LevelOf(s.Id), s.Sent, s.Consumers.Max(static c => (double?)c.Behind))))
         {
@@ -116,7 +119,7 @@ internal static class Screen
     private static TextTable Groups(Picture picture, ScreenView view)
     {
         var table = new TextTable(
-            ("NAME", 0), ("MEMBER", 0), ("ROLE", 0), ("COMMITTED", 3), ("LAG", 2), ("VOTERS", 1), ("WRITES/S", 4), ("A WRITE", 5), ("MACHINE", 6), ("ID", 7));
+            ("NAME", 0), ("MEMBER", 0), ("ROLE", 0), ("COMMITTED", 3), ("LAG", 2), ("VOTERS", 1), ("WRITES/S", 4), ("LATENCY", 5), ("TYPE", 6), ("ID", 7));
         foreach (var group in Chosen(picture, view).Where(static g => g.Items is null))
         {
             foreach (var (index, member) in group.Members.OrderBy(member => picture.NameOf(member.Node), Words.Order).Index())
@@ -136,7 +139,7 @@ internal static class Screen
     private static TextTable Collections(Picture picture, ScreenView view)
     {
         var table = new TextTable(
-            ("NAME", 0), ("ITEMS", 0), ("LEADER", 2), ("VOTERS", 1), ("MEMBERS", 6), ("LAG", 4), ("WRITES/S", 3), ("A WRITE", 5), ("TYPE", 7), ("COMMITTED", 9), ("ID", 8));
+            ("NAME", 0), ("ITEMS", 0), ("LEADER", 2), ("VOTERS", 1), ("MEMBERS", 6), ("LAG", 4), ("WRITES/S", 3), ("LATENCY", 5), ("TYPE", 7), ("COMMITTED", 9), ("ID", 8));
         foreach (var group in Chosen(picture, view).Where(static g => g.Items is not null))
         {
             table.Add(
@@ -152,7 +155,7 @@ internal static class Screen
         picture.Groups.Where(group => view.Finds([group.Name, group.Type, .. group.Members.Select(member => picture.NameOf(member.Node))])),
         group => (group.Name, picture.Verdict.LevelOf(group.Id), group.Rate, group.WriteTime?.TotalSeconds));
 
-    private static string VotersOf(GroupView group) => group.Needed > 0 ? $"{group.Present} of {group.Voters.Count}" : Unknown;
+    private static string VotersOf(GroupView group) => group.Needed > 0 ? $"{group.Present} of {group.Size}" : Unknown;
 
     private static string Text(TimeSpan? time) => time is { } known ? DurationText.Of(known) : Unknown;
 

@@ -13,17 +13,18 @@ internal static class VerdictText
     public static IEnumerable<string> Lines(Picture picture, int width, bool isShort)
     {
         var verdict = picture.Verdict;
-        var sentence = picture.Nodes.Any(static node => node.State != NodeState.Unknown) ? verdict.Sentence : "No other node has answered yet.";
+        var sentence = picture.Nodes.Any(static node => node.State != NodeState.Unknown) ? verdict.Sentence : "No node has answered yet.";
         List<(string Label, string Text)> parts = [("", sentence)];
-        foreach (var (index, problem) in verdict.Problems.Index())
+        foreach (var (index, problem) in verdict.Problems.Concat(verdict.Notices).Index())
         {
-            if (index > 0)
-                parts.Add(("Also   ", problem.What));
-            if (index > 0 && isShort)
+            var isHeadline = index == 0 && problem.Level > Level.Well;
+            if (!isHeadline)
+                parts.Add((problem.Level > Level.Well ? "Also   " : "Notice ", problem.What));
+            if (!isHeadline && isShort)
                 continue;
-            parts.Add(("Why    ", problem.Since is { } since ? $"{problem.Why} Since {TimeOf(since, picture.At)}." : problem.Why));
-            parts.Add(("Means  ", problem.Means));
-            parts.Add(("Do     ", problem.Cure));
+            parts.Add(("Cause  ", problem.Since is { } since ? $"{problem.Why} Since {TimeOf(since, picture.At)}." : problem.Why));
+            parts.Add(("Impact ", problem.Means));
+            parts.Add(("Fix    ", problem.Cure));
         }
 
         return parts.SelectMany(part => TextWidth.Wrap(part.Label, part.Text, width));

@@ -63,6 +63,9 @@ public sealed record DiscoveryOptions
     /// <summary>How announcements spread. The limit of its frames must be equal on all nodes of a network.</summary>
     public GossipOptions Gossip { get; init; } = new();
 
+    /// <summary>Whether the node only reads the catalogs of other nodes, without joining them or introducing them to each other.</summary>
+    internal bool IsObserver { get; init; }
+
     internal long PurgeAfterMs => (long)PurgeAfter.TotalMilliseconds;
 
     internal long MaxTimeDriftMs => (long)MaxTimeDrift.TotalMilliseconds;

@@ -51,6 +51,9 @@ public readonly record struct PeerVersion(long Start, long Update) : IComparable
     /// <returns>The text.</returns>
     public string ToShortString() => (Update % MillisecondsPerWeek).ToString(CultureInfo.InvariantCulture);
 
+    /// <summary>The version of an observer's entry in a sync. It expired long ago, so no node stores the entry.</summary>
+    internal static PeerVersion OfObserver => new(1, 1);
+
     /// <summary>The first version of a process.</summary>
     internal static PeerVersion First(long nowMs) => new(nowMs, nowMs);
 

@@ -39,6 +39,14 @@ public sealed class DetailsTests
             new Happening(HappeningKind.IdentityFree) { Serial = 1 },
             new Happening(HappeningKind.NewLeader, Other) { Serial = 2, At = Second, Other = Peer, Subject = UniqueId.From("g"), SubjectName = "g", PeerName = "p", Number = 3, Text = "t" },
         ],
+        Configuration = new NodeConfiguration
+        {
+            Zone = "west",
+            Seeds = 1,
+            Faults = [new(ContactFaultKind.DifferentKey, "10.0.0.3:7001") { Peer = Other, LastAt = Second }, new(ContactFaultKind.NameNotResolved, "dns:shop:7001") { Detail = "no", FirstAt = Second }],
+            Groups = [new(5, 3, MayBootstrap: true)],
+            Suspended = [new("h", SuspensionCause.DefinitionConflict, "it differs") { Name = "h", Type = "Set<String>", Store = "h", ConfiguredVoters = 3 }, new("i", SuspensionCause.Rejoining, "full")],
+        },
     };
 
     [Fact]
@@ -46,7 +54,7 @@ public sealed class DetailsTests
     {
         var bytes = FiguresCodec.Encode(Plain with { Name = "orders-1", Details = Details });
         Assert.True(bytes.AsSpan().StartsWith(FiguresCodec.Encode(Plain)));
-        Assert.True(FiguresCodec.TryDecode([.. bytes, 0xb4, 1], Peer, out var read));
+        Assert.True(FiguresCodec.TryDecode([.. bytes, 0xbf, 1], Peer, out var read));
         var details = Assert.IsType<NodeDetails>(read.Details);
         Assert.Equal(("orders-1", Second, 5, "prices"), (read.Name, details.ProcessorTime, details.Memory, details.Streams[0].Name));
         Assert.Equal(Details.Tags, details.Tags);
@@ -54,6 +62,11 @@ public sealed class DetailsTests
         Assert.Equal(Details.Groups, details.Groups);
         Assert.Equal(Details.Contacts, details.Contacts);
         Assert.Equal(Details.Events, details.Events);
+        Assert.Equal(Details.Configuration?.Groups, details.Configuration?.Groups);
+        Assert.Equal(Details.Configuration?.Faults, details.Configuration?.Faults);
+        Assert.Equal(Details.Configuration?.Suspended, details.Configuration?.Suspended);
+        Assert.Equal(("west", 1), (details.Configuration?.Zone, details.Configuration?.Seeds));
+        Assert.True(bytes.AsSpan().StartsWith(FiguresCodec.Encode(Plain with { Name = "orders-1", Details = Details with { Configuration = null } })));
     }
 
     [Fact]
@@ -140,7 +153,7 @@ public sealed class DetailsTests
             Assert.Contains(log.Lines, line => line.Text.StartsWith($"Group ledger ({ledger.Id:S}): {picture.NameOf(ledger.Leader.GetValueOrDefault())} (", StringComparison.Ordinal));
             Assert.Contains(log.Lines, line => line.Text.StartsWith($"Opened map salaries ({salaries.StoreId:S})", StringComparison.Ordinal));
             Assert.Equal(["Map", "ledger"], picture.Groups.Select(static group => group.Name).Order(StringComparer.Ordinal));
-            Assert.Contains(picture.Events, static item => item.Text == "north leads Map");
+            Assert.Contains(picture.Events, static item => item.Text == "north became the leader of Map");
             Assert.DoesNotContain("salaries", new PageFeed([]).Next(picture) + string.Concat(picture.Events.Select(static item => item.What)), StringComparison.Ordinal);
             Assert.Equal("south", (await one.Monitor.AskAsync(two.Local.Id)).Name);
         });

@@ -20,6 +20,7 @@ public sealed class JudgeTests
         Members = [.. "abc".Select(Member)],
         Leader = Ids['a'],
         Voters = [Ids['a'], Ids['b'], Ids['c']],
+        Size = 3,
         Present = 3,
         Needed = 2,
     };
@@ -33,16 +34,16 @@ public sealed class JudgeTests
     };
 
     [Theory]
-    [InlineData("", 3, false, 0, "All is well.", "", "")]
-    [InlineData("D", 3, false, 1, "Everything works, but d does not answer.", "No group needs it.", "Start d again. It takes its place by itself.")]
-    [InlineData("d", 3, false, 1, "Everything works, but d does not answer.", "No group needs it.", "If d still runs, let UDP through to it")]
-    [InlineData("B", 2, false, 1, "Everything works, but b does not answer.", "carts has 2 of 3 voters: one more loss, and it takes no writes.", "Start b again.")]
-    [InlineData("CDEF", 2, false, 1, "Everything works, but c, d and 2 more do not answer.", "carts has 2 of 3", "They take their places")]
-    [InlineData("BC", 1, true, 2, "carts takes no writes: 2 of 3 voters are gone.", "can still be read on a.", "Start b and c again: with their data directories")]
-    [InlineData("BC", 1, false, 2, "carts takes no writes: 2 of 3 voters are gone.", "Writes wait or fail.", "to start them does not help: save what can still be read on a")]
-    [InlineData("bcD", 1, false, 2, "carts takes no writes: 2 of 3 voters are gone.", "Writes wait or fail.", "If b and c still run, bring their connection back")]
-    [InlineData("ABC", 0, false, 2, "carts takes no writes: 3 of 3 voters are gone.", "carts has no other member.", "Their memory has ended with them")]
-    [InlineData("abcdef", 0, false, 1, "No node answers.", "Nothing is known", "Look at the connection of this machine")]
+    [InlineData("", 3, false, 0, "The network is healthy.", "", "")]
+    [InlineData("D", 3, false, 1, "d does not answer.", "No group depends on it.", "Restart d. It rejoins automatically.")]
+    [InlineData("d", 3, false, 1, "d does not answer.", "No group depends on it.", "Check the process of d. Resume a process that is paused")]
+    [InlineData("B", 2, false, 1, "b does not answer.", "carts still accepts writes with 2 of 3 voters, but cannot lose another one.", "Restart b.")]
+    [InlineData("CDEF", 2, false, 1, "c, d and 2 more do not answer.", "with 2 of 3 voters", "They rejoin")]
+    [InlineData("BC", 1, true, 2, "carts has lost its quorum: 2 of 3 voters are unavailable.", "Local reads still work on a.", "Restart b and c with their data directories")]
+    [InlineData("BC", 1, false, 2, "carts has lost its quorum: 2 of 3 voters are unavailable.", "Writes wait or fail.", "a restart does not restore the quorum: save the data that is still readable on a")]
+    [InlineData("bcD", 1, false, 2, "carts has lost its quorum: 2 of 3 voters are unavailable.", "Writes wait or fail.", "Check the processes of b and c.")]
+    [InlineData("ABC", 0, false, 2, "carts has lost its quorum: 3 of 3 voters are unavailable.", "carts has no other member.", "The state of a, b and c was held in memory only")]
+    [InlineData("abcdef", 0, false, 1, "No node answers.", "is unknown", "Check the network connection of this host")]
     public void Silent_nodes_are_one_problem(string silent, int present, bool isStored, int level, string sentence, string means, string cure)
     {
         var verdict = Judge.Of(WithSilent(silent) with { Groups = [Without(silent) with { Present = present, IsStored = isStored }] });
@@ -52,19 +53,19 @@ public sealed class JudgeTests
     }
 
     [Theory]
-    [InlineData("def", "d, e and f: nothing comes back, as when a host is down or cut off, or a process hangs. They are all of fra: perhaps the connection to it is cut.")]
-    [InlineData("Ef", "e: nothing listens on its port, so the process has ended. f: nothing comes back, as when a host is down or cut off, or a process hangs.")]
+    [InlineData("def", "d, e and f: requests time out, so the process is paused or hung, or its host is down or unreachable. They all have the tag fra, so the connection to fra may be down.")]
+    [InlineData("Ef", "e: its port is closed, so the process has exited. f: requests time out, so the process is paused or hung, or its host is down or unreachable.")]
     public void The_reason_of_each_silence_is_told(string silent, string why) => Assert.Equal(why, Judge.Of(WithSilent(silent)).Problems[0].Why);
 
     [Theory]
-    [InlineData("ad", "ad", 0, "All is well.")]
-    [InlineData("ad", "ab", 1, "Everything works, but a and d do not reach each other.")]
-    [InlineData("fa fb fd", "ab bd", 1, "Everything works, but f is cut off from a, b and d.")]
-    [InlineData("ad be", "ab de", 2, "The network is split: ams and fra do not reach each other.")]
-    [InlineData("ad bd be ce cf", "", 2, "The network is split: ams and fra do not reach each other.")]
-    [InlineData("ab de", "ad be", 2, "The network is split: a and d do not reach b and e.")]
-    [InlineData("ac ce ea bd df fb", "ab cd ef", 2, "The network is split into 3 parts: a and b; c and d; e and f.")]
-    [InlineData("ad be", "ab bd de", 1, "Everything works, but 2 pairs of nodes do not reach each other, such as a and d.")]
+    [InlineData("ad", "ad", 0, "The network is healthy.")]
+    [InlineData("ad", "ab", 1, "a and d cannot reach each other.")]
+    [InlineData("fa fb fd", "ab bd", 1, "f cannot reach a, b and d.")]
+    [InlineData("ad be", "ab de", 2, "The network is partitioned: ams and fra cannot reach each other.")]
+    [InlineData("ad bd be ce cf", "", 2, "The network is partitioned: ams and fra cannot reach each other.")]
+    [InlineData("ab de", "ad be", 2, "The network is partitioned: a and d cannot reach b and e.")]
+    [InlineData("ac ce ea bd df fb", "ab cd ef", 2, "The network is partitioned into 3 sides: a and b; c and d; e and f.")]
+    [InlineData("ad be", "ab bd de", 1, "2 pairs of nodes cannot reach each other, for example a and d.")]
     public void Ways_that_fail_are_one_problem(string failing, string working, int level, string sentence)
     {
         var paths = Ways(failing, ContactState.Silent).Concat(Ways(working, ContactState.Direct).Select(static way => way with { From = way.To, To = way.From }));
@@ -76,43 +77,43 @@ public sealed class JudgeTests
     }
 
     [Theory]
-    [InlineData(1, 200, "Everything works, but d is too slow for prices and misses items.")]
-    [InlineData(1, 640, "Everything works, but d is too slow for prices and misses items.")]
-    [InlineData(30, 200, "Everything works, but d is too slow for prices and misses items.")]
-    [InlineData(4, 640, "All is well.")]
-    [InlineData(70, 200, "All is well.")]
+    [InlineData(1, 200, "d is too slow for prices and misses messages.")]
+    [InlineData(1, 640, "d is too slow for prices and misses messages.")]
+    [InlineData(30, 200, "d is too slow for prices and misses messages.")]
+    [InlineData(4, 640, "The network is healthy.")]
+    [InlineData(70, 200, "The network is healthy.")]
     public void A_consumer_is_too_slow_while_it_misses_items_or_falls_behind_again(int missedAgo, double taken, string sentence) =>
         Assert.Equal(sentence, Judge.Of(Well with { Streams = [Prices(missedAgo, taken)] }).Sentence);
 
     [Theory]
     [InlineData(nameof(HappeningKind.TakenBack), 'a', 30, 1, "carts has lost writes.")]
-    [InlineData(nameof(HappeningKind.TakenBack), 'a', 70, 1, "All is well.")]
-    [InlineData(nameof(HappeningKind.NewLeader), 'a', 500, 5, "All is well.")]
-    [InlineData(nameof(HappeningKind.NewLeader), 'a', 500, 6, "Everything works, but carts changes its leader again and again.")]
-    [InlineData(nameof(HappeningKind.ClocksDiffer), 'x', 60, 2, "Everything works, but x is not let in: its clock is wrong.")]
-    [InlineData(nameof(HappeningKind.ClocksDiffer), 'd', 60, 1, "All is well.")]
-    [InlineData(nameof(HappeningKind.OtherNetwork), 'x', 200, 1, "All is well.")]
-    [InlineData(nameof(HappeningKind.IdentityShared), 'd', 900, 1, "d has the same identity as another process.")]
-    [InlineData(nameof(HappeningKind.IdentityShared), 'd', 4000, 1, "All is well.")]
-    [InlineData(nameof(HappeningKind.GroupEnded), 'd', 900, 1, "Everything works, but carts has ended on d: its machine has failed.")]
-    [InlineData(nameof(HappeningKind.GroupEnded), 'c', 900, 1, "All is well.")]
-    [InlineData(nameof(HappeningKind.Undecodable), 'd', 100, 2, "b cannot read items of carts.")]
+    [InlineData(nameof(HappeningKind.TakenBack), 'a', 70, 1, "The network is healthy.")]
+    [InlineData(nameof(HappeningKind.NewLeader), 'a', 500, 5, "The network is healthy.")]
+    [InlineData(nameof(HappeningKind.NewLeader), 'a', 500, 6, "carts changes its leader frequently.")]
+    [InlineData(nameof(HappeningKind.ClocksDiffer), 'x', 60, 2, "x cannot join because of clock skew.")]
+    [InlineData(nameof(HappeningKind.ClocksDiffer), 'd', 60, 1, "The network is healthy.")]
+    [InlineData(nameof(HappeningKind.OtherNetwork), 'x', 200, 1, "The network is healthy.")]
+    [InlineData(nameof(HappeningKind.IdentityShared), 'd', 900, 1, "d and the process at 10.0.0.9:7001 have the same identity.")]
+    [InlineData(nameof(HappeningKind.IdentityShared), 'd', 4000, 1, "The network is healthy.")]
+    [InlineData(nameof(HappeningKind.GroupEnded), 'd', 900, 1, "carts has stopped on d: its state machine threw an exception.")]
+    [InlineData(nameof(HappeningKind.GroupEnded), 'c', 900, 1, "The network is healthy.")]
+    [InlineData(nameof(HappeningKind.Undecodable), 'd', 100, 2, "b cannot deserialize messages of carts.")]
     public void An_event_is_a_problem_while_it_holds(string kind, char peer, int secondsAgo, int times, string sentence)
     {
-        var what = new Happening(Enum.Parse<HappeningKind>(kind), Ids[peer]) { Subject = Carts.Id, Other = Ids['c'] };
+        var what = new Happening(Enum.Parse<HappeningKind>(kind), Ids[peer]) { Subject = Carts.Id, Other = Ids['c'], Text = "10.0.0.9:7001" };
         var verdict = Judge.Of(Well with { Events = [.. Enumerable.Repeat(new EventView(1, Now.AddSeconds(-secondsAgo), what, [Ids['b']]), times)] });
         Assert.Equal(sentence, verdict.Sentence);
         Assert.InRange(verdict.Problems.Count, 0, 1);
     }
 
     [Theory]
-    [InlineData(2, 0, null, null, "Everything works, but carts has 2 of 3 voters.")]
-    [InlineData(1, 0, 60, null, "carts takes no writes: 2 of 3 voters are gone.")]
-    [InlineData(1, 2, 60, null, "carts takes no writes: 2 of 3 voters have lost their memory.")]
-    [InlineData(3, 0, 3, null, "All is well.")]
-    [InlineData(3, 0, 9, null, "carts takes no writes: it has no leader.")]
-    [InlineData(3, 0, null, 5, "All is well.")]
-    [InlineData(3, 0, null, 20, "Everything works, but c does not catch up with carts.")]
+    [InlineData(2, 0, null, null, "carts has 2 of 3 voters.")]
+    [InlineData(1, 0, 60, null, "carts has lost its quorum: 2 of 3 voters are unavailable.")]
+    [InlineData(1, 2, 60, null, "carts has lost its quorum: 2 of 3 voters have restarted without their state.")]
+    [InlineData(3, 0, 3, null, "The network is healthy.")]
+    [InlineData(3, 0, 9, null, "carts has no leader and cannot accept writes.")]
+    [InlineData(3, 0, null, 5, "The network is healthy.")]
+    [InlineData(3, 0, null, 20, "c is not catching up with carts.")]
     public void Groups_whose_nodes_all_answer(int present, int forgetful, int? leaderlessFor, int? stuckFor, string sentence)
     {
         var group = Carts with
@@ -132,7 +133,7 @@ public sealed class JudgeTests
     {
         Assert.Single(Judge.Of(WithSilent("D") with { Streams = [Prices(1, 0)] }).Problems);
         var both = Judge.Of(WithSilent("BC") with { Groups = [Without("BC") with { Present = 1 }], Streams = [Prices(1, 0)] });
-        Assert.Equal(["carts takes no writes: 2 of 3 voters are gone.", "d is too slow for prices and misses items."], both.Problems.Select(static p => p.What));
+        Assert.Equal(["carts has lost its quorum: 2 of 3 voters are unavailable.", "d is too slow for prices and misses messages."], both.Problems.Select(static p => p.What));
         Assert.Equal((Level.Broken, Level.Impaired, Level.Well), (both.LevelOf(Ids['b']), both.LevelOf(Ids['d']), both.LevelOf(Ids['a'])));
         var dry = Judge.Of(WithSilent("E") with { Streams = [Prices(600, 0)] });
         Assert.Equal((Level.Broken, "e does not answer.", "prices has no other producer."), (dry.Level, dry.Sentence, dry.Problems[0].Means));
@@ -154,7 +155,7 @@ public sealed class JudgeTests
         Consumers = [new ConsumerView(Ids['d'], taken, 1024, 5000, (Now.AddSeconds(-missedAgo - 10), Now.AddSeconds(-missedAgo)))],
     };
 
-    /// <summary>Capitals have ended; of the others nothing comes back.</summary>
+    /// <summary>Capitals have ended; of the others requests time out.</summary>
     private static Picture WithSilent(string silent) => Well with
     {
         Nodes =

@@ -10,7 +10,7 @@ namespace Mosaik.Tests.Monitoring;
 /// <remarks><c>MOSAIK_WATCH_SEEDS=50</c> runs each with so many seeds.</remarks>
 public sealed class PreparedNetworkTests
 {
-    private const string Well = "All is well.";
+    private const string Well = "The network is healthy.";
 
     private static readonly ulong Seeds = ulong.Parse(Environment.GetEnvironmentVariable("MOSAIK_WATCH_SEEDS") ?? "1", CultureInfo.InvariantCulture);
 
@@ -38,17 +38,17 @@ public sealed class PreparedNetworkTests
         await shop.WatchAsync();
         var killedAt = shop.World.Time.GetUtcNow();
         shop.World.Crash(shop["orders-2"]);
-        var problem = await shop.SaysAsync("Everything works, but orders-2 does not answer.");
-        Assert.Equal("carts has 2 of 3 voters: one more loss, and it takes no writes.", problem?.Means);
+        var problem = await shop.SaysAsync("orders-2 does not answer.");
+        Assert.Equal("carts still accepts writes with 2 of 3 voters, but cannot lose another one.", problem?.Means);
         Assert.InRange(problem?.Since ?? default, killedAt.AddSeconds(-1), killedAt.AddSeconds(1));
         var dead = shop.Picture.Nodes.Single(static node => node.Name == "orders-2");
         Assert.Equal((NodeState.Silent, null, null, null), (dead.State, dead.Rtt, dead.Uptime, dead.Path));
         await shop.DelayAsync(20);
-        Assert.Single(shop.Picture.Events, static item => item.Text == "orders-2 does not answer");
+        Assert.Single(shop.Picture.Events, static item => item.Text == "orders-2 stopped answering");
 
         // Who comes later learns name and time from those who were there.
         var late = await shop.WatchAsync(name: "late");
-        Assert.Equal("Everything works, but orders-2 does not answer.", late.Verdict.Sentence);
+        Assert.Equal("orders-2 does not answer.", late.Verdict.Sentence);
         Assert.InRange(late.Verdict.Problems[0].Since ?? default, killedAt.AddSeconds(-20), killedAt.AddSeconds(6));
 
         (await shop.RestartAsync("orders-2")).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
@@ -62,10 +62,10 @@ public sealed class PreparedNetworkTests
         await shop.StartAsync("web-2");
         await shop.WatchAsync();
         shop.World.Crash(shop["web-2"]);
-        Assert.Equal("No group needs it.", (await shop.SaysAsync("Everything works, but web-2 does not answer."))?.Means);
+        Assert.Equal("No group depends on it.", (await shop.SaysAsync("web-2 does not answer."))?.Means);
         await shop.StartAsync("web-3");
         await shop.DelayAsync(5);
-        await shop.SaysAsync("Everything works, but web-2 does not answer.", 0);
+        await shop.SaysAsync("web-2 does not answer.", 0);
         await shop.RestartAsync("web-2", keepsKey: false);
         await shop.SaysAsync(Well);
         Assert.Equal(["web-1", "web-2", "web-3"], shop.Picture.Nodes.Select(static node => node.Name).Order(StringComparer.Ordinal));
@@ -79,17 +79,28 @@ public sealed class PreparedNetworkTests
         var leader = (await shop.WatchAsync()).NameOf(shop.Picture.Groups[0].Leader.GetValueOrDefault());
         await shop.DelayAsync(20);
         await shop[leader].DisposeAsync();
-        await shop.SaysAsync("Everything works, but carts has 2 of 3 voters.");
+        await shop.SaysAsync("carts has 2 of 3 voters.");
         await shop.DelayAsync(2);
-        Assert.Contains(shop.Picture.Events, item => (item.Text, item.Why) == ($"{leader} left", "It said goodbye."));
-        Assert.Equal($"{leader}, which led before, has left.", shop.Picture.Events.First(static item => item.Text.EndsWith(" leads carts", StringComparison.Ordinal)).Why);
+        Assert.Contains(shop.Picture.Events, item => (item.Text, item.Why) == ($"{leader} left", "It shut down gracefully."));
+        Assert.Equal($"The previous leader, {leader}, left.", shop.Picture.Events.First(static item => item.Text.EndsWith(" became the leader of carts", StringComparison.Ordinal)).Why);
+    });
+
+    [Fact]
+    public void The_same_event_in_several_groups_is_displayed_once() => Run(async shop =>
+    {
+        var node = await shop.StartAsync("web-1");
+        string[] names = ["carts", "notes", "stock"];
+        await Task.WhenAll(names.Select(async name => await node.Collections.Map<string, int>(name).When.Online()));
+        var picture = await shop.WatchAsync();
+        Assert.Equal(3, picture.Events.Count);
+        Assert.Equal("web-1 became the leader of carts, notes and stock", Assert.Single(picture.Digest).Text);
     });
 
     [Fact]
     public void A_node_whose_goodbye_discovery_has_missed_is_not_taken_for_dead() => Run(async shop =>
     {
         await shop.StartAsync("web-1");
-        await shop.WatchAsync();
+        await shop.WatchAsync(isObserver: false);
         var visitor = await shop.StartAsync("visitor");
         await shop.DelayAsync(2);
         var entry = visitor.Discovery.Me.Entry;
@@ -112,11 +123,11 @@ public sealed class PreparedNetworkTests
             await (await shop.StartAsync(name, place)).Collections.Map<string, int>("sessions").When.Online();
         await shop.WatchAsync();
         shop.Cut(["orders-1", "orders-3", "web-1"], ["orders-2", "web-2"]);
-        var problem = await shop.SaysAsync("The network is split: ams and fra do not reach each other.");
+        var problem = await shop.SaysAsync("The network is partitioned: ams and fra cannot reach each other.");
         await shop.DelayAsync(45);
         Assert.Equal(problem?.Since, Assert.Single(shop.Picture.Verdict.Problems).Since);
-        Assert.Equal("sessions takes writes on each side; they are merged later. carts goes on where most voters are.", shop.Picture.Verdict.Problems[0].Means);
-        Assert.StartsWith("Let UDP through between ams and fra", problem?.Cure, StringComparison.Ordinal);
+        Assert.Equal("sessions accepts writes on each side; they are merged when the partition heals. carts accepts writes only on the side that has a quorum.", shop.Picture.Verdict.Problems[0].Means);
+        Assert.StartsWith("Allow UDP between ams and fra", problem?.Cure, StringComparison.Ordinal);
         Assert.Equal(problem?.What, (await shop.WatchAsync(name: "late")).Verdict.Sentence);
         shop.World.Heal();
         await shop.SaysAsync(Well, 10);
@@ -129,7 +140,7 @@ public sealed class PreparedNetworkTests
         var picture = await shop.WatchAsync();
         string[] followers = [.. picture.Nodes.Where(node => node.Id != picture.Groups[0].Leader).Select(static node => node.Name).Order(StringComparer.Ordinal)];
         shop.Cut([followers[0]], [followers[1]]);
-        await shop.SaysAsync($"Everything works, but {followers[0]} and {followers[1]} do not reach each other.");
+        await shop.SaysAsync($"{followers[0]} and {followers[1]} cannot reach each other.");
         shop.World.Heal();
         await shop.SaysAsync(Well);
     });
@@ -150,14 +161,14 @@ public sealed class PreparedNetworkTests
         pause = 0.1;
         while (prices.Consumers.Count == 2 && prices.Consumers.All(static consumer => consumer.Dropped == 0))
             await shop.DelayAsync(0.1); // buffers on the way fill first
-        const string sentence = "Everything works, but audit-1 is too slow for prices and misses items.";
+        const string sentence = "audit-1 is too slow for prices and misses messages.";
         await shop.SaysAsync(sentence);
         await shop.DelayAsync(3);
         for (var i = 0; i < 20; i++)
             Assert.Equal(sentence, (await shop.Watcher.NextAsync(default)).Verdict.Sentence);
         Assert.Contains("LagPolicy.SlowProducer", shop.Picture.Verdict.Problems[0].Cure, StringComparison.Ordinal);
         Assert.Equal(["audit-1"], shop.Picture.Streams[0].Consumers.Where(static c => c.Missed > 0).Select(c => shop.Picture.NameOf(c.Node)));
-        Assert.Single(shop.Picture.Events, static item => item.Text == "audit-1 misses items of prices");
+        Assert.Single(shop.Picture.Events, static item => item.Text == "audit-1 missed messages of prices");
 
         pause = 0;
         await shop.SaysAsync(Well);
@@ -187,9 +198,9 @@ public sealed class PreparedNetworkTests
         await shop.WatchAsync();
         shop.World.Crash(shop["orders-2"]);
         shop.World.Crash(shop["orders-3"]);
-        var problem = await shop.SaysAsync("carts takes no writes: 2 of 3 voters are gone.");
-        Assert.Equal((Level.Broken, "Writes wait or fail. The content can still be read on orders-1."), (problem?.Level, problem?.Means));
-        Assert.EndsWith("start them again with their data directories.", problem?.Cure, StringComparison.Ordinal);
+        var problem = await shop.SaysAsync("carts has lost its quorum: 2 of 3 voters are unavailable.");
+        Assert.Equal((Level.Broken, "Writes wait or fail. Local reads still work on orders-1."), (problem?.Level, problem?.Means));
+        Assert.EndsWith("A restarted voter needs its data directory.", problem?.Cure, StringComparison.Ordinal);
         await shop.DelayAsync(20);
         Assert.Single(shop.Picture.Verdict.Problems);
         foreach (var name in new[] { "orders-2", "orders-3" })
@@ -207,8 +218,8 @@ public sealed class PreparedNetworkTests
         await shop.DelayAsync(8);
         foreach (var name in new[] { "orders-2", "orders-3" })
             (await shop.RestartAsync(name)).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
-        var problem = await shop.SaysAsync("carts takes no writes: 2 of 3 voters have lost their memory.");
-        Assert.Contains("save what can still be read on orders-1, stop all members", problem?.Cure, StringComparison.Ordinal);
+        var problem = await shop.SaysAsync("carts has lost its quorum: 2 of 3 voters have restarted without their state.");
+        Assert.Contains("save the data that is still readable on orders-1, stop all members", problem?.Cure, StringComparison.Ordinal);
     });
 
     [Fact]
@@ -221,8 +232,8 @@ public sealed class PreparedNetworkTests
         shop.Disks[name].Capacity = 0;
         for (var i = 0; !maps[victim - 1].Completion.IsCompleted; i++)
             await maps[0].SetAsync(new string('x', 50_000) + i, i);
-        var problem = await shop.SaysAsync($"Everything works, but carts has ended on {name}: its disk is full.");
-        Assert.StartsWith($"Make room on the disk of {name}", problem?.Cure, StringComparison.Ordinal);
+        var problem = await shop.SaysAsync($"carts has stopped on {name}: its disk is full.");
+        Assert.StartsWith($"Free up disk space on {name}", problem?.Cure, StringComparison.Ordinal);
         await shop[name].DisposeAsync();
         shop.Disks[name].Capacity = long.MaxValue;
         (await shop.RestartAsync(name)).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
@@ -235,7 +246,7 @@ public sealed class PreparedNetworkTests
         (await shop.StartAsync("web-1")).Collections.MapReader<string, int>("settings");
         await shop.DelayAsync(10);
         await shop.WatchAsync();
-        Assert.StartsWith("Where only readers run, start a writer.", (await shop.SaysAsync("settings takes no writes: it has no leader.", 0))?.Cure, StringComparison.Ordinal);
+        Assert.StartsWith("If only readers are running, start a writer.", (await shop.SaysAsync("settings has no leader and cannot accept writes.", 0))?.Cure, StringComparison.Ordinal);
         await (await shop.StartAsync("admin")).Collections.Map<string, int>("settings").When.Online();
         await shop.SaysAsync(Well);
     });
@@ -247,7 +258,7 @@ public sealed class PreparedNetworkTests
         (await shop.StartAsync("audit-1")).Streams.Consume<string>("prices");
         await shop.WatchAsync();
         await prices.WriteAsync(100);
-        Assert.Equal("What prices-1 sends does not fit the type that they are read as.", (await shop.SaysAsync("audit-1 cannot read items of prices."))?.Why);
+        Assert.Equal("The messages from prices-1 do not match the consumer's type.", (await shop.SaysAsync("audit-1 cannot deserialize messages of prices."))?.Why);
         await shop["audit-1"].DisposeAsync();
         (await shop.RestartAsync("audit-1")).Streams.Consume<byte>("prices");
         await shop.SaysAsync(Well);
@@ -260,8 +271,8 @@ public sealed class PreparedNetworkTests
         await shop.WatchAsync();
         var stranger = await shop.World.StartAsync("Shop");
         await Assert.ThrowsAsync<Mosaik.Discovery.DiscoveryException>(async () => await shop["web-1"].SyncWithAsync(stranger.Local.Address));
-        var problem = await shop.SaysAsync($"Everything works, but {stranger.Local.Id:S} belongs to another network.");
-        Assert.StartsWith("web-1 was told to contact it", problem?.Why, StringComparison.Ordinal);
+        var problem = await shop.SaysAsync($"{stranger.Local.Id:S} uses a different network name.");
+        Assert.StartsWith("It is a configured peer of web-1", problem?.Why, StringComparison.Ordinal);
     });
 
     [Fact]
@@ -270,7 +281,7 @@ public sealed class PreparedNetworkTests
         await shop.StartOrdersAsync();
         await shop.WatchAsync();
         shop.Cut(["laptop"], ["orders-2"]);
-        await shop.SaysAsync("Everything works, but orders-2 cannot be reached from here.");
+        await shop.SaysAsync("orders-2 cannot be reached from this host.");
         shop.Cut(["laptop"], ["orders-1", "orders-3"]);
         await shop.SaysAsync("No node answers.");
         await shop.DelayAsync(330);
@@ -298,7 +309,7 @@ public sealed class PreparedNetworkTests
         await shop.StartAsync("web-2");
         var first = Assert.Single((await shop.WatchAsync(new WatchSettings { MaxAsked = 1 })).Nodes, static node => node.State == NodeState.Up);
         await shop[first.Name].DisposeAsync();
-        await shop.DelayAsync(3);
+        await shop.DelayAsync(8);
         Assert.Equal(NodeState.Up, Assert.Single(shop.Picture.Nodes).State);
     });
 

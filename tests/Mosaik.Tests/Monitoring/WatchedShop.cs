@@ -61,11 +61,11 @@ internal sealed class WatchedShop(ulong seed) : IDisposable
         return maps;
     }
 
-    /// <summary>A node of its own begins to watch.</summary>
+    /// <summary>Starts a node that watches: an observer as in the CLI, or a member as in an application.</summary>
     /// <returns>What it sees when it has seen all.</returns>
-    public async Task<Picture> WatchAsync(WatchSettings? settings = null, string name = "laptop")
+    public async Task<Picture> WatchAsync(WatchSettings? settings = null, string name = "laptop", bool isObserver = true)
     {
-        _watcher = (await StartAsync(name)).Monitor.Watch(settings ?? new WatchSettings());
+        _watcher = (await StartAsync(name, configure: options => options with { Discovery = new() { IsObserver = isObserver } })).Monitor.Watch(settings ?? new WatchSettings());
         return await _watcher.SettleAsync(TimeSpan.FromSeconds(30), default);
     }
 

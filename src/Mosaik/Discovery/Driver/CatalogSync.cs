@@ -39,7 +39,10 @@ internal static class CatalogSync
                 await CloseAsync(link).ConfigureAwait(false);
                 return;
             }
-            await link.SendAsync(Snapshot(driver, driver.Catalog, start.Peer), CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
+
+            // What an observer has learned from other nodes would introduce them to this one.
+            var offer = driver.Options.IsObserver ? CatalogSnapshot.Of([driver.Local.SignAsObserver()]) : Snapshot(driver, driver.Catalog, start.Peer);
+            await link.SendAsync(offer, CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
             deadline.StartStep();
             SnapshotScan scan;
             try
@@ -56,11 +59,12 @@ internal static class CatalogSync
                 throw InOtherNetwork(driver, start.Peer, network);
             }
             var changed = await MergeAsync(driver, scan, start.Peer, EntrySource.OwnSync(start.SyncId), deadline).ConfigureAwait(false);
+            driver.Poller?.OnRead(start.Peer, scan.Listed.ToHashSet());
             if (link.Rtt is { } rtt)
                 driver.SampleRtt(start.Peer, rtt);
             DiscoveryLog.Synced(driver.Logger, start.Peer, changed, scan.Known);
             await CloseAsync(link).ConfigureAwait(false);
-            if (scan.SenderVersion is { } version && driver.Clocks.IsSuspicious(version)
+            if (scan is { IsFromObserver: false, SenderVersion: { } version } && driver.Clocks.IsSuspicious(version)
                 && await driver.Clocks.MeasureAsync(start.Peer, cancellationToken).ConfigureAwait(false) is { } ahead)
             {
                 throw DiscoveryException.ClocksDiffer(start.Peer, ahead, driver.Clocks.Tolerance);
@@ -74,8 +78,9 @@ internal static class CatalogSync
         var completed = false;
         try
         {
-            completed = await AnswerAsync(driver, link, termination).ConfigureAwait(false)
-                && await WaitForCloseAsync(driver, link, termination).ConfigureAwait(false);
+            // A node that only an observer has contacted is still alone.
+            completed = await AnswerAsync(driver, link, termination).ConfigureAwait(false) is { } scan
+                && await WaitForCloseAsync(driver, link, termination).ConfigureAwait(false) && !scan.IsFromObserver;
         }
         finally
         {
@@ -85,8 +90,8 @@ internal static class CatalogSync
             driver.SampleRtt(link.RemoteId, rtt);
     }
 
-    /// <summary>Merges the peer's snapshot and sends ours; false when it belongs to another network.</summary>
-    private static async ValueTask<bool> AnswerAsync(DiscoveryDriver driver, Link link, CancellationToken termination)
+    /// <summary>Merges the peer's snapshot and sends ours; returns null when the peer belongs to another network.</summary>
+    private static async ValueTask<SnapshotScan?> AnswerAsync(DiscoveryDriver driver, Link link, CancellationToken termination)
     {
         var peer = link.RemoteId;
         using var deadline = StartDeadline(driver, peer, termination);
@@ -95,21 +100,21 @@ internal static class CatalogSync
         {
             DiscoveryLog.DifferentNetwork(driver.Logger, peer);
             await link.CloseAsync(CloseCode.DifferentNetwork).ConfigureAwait(false);
-            return false;
+            return null;
         }
         // Taken before merging. Who does not show an entry of its own gets only ours.
         var catalog = driver.Catalog;
         var snapshot = scan.SenderNetwork is null
-            ? CatalogSnapshot.Of([catalog.Local])
+            ? CatalogSnapshot.Of([OwnEntry(driver, catalog)])
             : Snapshot(driver, catalog, peer);
         var changed = await MergeAsync(driver, scan, peer, EntrySource.InboundSync(peer), deadline)
             .ConfigureAwait(false);
         deadline.StartStep();
         await link.SendAsync(snapshot, CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
         DiscoveryLog.Served(driver.Logger, peer, changed, scan.Known);
-        if (scan.SenderVersion is { } version && driver.Clocks.IsSuspicious(version))
+        if (scan is { IsFromObserver: false, SenderVersion: { } version } && driver.Clocks.IsSuspicious(version))
             driver.Clocks.Compare(peer);
-        return true;
+        return scan;
     }
 
     /// <summary>
@@ -138,11 +143,17 @@ internal static class CatalogSync
     /// nodes. The receiver gets its own all the same: an earlier run may have left it behind, and its entry has to go past
     /// that to be heard here.
     /// </summary>
-    private static CatalogSnapshot Snapshot(DiscoveryDriver driver, Catalog catalog, PeerId to) => CatalogSnapshot.Fitting(
-        [.. catalog.AllSigned.Where(e => !catalog.State.CameAhead(e) || e.Id == catalog.LocalId || e.Id == to)],
-        catalog.Local,
-        WireProtocol.Sync.MaxInboundPayload,
-        driver.Random);
+    private static CatalogSnapshot Snapshot(DiscoveryDriver driver, Catalog catalog, PeerId to)
+    {
+        var own = OwnEntry(driver, catalog);
+        return CatalogSnapshot.Fitting(
+            [.. catalog.AllSigned.Where(e => !catalog.State.CameAhead(e) || e.Id == catalog.LocalId || e.Id == to).Select(e => e.Id == own.Id ? own : e)],
+            own,
+            WireProtocol.Sync.MaxInboundPayload,
+            driver.Random);
+    }
+
+    private static SignedPeerEntry OwnEntry(DiscoveryDriver driver, Catalog catalog) => driver.Options.IsObserver ? driver.Local.SignAsObserver() : catalog.Local;
 
     private static SnapshotScan Scan(DiscoveryDriver driver, Link link, ReadOnlyMemory<byte> payload) =>
         SnapshotScan.TryScan(

@@ -46,7 +46,7 @@ internal abstract class DhtSearch : ISubsystem
     protected CancellationToken End => _end.Token;
 
     /// <summary>Whether the node has no neighbor.</summary>
-    protected bool IsAlone => Discovery.Neighbors.Count == 0;
+    protected bool IsAlone => Discovery.IsAlone;
 
     /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken) => default;

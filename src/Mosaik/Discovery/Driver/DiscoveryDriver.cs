@@ -85,6 +85,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         Twins = new TwinWatch(this);
         Seeds = new SeedSurvey(this);
         Readiness = new ReadinessRegistry(Seeds);
+        Poller = options.IsObserver ? new CatalogPoller(this) : null;
         _published = Local.LastSigned;
         _alarm = new Alarm(TimeProvider, () => _mailbox.TryPost(DiscoveryInput.Wake)); // busy if full, and then it looks anyway
     }
@@ -120,6 +121,12 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     /// <summary>Tells of peers whose clocks differ.</summary>
     public PeerClocks Clocks { get; }
+
+    /// <summary>Reads the catalogs of other nodes if this node is an observer; otherwise null.</summary>
+    public CatalogPoller? Poller { get; }
+
+    /// <summary>Whether the node has no gossip neighbor; for an observer, whether it knows no node.</summary>
+    public bool IsAlone => Poller is null ? Neighbors.Count == 0 : State.Signed.Count == 0;
 
     public TimeProvider TimeProvider => Node.Links.TimeProvider;
 
@@ -170,6 +177,8 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     {
         Post(new DiscoveryInput.Act(_core.GoOnline));
         _announcer?.Start();
+        if (Poller is { } poller)
+            Start(poller.RunAsync);
     }
 
     /// <summary>Ends the loops and waits for everything they started.</summary>
@@ -227,6 +236,9 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>Applies a departure whose signature has been verified.</summary>
     public ValueTask<DepartureDecision> DepartAsync(Departure departure, CancellationToken cancellationToken = default) =>
         AskAsync(now => _core.Depart(departure, now), cancellationToken);
+
+    /// <summary>An observer has found that the process which signed an entry has left.</summary>
+    public ValueTask OnFoundGoneAsync(SignedPeerEntry entry) => TellAsync(now => _core.Depart(entry.Id, entry.Version, now.WallMs, now));
 
     /// <summary>Protects a peer's entry while somebody is connected to it, or no longer.</summary>
     public void SetHeld(PeerId peer, bool held) => Post(new DiscoveryInput.Act(_ => _core.SetHeld(peer, held)));

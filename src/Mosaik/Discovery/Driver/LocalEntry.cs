@@ -149,6 +149,9 @@ internal sealed class LocalEntry
     public SignedPeerEntry SignForTwin(long nowMs) =>
         Entry.WithVersion(new PeerVersion(FirstStart, nowMs)).Sign(_secretKey);
 
+    /// <summary>The entry that an observer presents in a sync: it identifies the network, and no node stores it.</summary>
+    public SignedPeerEntry SignAsObserver() => Entry.WithVersion(PeerVersion.OfObserver).Sign(_secretKey);
+
     /// <summary>Whether this process has signed an entry of this version.</summary>
     public bool IsOwn(PeerVersion version)
     {

@@ -48,7 +48,7 @@ internal sealed class LocalNetworkSearch : ISubsystem, IAddressLookup
             Service = Service,
             Identify = static label => PeerId.TryParse(label, null, out var id) ? Base32.Encode(id.AsSpan()) : null,
             Own = Describe,
-            IsAlone = () => discovery.Neighbors.Count == 0,
+            IsAlone = () => discovery.IsAlone,
             Heard = OnHeard,
             Reached = OnReached,
             Random = random.NextDouble,
@@ -105,7 +105,7 @@ internal sealed class LocalNetworkSearch : ISubsystem, IAddressLookup
     private MdnsAnnouncement Describe()
     {
         var address = _node.Address;
-        var texts = ImmutableArray.Create($"{NetworkKey}={_mark}");
+        ImmutableArray<string> texts = _discovery.Options.IsObserver ? [] : [$"{NetworkKey}={_mark}"]; // without the mark, no node contacts it
         if (address.Addresses.OfType<TransportAddress.Relay>().FirstOrDefault() is { } relay)
             texts = texts.Add($"{RelayKey}={relay.Url}");
         return new MdnsAnnouncement(_instance, [.. address.EndPoints], texts);
@@ -125,7 +125,7 @@ internal sealed class LocalNetworkSearch : ISubsystem, IAddressLookup
         }
 
         // The first contact may fail. Who is alone tries again whenever it hears of the peer.
-        if (heard.Texts.ValueOf(NetworkKey) == _mark && (isNews || _discovery.Neighbors.Count == 0))
+        if (heard.Texts.ValueOf(NetworkKey) == _mark && (isNews || _discovery.IsAlone))
             _discovery.OnHint(peer);
         if (isNews)
             DiscoveryLog.FoundNearby(_logger, peer, string.Join(", ", heard.EndPoints));

@@ -12,7 +12,7 @@ namespace Mosaik.Discovery.Driver;
 /// </summary>
 internal static class Ping
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
 
     public static async ValueTask<PingResult> RunAsync(
         DiscoveryDriver driver, EndpointAddress address, CancellationToken cancellationToken)

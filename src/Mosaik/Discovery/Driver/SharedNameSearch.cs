@@ -34,7 +34,7 @@ internal sealed partial class SharedNameSearch(
     /// <inheritdoc/>
     public string Name => "the lookup of shared names";
 
-    private bool IsAlone => discovery.Neighbors.Count == 0;
+    private bool IsAlone => discovery.IsAlone;
 
     /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken) => default;
@@ -101,7 +101,7 @@ internal sealed partial class SharedNameSearch(
                 var due = _node.Now + pause;
                 do
                     await clock.WaitAsync(pause < LongestPauseAlone ? pause : LongestPauseAlone, end).ConfigureAwait(false);
-                while (_node.Now < due && !IsAlone);
+                while (_node.Now < due && !IsAlone && !discovery.Options.IsObserver); // only the name leads an observer to an isolated node
                 pause = 2 * pause < LongestPause ? 2 * pause : LongestPause;
             }
         }

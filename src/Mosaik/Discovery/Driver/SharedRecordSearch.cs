@@ -43,7 +43,7 @@ internal sealed class SharedRecordSearch : DhtSearch
             if (IsAlone && !wasAlone)
                 pollAt = Node.Now; // a lost neighbor does not wait for the next poll
             wasAlone = IsAlone;
-            var addresses = AddressText.Choose(Node.Address);
+            var addresses = Discovery.Options.IsObserver ? [] : AddressText.Choose(Node.Address); // without addresses, nothing is published
             if (!addresses.SequenceEqual(published) && publishedAt != TimeSpan.MinValue)
                 publishAt = Min(publishAt, publishedAt + ShortestInterval);
             if (Node.Now >= pollAt)

@@ -40,7 +40,7 @@ internal sealed class SlotSearch : DhtSearch
         {
             var (places, isThere, hasFound) = await ScanAsync(dht).ConfigureAwait(false);
             Watch(dht);
-            var mayPublish = !isThere && (_published is not { } last || Node.Now - last.At >= OwnRecord);
+            var mayPublish = !isThere && !Discovery.Options.IsObserver && (_published is not { } last || Node.Now - last.At >= OwnRecord);
             var pause = _pace.Next(IsAlone, hasFound);
             if (mayPublish && places.Count > 0 && !Node.Address.Addresses.IsEmpty
                 && await PublishAsync(dht, places[Options.Random.NextBelow(places.Count)]).ConfigureAwait(false) is { } soon)

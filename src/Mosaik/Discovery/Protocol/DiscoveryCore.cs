@@ -53,7 +53,7 @@ internal sealed partial class DiscoveryCore
     {
         _options = options;
         _catalog = new CatalogStore(network, self, options);
-        _syncs = new SyncTable(random, announces ? null : RefreshInterval);
+        _syncs = new SyncTable(random, announces || options.IsObserver ? null : RefreshInterval);
         _clock = new AnnounceClock(options, random);
         _announce = announces ? new AnnounceCore(options, random) : null;
         _prober = new RttProber(options, random);
@@ -156,12 +156,15 @@ internal sealed partial class DiscoveryCore
     }
 
     /// <summary>Applies a departure whose signature is valid.</summary>
-    public DepartureDecision Depart(Departure departure, DiscoveryTime now)
+    public DepartureDecision Depart(Departure departure, DiscoveryTime now) => Depart(departure.PeerId, departure.LastVersion, departure.TimestampMs, now);
+
+    /// <summary>The process that signed a version has left at the given time.</summary>
+    public DepartureDecision Depart(PeerId peer, PeerVersion last, long timestampMs, DiscoveryTime now)
     {
         using var input = Begin(now);
-        var decision = _catalog.Depart(departure.PeerId, departure.LastVersion, departure.TimestampMs, now.WallMs);
+        var decision = _catalog.Depart(peer, last, timestampMs, now.WallMs);
         if (decision is DepartureDecision.Removed or DepartureDecision.TombstoneOnly)
-            Forget(departure.PeerId);
+            Forget(peer);
         return decision;
     }
 

@@ -72,6 +72,9 @@ internal sealed partial class GroupDriver : IBondObserver
 
     public GroupId GroupId => _context.GroupId;
 
+    /// <summary>The options that this node was configured with.</summary>
+    public GroupOptions Options => _context.Options;
+
     /// <summary>The loop: what is said to belong to it is used in its turns.</summary>
     public GroupLoop Loop => _loop;
 

@@ -67,7 +67,7 @@ internal sealed class FiguresHandler(NetworkId network, FiguresSource source, Li
     {
         var bytes = FiguresCodec.Encode(figures);
         if (bytes.Length > WireProtocol.Figures.MaxInboundPayload && figures.Details is { } details)
-            bytes = FiguresCodec.Encode(figures with { Details = details with { Streams = [], Groups = [] } });
+            bytes = FiguresCodec.Encode(figures with { Details = details with { Streams = [], Groups = [], Configuration = details.Configuration is { } all ? all with { Groups = [] } : null } });
         return bytes.Length > WireProtocol.Figures.MaxInboundPayload ? FiguresCodec.Encode(figures with { Details = null }) : bytes;
     }
 

@@ -13,8 +13,9 @@ using Mosaik.Streams;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>Puts together what a node tells: nothing is counted for it.</summary>
+/// <remarks><c>seeds</c> is the value of <see cref="NodeConfiguration.Seeds"/>.</remarks>
 internal sealed class FiguresSource(
-    NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkCollections collections, Acquaintances acquaintances)
+    NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkCollections collections, Acquaintances acquaintances, int seeds)
 {
     private static readonly string Version =
         typeof(FiguresSource).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+')[0] ?? "";
@@ -64,9 +65,13 @@ internal sealed class FiguresSource(
                 Groups = [.. figures.Groups.Take(FiguresCodec.MaxListed).Select(DetailsOf)],
                 Contacts = _prober.Keep(question.ProbeFor),
                 Events = EventsAfter(question.EventsAfter),
+                Configuration = ReadConfiguration() with { Groups = [.. figures.Groups.Take(FiguresCodec.MaxListed).Select(ConfigurationOf)] },
             },
         };
     }
+
+    /// <summary>The configuration of this node, without that of its groups.</summary>
+    public NodeConfiguration ReadConfiguration() => new() { Zone = groups.Context.Zone ?? "", Seeds = seeds, Faults = _node.Faults.Current };
 
     /// <summary>The events of this node behind a place, with the names that it knows by now.</summary>
     public IReadOnlyList<Happening> EventsAfter(ulong serial) =>
@@ -91,6 +96,14 @@ internal sealed class FiguresSource(
         var (writes, time) = account.Writes;
         return new GroupDetails(
             account.Name ?? "", attendance.Needed, attendance.Present, attendance.Forgetful, account.LeaderAge, writes, time, group.LogBytes);
+    }
+
+    private GroupConfiguration ConfigurationOf(GroupFigures figures)
+    {
+        if (groups.Find(figures.Id) is not { } group)
+            return new GroupConfiguration(0, 0, MayBootstrap: false); // it was left a moment ago
+        var configured = group.Options.Safety.RosterSize;
+        return new GroupConfiguration(configured, configured, group.Status.Current.Core.Attendance.MayFound);
     }
 
     private GroupFigures? Describe(GroupId id)

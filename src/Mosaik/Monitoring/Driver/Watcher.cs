@@ -125,14 +125,17 @@ internal sealed class Watcher : IAsyncDisposable
         var seen = peers.Select(peer => new Sighting(peer.Entry, Follow(peer)?.Look(), _node.PathTo(peer.Id), peer.Rtt)).ToList();
         var own = _settings.ShowsItself
             ? _source.ReadDetails(QuestionTo(_node.Id))
-            : _source.ReadName() with { Details = new NodeDetails { Events = _source.EventsAfter(QuestionTo(_node.Id).EventsAfter) } };
+            : _source.ReadName() with
+            {
+                Details = new NodeDetails { Events = _source.EventsAfter(QuestionTo(_node.Id).EventsAfter), Configuration = _source.ReadConfiguration() },
+            };
         var now = _node.Now;
         if (_settings.ShowsItself)
             seen.Add(new Sighting(_discovery.Driver.Local.Entry, new Reach(Patience).Heard(now), null, null));
         lock (_lock)
         {
             _core.OnFigures(own, now);
-            return _core.Look(seen, now, _node.Links.TimeProvider.GetUtcNow());
+            return _core.Look(seen, now, _node.Links.TimeProvider.GetUtcNow(), _discovery.Driver.Poller?.Catalogs);
         }
     }
 

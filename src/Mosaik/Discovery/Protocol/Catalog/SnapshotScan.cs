@@ -23,6 +23,7 @@ internal sealed class SnapshotScan
 
     private readonly List<ParsedPeerEntry> _candidates = [];
     private readonly List<(PeerId Id, UpsertResult Result)> _refused = [];
+    private readonly List<PeerId> _listed = [];
 
     private SnapshotScan()
     {
@@ -33,6 +34,12 @@ internal sealed class SnapshotScan
 
     /// <summary>What became of the others, except for those that are known byte by byte.</summary>
     public IReadOnlyList<(PeerId Id, UpsertResult Result)> Refused => _refused;
+
+    /// <summary>The ids of all entries, whatever became of them.</summary>
+    public IReadOnlyList<PeerId> Listed => _listed;
+
+    /// <summary>Whether the sender is an observer, whose entry has expired on purpose.</summary>
+    public bool IsFromObserver => SenderVersion == PeerVersion.OfObserver;
 
     /// <summary>How many entries are known byte by byte.</summary>
     public int Known { get; private set; }
@@ -84,6 +91,7 @@ internal sealed class SnapshotScan
         if (!PeerEntryLayout.TryReadHead(ref reader, out var layout))
             return false;
         var id = PeerId.FromRawUnchecked(payload.Span.Slice(start + layout.AddressStart, PeerId.Length));
+        _listed.Add(id);
         if (state.Signed.TryGetValue(id, out var stored) && payload.Span[start..].StartsWith(stored.Bytes.Span))
         {
             Known++;

@@ -19,6 +19,13 @@ internal ref struct DetailFields(ReadOnlySpan<byte> bytes)
     public static void WriteText(ref PostcardWriter writer, string text, int longest = FiguresCodec.MaxName) =>
         writer.WriteString(FiguresCodec.Shorten(text, longest));
 
+    /// <summary>Writes the length of a list, and returns the items that the caller must write next.</summary>
+    public static IEnumerable<T> Counted<T>(ref PostcardWriter writer, IReadOnlyList<T> items, int most)
+    {
+        writer.WriteCount(Math.Min(items.Count, most));
+        return items.Take(most);
+    }
+
     /// <summary>Whether a part begins here; its mark is read then.</summary>
     public bool Begins(byte mark) => !HasFailed && _reader.Unread is [var next, ..] && next == mark && _reader.TryReadByte(out _);
 
@@ -28,6 +35,8 @@ internal ref struct DetailFields(ReadOnlySpan<byte> bytes)
         HasFailed = HasFailed || !_reader.TryReadUInt64(out number);
         return (long)Math.Min(number, (ulong)most);
     }
+
+    public int SmallNumber() => (int)Number(ushort.MaxValue);
 
     public TimeSpan Time() => TimeSpan.FromTicks(Number(LongestMicroseconds) * TimeSpan.TicksPerMicrosecond);
 

@@ -11,7 +11,7 @@ internal static class DetailsCodec
     /// <summary>Most tags, most consumers of a stream, and most contacts.</summary>
     public const int MaxListed = 64;
 
-    private const byte NameMark = 0xb2, DetailsMark = 0xb3;
+    private const byte NameMark = 0xb2, DetailsMark = 0xb3, ConfigurationMark = 0xb4;
     private const int MaxText = 120;
     private const int HasPeer = 1, HasOther = 2, HasSubject = 4;
 
@@ -40,6 +40,10 @@ internal static class DetailsCodec
             Write(ref writer, contact);
         foreach (var item in Counted(ref writer, details.Events, Chronicle.Capacity))
             Write(ref writer, item);
+        if (details.Configuration is not { } configuration)
+            return;
+        writer.WriteByte(ConfigurationMark);
+        ConfigurationCodec.Write(ref writer, configuration);
     }
 
     /// <summary>Reads what of them is there.</summary>
@@ -49,12 +53,6 @@ internal static class DetailsCodec
         name = fields.Begins(NameMark) ? fields.Text() : "";
         details = fields.Begins(DetailsMark) ? Read(ref fields) : null;
         return !fields.HasFailed;
-    }
-
-    private static IEnumerable<T> Counted<T>(ref PostcardWriter writer, IReadOnlyList<T> items, int most)
-    {
-        writer.WriteCount(Math.Min(items.Count, most));
-        return items.Take(most);
     }
 
     private static NodeDetails Read(ref DetailFields fields)
@@ -84,6 +82,7 @@ internal static class DetailsCodec
             Groups = groups,
             Contacts = contacts,
             Events = events,
+            Configuration = fields.Begins(ConfigurationMark) ? ConfigurationCodec.Read(ref fields) : null,
         };
     }
 
@@ -122,8 +121,7 @@ internal static class DetailsCodec
     }
 
     private static GroupDetails ReadGroup(ref DetailFields fields) => new(
-        fields.Text(), (int)fields.Number(ushort.MaxValue), (int)fields.Number(ushort.MaxValue), (int)fields.Number(ushort.MaxValue),
-        fields.Time(), fields.Number(), fields.Time(), fields.Number());
+        fields.Text(), fields.SmallNumber(), fields.SmallNumber(), fields.SmallNumber(), fields.Time(), fields.Number(), fields.Time(), fields.Number());
 
     private static void Write(ref PostcardWriter writer, Contact contact)
     {

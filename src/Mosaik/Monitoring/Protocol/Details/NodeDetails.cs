@@ -26,6 +26,9 @@ internal sealed record NodeDetails
 
     /// <summary>Its events behind the place that was asked for, the oldest first.</summary>
     public IReadOnlyList<Happening> Events { get; init; } = [];
+
+    /// <summary>Null if the node runs a version that does not report it.</summary>
+    public NodeConfiguration? Configuration { get; init; }
 }
 
 /// <summary>One end of a stream.</summary>

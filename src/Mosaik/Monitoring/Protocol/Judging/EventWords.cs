@@ -20,35 +20,37 @@ internal sealed class EventWords(Picture picture, IReadOnlyList<EventView> event
         ?? picture.Streams.FirstOrDefault(stream => (UniqueId)stream.Id == what.Subject)?.Name
         ?? (what.SubjectName.Length > 0 ? what.SubjectName : $"{what.Subject:S}");
 
-    public EventView Tell(EventView item)
+    /// <summary>Describes one event, or the same event for several groups or streams. The result has the number and time of the first.</summary>
+    public EventView Tell(IReadOnlyList<EventView> alike)
     {
-        var (what, told) = (item.What, Words.List(item.Witnesses.Select(picture.NameOf)));
-        var (peer, subject) = (what.Peer is { } id ? picture.NameOf(id) : "a node", what.Subject is null ? "" : SubjectOf(picture, what));
+        var item = alike[0];
+        var (what, told) = (item.What, Words.List(alike.SelectMany(static one => one.Witnesses).Select(picture.NameOf)));
+        var (peer, subject) = (what.Peer is { } id ? picture.NameOf(id) : "a node", what.Subject is null ? "" : Words.List(alike.Select(one => SubjectOf(picture, one.What))));
         var isSeenHere = item.Witnesses.Contains(watcher);
         var (level, text, why) = what.Kind switch
         {
             HappeningKind.Joined => (Level.Well, $"{peer} joined", ""),
-            HappeningKind.Left => (Level.Well, $"{peer} left", "It said goodbye."),
-            HappeningKind.Forgotten => (Level.Well, $"{peer} is no longer listed", "It was not heard of for too long."),
-            HappeningKind.Silent => (Level.Impaired, $"{peer} does not answer{(isSeenHere ? "" : $" {told}")}", Words.Sentence(Words.Reason((Silence)(byte)what.Number))),
+            HappeningKind.Left => (Level.Well, $"{peer} left", "It shut down gracefully."),
+            HappeningKind.Forgotten => (Level.Well, $"{peer} was removed from the catalog", "Its peer entry expired."),
+            HappeningKind.Silent => (Level.Impaired, $"{peer} stopped answering{(isSeenHere ? "" : $" {told}")}", Words.Sentence(Words.Reason((Silence)(byte)what.Number))),
             HappeningKind.Back => (Level.Well, $"{peer} answers {(isSeenHere ? "" : $"{told} ")}again", ""),
-            HappeningKind.Relayed => (Level.Well, $"{peer} is reached through a relay", $"By {told}, through {what.Text}: there is no direct way, or none yet."),
-            HappeningKind.Direct => (Level.Well, $"{peer} is reached directly", $"By {told}, at {what.Text}, and no longer through a relay."),
-            HappeningKind.NewLeader => (Level.Well, $"{peer} leads {subject}", WhyLeads(item)),
-            HappeningKind.NoQuorum => (Level.Impaired, $"{subject} lacks voters on {told}", $"It has {what.Text} there."),
+            HappeningKind.Relayed => (Level.Well, $"{peer} is reached through a relay", $"The path from {told} goes through {what.Text}, because no direct path has been found."),
+            HappeningKind.Direct => (Level.Well, $"{peer} is reached directly", $"The path from {told} now goes to {what.Text} instead of through a relay."),
+            HappeningKind.NewLeader => (Level.Well, $"{peer} became the leader of {subject}", WhyLeads(item)),
+            HappeningKind.NoQuorum => (Level.Impaired, $"{told} lost the quorum of {subject}", $"The group has {what.Text}."),
             HappeningKind.TakenBack when picture.Groups.Any(group => (UniqueId)group.Id == what.Subject && group.Store is not null) =>
-                (Level.Well, $"the parts of {subject} have met again", $"The history of {peer} goes on, and what {told} wrote meanwhile is merged into it."),
+                (Level.Well, $"a partition of {subject} healed", $"The history of {peer} continues, and the writes of {told} are merged into it."),
             HappeningKind.TakenBack => (
-                Level.Impaired, $"{Words.Count(what.Number)} {Words.Of(what.Number, "write", "writes")} of {subject} {Words.Of(what.Number, "was", "were")} taken back",
-                $"On {told}: the group was divided, and {peer} leads with another history."),
-            HappeningKind.VoterRemoved => (Level.Well, $"{peer} is no longer a voter of {subject}", "It has gone, or came back without its memory."),
-            HappeningKind.GroupEnded => (Level.Broken, $"{subject} has ended on {peer}", Words.Sentence(Words.Ending(what.Number, peer).Reason)),
-            HappeningKind.TooSlow => (Level.Impaired, $"{peer} misses items of {subject}", $"It is too far behind {told}."),
-            HappeningKind.Undecodable => (Level.Impaired, $"{told} cannot read items of {subject}", $"What {peer} sends does not fit its type."),
-            HappeningKind.ClocksDiffer => (Level.Impaired, $"{peer} and {told} do not hear each other", $"The clock of {peer} is {what.Text} theirs."),
-            HappeningKind.OtherNetwork => (Level.Impaired, $"{peer} belongs to another network", $"{told} was told to contact it."),
-            HappeningKind.IdentityShared => (Level.Impaired, $"two processes have the identity of {peer}", $"The other one is at {what.Text}."),
-            _ => (Level.Well, $"{peer} has its identity to itself again", ""),
+                Level.Impaired, $"{Words.Count(what.Number, "write")} to {subject} {Words.Of(what.Number, "was", "were")} rolled back",
+                $"After a partition, the log of {told} conflicted with that of the leader {peer}."),
+            HappeningKind.VoterRemoved => (Level.Well, $"{peer} is no longer a voter of {subject}", "It handed over its vote, left, or restarted without its state."),
+            HappeningKind.GroupEnded => (Level.Broken, $"{subject} stopped on {peer}", Words.Sentence(Words.Ending(what.Number, peer).Reason)),
+            HappeningKind.TooSlow => (Level.Impaired, $"{peer} missed messages of {subject}", $"It is too far behind {told}."),
+            HappeningKind.Undecodable => (Level.Impaired, $"{told} cannot deserialize messages of {subject}", $"The messages from {peer} do not match the consumer's type."),
+            HappeningKind.ClocksDiffer => (Level.Impaired, $"{peer} and {told} reject each other because of clock skew", $"The clock of {peer} is {what.Text} that of {told}."),
+            HappeningKind.OtherNetwork => (Level.Impaired, $"{peer} uses a different network name", $"It is a configured peer of {told}."),
+            HappeningKind.IdentityShared => (Level.Impaired, $"two processes use the identity of {peer}", $"The other process is at {what.Text}."),
+            _ => (Level.Well, $"only one process uses the identity of {peer} again", ""),
         };
         return item with { Level = level, Text = text, Why = why };
     }
@@ -59,11 +61,11 @@ internal sealed class EventWords(Picture picture, IReadOnlyList<EventView> event
             return "";
         var end = events.FirstOrDefault(other =>
             other.What.Peer == before && other.What.Kind is HappeningKind.Left or HappeningKind.Silent && (item.At - other.At).Duration() < Election);
-        return $"{picture.NameOf(before)}, which led before, " + end?.What.Kind switch
+        return $"The previous leader, {picture.NameOf(before)}, " + end?.What.Kind switch
         {
-            HappeningKind.Left => "has left.",
-            HappeningKind.Silent => "did not answer.",
-            _ => "gave the lead away, or was not heard in time.",
+            HappeningKind.Left => "left.",
+            HappeningKind.Silent => "stopped answering.",
+            _ => "stepped down or missed its heartbeats.",
         };
     }
 }

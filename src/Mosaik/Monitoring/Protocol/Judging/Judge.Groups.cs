@@ -1,4 +1,5 @@
 using Mosaik.Diagnostics;
+using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 
@@ -19,9 +20,9 @@ internal sealed partial class Judge
         var first = stopped.MinBy(static group => group.Name, Words.Order) ?? stopped[0];
         var (gone, all) = (first.Voters.Count - first.Present, first.Voters.Count);
         var count = HasForgotten(first)
-            ? $"{first.Forgetful} of {all} voters {Words.Of(first.Forgetful, "has lost its", "have lost their")} memory."
-            : $"{gone} of {all} voters {Words.Of(gone, "is", "are")} gone.";
-        return Say(stopped, $"takes no writes: {count}", $"take no writes: {count}");
+            ? $"{first.Forgetful} of {all} voters {Words.Of(first.Forgetful, "has restarted without its", "have restarted without their")} state."
+            : $"{gone} of {all} voters {Words.Of(gone, "is", "are")} unavailable.";
+        return Say(stopped, $"has lost its quorum: {count}", $"have lost their quorum: {count}");
     }
 
     private static bool HasForgotten(GroupView group) => group.Voters.Count - group.Forgetful < group.Needed;
@@ -30,26 +31,52 @@ internal sealed partial class Judge
         groups.SelectMany(static group => group.Members).Where(static member => member.Figures?.Committed.Value > 0).Select(static member => member.Node);
 
     private string StoppedMeaning(List<GroupView> stopped) =>
-        Words.Join("Writes wait or fail.", ReadersOf(stopped).Any() ? $"The content can still be read on {NamesOf(ReadersOf(stopped))}." : "");
+        Words.Join("Writes wait or fail.", ReadersOf(stopped).Any() ? $"Local reads still work on {NamesOf(ReadersOf(stopped))}." : "");
 
-    /// <summary>To start a voter again helps only if it has a disk: without one it comes back as somebody else.</summary>
+    /// <summary>Restarting a voter helps only if it has a data directory: without one it returns as a new member.</summary>
     private string CureForVoters(List<GroupView> stopped, IReadOnlyList<PeerId> silent)
     {
-        const string recover = "If their disks are lost, stop all members and go on from the furthest one with 'mosaik group recover'.";
+        const string recover = "If their disks are lost, stop all members and run 'mosaik group recover' on the one with the longest log.";
         var (isStored, names) = (stopped.TrueForAll(static group => group.IsStored), silent.Count > 0 ? NamesOf(silent) : "the missing voters");
-        var anew = $"save what can still be read on {NamesOf(ReadersOf(stopped))}, stop all members, and start them again, with data directories.";
+        var readers = ReadersOf(stopped).ToList();
+        var anew = (readers.Count > 0 ? $"save the data that is still readable on {NamesOf(readers)}, " : "") + "stop all members, and restart them with data directories.";
         if (stopped.Exists(HasForgotten))
-            return isStored ? $"Start them again with the data directories that they had. {recover}" : $"The group cannot go on by itself: {anew}";
-        if (HasEnded(silent))
-            return isStored ? $"Start {names} again: with their data directories writes go on by themselves. {recover}" : $"Their memory has ended with them, so to start them does not help: {anew}";
-        return $"If {names} still run, bring their connection back: writes go on by themselves. If they have ended, "
-            + (isStored ? "start them again with their data directories." : $"their memory is lost: {anew}");
+            return isStored ? $"Restart these voters with their original data directories. {recover}" : $"The group cannot recover automatically: {anew}";
+        if (silent.Count == 0 || HasEnded(silent))
+        {
+            return isStored
+                ? $"Restart {names} with their data directories; writes then resume automatically. {recover}"
+                : $"The state of {names} was held in memory only, so a restart does not restore the quorum: {anew}";
+        }
+
+        return $"{CureForSilence(silent)} Writes resume when a quorum is back. "
+            + (isStored ? "A restarted voter needs its data directory." : $"A restarted voter has lost its state; in that case, {anew}");
     }
 
-    /// <summary>It holds until the node is started again, or joins again.</summary>
+    /// <summary>The member has stopped because of a transient fault, and retries by itself.</summary>
+    private void FindRejoiningGroups()
+    {
+        foreach (var node in _picture.Suspensions.Where(static one => one.What.Cause != SuspensionCause.DefinitionConflict).GroupBy(static one => one.Node))
+        {
+            var (name, first) = (_picture.NameOf(node.Key), node.MinBy(static one => one.Name, Words.Order) ?? node.First());
+            var names = Words.List(node.Select(static one => one.Name));
+            AddCause(
+                new Problem(
+                    node.All(one => _picture.Groups.Any(group => group.Id == one.What.Id)) ? Level.Impaired : Level.Broken,
+                    $"{name} is waiting to rejoin {names}.",
+                    $"{name} reports: {first.What.Reason}.",
+                    $"Calls to {names} fail on {name}.",
+                    $"Remove the cause on {name}; if its disk is full, free up space. It then rejoins without a restart.")
+                { Nodes = [node.Key] },
+                [.. UnexplainedGroups.Where(group => MissingFrom(group) > 0 && !HasUnexplainedSilence(group) && node.Any(one => one.What.Id == group.Id))]);
+        }
+    }
+
+    /// <summary>The problem lasts until the node is restarted or joins the group again.</summary>
     private void FindEndedGroups()
     {
         var ended = _picture.Events.Where(item => item.What is { Kind: HappeningKind.GroupEnded, Peer: { } node } && IsUp(node)
+            && !_picture.Suspensions.Any(one => one.Node == node && (UniqueId)one.What.Id == item.What.Subject)
             && _picture.At - item.At <= _nodes[node].Uptime && GroupOf(item)?.Members.Any(member => member.Node == node && member.Figures is not null) != true);
         foreach (var alike in ended.GroupBy(static item => (Node: item.What.Peer.GetValueOrDefault(), item.What.Number)))
         {
@@ -60,9 +87,9 @@ internal sealed partial class Judge
             var isOver = groups.Count < subjects.Count;
             _problems.Add(new Problem(
                 isOver || stopped.Count > 0 ? Level.Broken : Level.Impaired,
-                $"{Words.List(subjects.Select(item => EventWords.SubjectOf(_picture, item.What)))} {Words.Of(subjects.Count, "has", "have")} ended on {name}: {reason}.",
-                "A member that cannot keep its word stops, so that it does no harm.",
-                Words.Join($"Calls on {name} fail.", isOver ? "No other member is left." : "", Say(stopped, "takes no writes.", "take no writes."), RiskOf(groups.FindAll(IsWeak))),
+                $"{Words.List(subjects.Select(item => EventWords.SubjectOf(_picture, item.What)))} {Words.Of(subjects.Count, "has", "have")} stopped on {name}: {reason}.",
+                "A member that cannot store or apply entries stops, to protect the group's data.",
+                Words.Join($"Calls on {name} fail.", isOver ? "No other member is left." : "", Say(stopped, "has no quorum and cannot accept writes.", "have no quorum and cannot accept writes."), RiskOf(groups.FindAll(IsWeak))),
                 cure)
             {
                 Since = subjects.Min(static item => item.At),
@@ -72,33 +99,71 @@ internal sealed partial class Judge
         }
     }
 
-    /// <summary>Voters that have left, were forgotten, or came back empty.</summary>
+    /// <summary>Voters that have left the network or the group, or have restarted without their state.</summary>
     private void FindMissingVoters()
     {
         var (stopped, weak) = (UnexplainedGroups.Where(IsStopped).ToList(), UnexplainedGroups.Where(IsWeak).ToList());
         if (stopped.Count > 0)
         {
-            _problems.Add(new Problem(Level.Broken, StoppedSentence(stopped), WhyMissing(stopped), StoppedMeaning(stopped), CureForVoters(stopped, []))
+            var (why, cure) = WhyMissing(stopped);
+            _problems.Add(new Problem(Level.Broken, StoppedSentence(stopped), why, StoppedMeaning(stopped), cure ?? CureForVoters(stopped, []))
             { Since = stopped.Min(static group => group.LeaderlessSince), Subjects = Subjects(stopped, Level.Broken) });
         }
 
         if (weak.Count > 0)
         {
+            var (why, cure) = WhyMissing(weak);
             _problems.Add(new Problem(
                 Level.Impaired,
-                Say(weak, $"has {weak[0].Present} of {weak[0].Voters.Count} voters.", "lack voters."),
-                WhyMissing(weak),
+                Say(weak, $"has {weak[0].Present} of {weak[0].Size} voters.", "are missing voters."),
+                why,
                 RiskOf(weak),
-                "Start the missing voter again, or another one: it takes the place by itself. If one has just started, wait for that.")
+                cure ?? "Start the missing replica or a new one; it becomes a voter automatically. If a replica has just started, wait for it to catch up.")
             { Subjects = Subjects(weak, Level.Impaired) });
         }
+    }
 
-        string WhyMissing(List<GroupView> groups)
+    /// <summary>The cause, and a fix if starting a replica is not the right one.</summary>
+    private (string Why, string? Cure) WhyMissing(List<GroupView> groups)
+    {
+        var absent = groups.SelectMany(static group => group.Voters.Where(voter => !IsMember(group, voter))).Distinct().ToList();
+
+        // A replica without a data directory has a new identity after a restart, and only its name shows that it is back.
+        var running = Running.Where(node => absent.Exists(voter => voter == node || _picture.NameOf(voter) == _picture.NameOf(node))).ToList();
+        var outside = running.FindAll(node => groups.Exists(group => !IsMember(group, node)));
+        var left = absent.FindAll(voter => !running.Exists(node => voter == node || _picture.NameOf(voter) == _picture.NameOf(node)));
+        var hasLeft = left.Count == 0 ? "" : $"{NamesOf(left)} {Words.Of(left.Count, "has", "have")} left the network.";
+        if (outside.Count > 0)
         {
-            var absent = groups.SelectMany(static group => group.Voters.Where(voter => group.Members.All(member => member.Node != voter))).Distinct().ToList();
-            return absent.Count > 0 ? $"{NamesOf(absent)} {Words.Of(absent.Count, "is", "are")} no longer there."
-                : groups.Exists(static group => group.Forgetful > 0) ? "A voter that was started without its data has forgotten what it promised, and does not count."
-                : "All voters run, but not all are bonded with each other.";
+            var (names, closed) = (NamesOf(outside), NamesOf(groups.Where(group => outside.Exists(node => !IsMember(group, node)))));
+            return (
+                Words.Join($"{names} {Words.Of(outside.Count, "is running, but has", "are running, but have")} not opened {closed}.", hasLeft),
+                $"If {names} {Words.Of(outside.Count, "is", "are")} starting or stopping, wait. Otherwise check that the deployed version opens {closed} with the same name, types and options.");
+        }
+
+        return (
+            left.Count > 0 ? hasLeft
+                : running.Count > 0 || groups.Exists(static group => group.Forgetful > 0) ? "A voter has restarted without its state, and does not count until the leader has replaced it."
+                : groups.Exists(static group => group.Voters.Count < group.Size) ? "The group has fewer voters than Mosaik:Replicas asks for."
+                : "All voters are running, but not all of them are connected to each other.",
+            null);
+    }
+
+    /// <summary>A new group waits until enough replicas have opened it, which is normal during a first start or a roll-out.</summary>
+    private void FindPendingBootstraps()
+    {
+        foreach (var alike in UnexplainedGroups.Where(static group => group.AwaitsBootstrap is not null).GroupBy(static group => group.AwaitsBootstrap.GetValueOrDefault()).ToList())
+        {
+            var (groups, (present, needed)) = (alike.ToList(), alike.Key);
+            var unanswered = _picture.Faults.Where(fault => fault.What.IsAboutPeerSetting && IsMember(groups[0], fault.Node)).ToList();
+            var (why, cure) = unanswered.Count > 0 ? DescribePeerFaults(unanswered) : ("", "");
+            _problems.Add(new Problem(
+                Level.Well,
+                Say(groups, "has not been bootstrapped yet.", "have not been bootstrapped yet."),
+                Words.Join($"Bootstrapping needs {Words.Count(needed, "member")}, and {present} {Words.Of(present, "is", "are")} present.", why),
+                $"Calls to {NamesOf(groups)} wait or fail until then. No data is at risk.",
+                Words.Join($"Let the roll-out continue, or start {Words.Count(needed - present, "more replica")}.", cure.Length > 0 ? $"If they are already running: {cure}" : ""))
+            { Since = groups.Min(static group => group.LeaderlessSince), Subjects = Subjects(groups, Level.Well) });
         }
     }
 
@@ -111,12 +176,12 @@ internal sealed partial class Judge
             var groups = alike.ToList();
             _problems.Add(new Problem(
                 Level.Broken,
-                Say(groups, "takes no writes: it has no leader.", "take no writes: they have no leader."),
-                alike.Key is { } missing ? $"A member says: {missing}." : "Its members are there, and none of them stands for election.",
+                Say(groups, "has no leader and cannot accept writes.", "have no leader and cannot accept writes."),
+                alike.Key is { } missing ? $"A member reports: {missing}." : "The members are running, but none of them starts an election.",
                 "Writes wait or fail.",
                 alike.Key is null
-                    ? "Where only readers run, start a writer. Otherwise the log of a member says what it waits for (events 4020, 4040, 4107, 4108)."
-                    : "Start the members that it waits for.")
+                    ? "If only readers are running, start a writer. Otherwise a member's log shows what it is waiting for (events 4020, 4040, 4107, 4108)."
+                    : "Start the missing members with their data directories.")
             { Since = groups.Min(static group => group.LeaderlessSince), Subjects = Subjects(groups, Level.Broken) });
         }
     }
@@ -130,10 +195,10 @@ internal sealed partial class Judge
             var (name, groups) = (_picture.NameOf(node.Key), node.Select(static one => one.Group).ToList());
             _problems.Add(new Problem(
                 Level.Impaired,
-                $"{name} does not catch up with {NamesOf(groups)}.",
-                $"It lacks {Words.About(node.Max(static one => (double)(one.Member.Lag ?? 0)))} writes, and applies none.",
-                $"What is read on {name} is out of date.",
-                "If it is fetching a large state, wait. Otherwise its log says whether Apply waits for something (event 4044), or it cannot be rebuilt (4039).")
+                $"{name} is not catching up with {NamesOf(groups)}.",
+                $"It is {Words.About(node.Max(static one => (double)(one.Member.Lag ?? 0)))} entries behind the leader and is not applying any.",
+                $"Local reads on {name} return stale data.",
+                "If it is fetching a large snapshot, wait. Otherwise its log shows whether Apply is blocked (event 4044) or the state cannot be rebuilt (event 4039).")
             { Since = node.Min(static one => one.Member.StuckSince), Nodes = [node.Key], Subjects = Subjects(groups, Level.Impaired) });
         }
     }
@@ -148,10 +213,10 @@ internal sealed partial class Judge
             _problems.Add(new Problem(
                 Level.Impaired,
                 $"{group.Name} has lost writes.",
-                $"It was divided, and {NamesOf(item.Witnesses)} had to take {Words.Count(item.What.Number)} back.",
-                "They had been acknowledged, and are gone unless the program executes them again.",
-                "Set ReexecuteLostCommands, or choose Safety.Majority, which takes nothing back.")
-            { Since = item.At, IsAlone = false, Subjects = Subjects([group], Level.Impaired) });
+                $"After a partition, {NamesOf(item.Witnesses)} rolled back {Words.Count(item.What.Number, "write")}.",
+                "These writes had been acknowledged. They are lost unless the application executes them again.",
+                "Set ReexecuteLostCommands, or use Safety.Majority, which never rolls back an acknowledged write.")
+            { Since = item.At, Subjects = Subjects([group], Level.Impaired) });
         }
     }
 
@@ -163,10 +228,10 @@ internal sealed partial class Judge
             return;
         _problems.Add(new Problem(
             Level.Impaired,
-            Say(restless, "changes its leader again and again.", "change their leaders again and again."),
-            $"There were {restless.Max(group => changes[group.Id].Count())} new leaders in ten minutes.",
+            Say(restless, "changes its leader frequently.", "change their leaders frequently."),
+            $"The leader changed {restless.Max(group => changes[group.Id].Count())} times in ten minutes.",
             "Writes wait during each election, and some fail.",
-            "Unless members are being restarted, look for one that is overloaded or badly connected.")
+            "Unless members are being restarted, look for a member that is overloaded or has an unreliable connection.")
         { Subjects = Subjects(restless, Level.Impaired) });
     }
 

@@ -2,15 +2,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Judging;
 
-/// <summary>How bad something is.</summary>
+/// <summary>The severity of a problem or an event.</summary>
 internal enum Level
 {
+    /// <summary>Healthy. A problem of this level is a notice.</summary>
     Well,
 
-    /// <summary>It works, but.</summary>
+    /// <summary>Degraded: the network works, with less redundancy or capacity.</summary>
     Impaired,
 
-    /// <summary>Something does not do its work.</summary>
+    /// <summary>Unhealthy: something does not work.</summary>
     Broken,
 }
 
@@ -25,9 +26,6 @@ internal sealed record Problem(Level Level, string What, string Why, string Mean
     /// <summary>When it began; null = not known.</summary>
     public DateTimeOffset? Since { get; init; }
 
-    /// <summary>Whether all else is known to work, so that the sentence may say so.</summary>
-    public bool IsAlone { get; init; } = true;
-
     /// <summary>The nodes that it is about.</summary>
     public IReadOnlyList<PeerId> Nodes { get; init; } = [];
 
@@ -39,15 +37,13 @@ internal sealed record Problem(Level Level, string What, string Why, string Mean
 /// <param name="Problems">The worst first.</param>
 internal sealed record Verdict(IReadOnlyList<Problem> Problems)
 {
+    /// <summary>Conditions that an operator should know about, but that do not lower the level.</summary>
+    public IReadOnlyList<Problem> Notices { get; init; } = [];
+
     public Level Level => Problems is [var worst, ..] ? worst.Level : Level.Well;
 
     /// <summary>What page, terminal and health check say first.</summary>
-    public string Sentence => Problems switch
-    {
-        [] => "All is well.",
-        [{ Level: Level.Impaired, IsAlone: true } only] => $"Everything works, but {only.What}",
-        _ => Problems[0].What,
-    };
+    public string Sentence => Problems is [var worst, ..] ? worst.What : "The network is healthy.";
 
     public Level LevelOf(PeerId node) => Problems.Where(problem => problem.Nodes.Contains(node)).Select(static problem => problem.Level).FirstOrDefault();
 
@@ -55,6 +51,8 @@ internal sealed record Verdict(IReadOnlyList<Problem> Problems)
         Problems.SelectMany(static problem => problem.Subjects).Where(one => one.Id == subject).Select(static one => one.Level).DefaultIfEmpty().Max();
 
     /// <summary>The same, where a problem that goes on keeps its beginning: that is worked out from ages, which waver.</summary>
-    public Verdict After(Verdict? before) => new(
-        [.. Problems.Select(problem => problem with { Since = before?.Problems.FirstOrDefault(old => old.What == problem.What)?.Since ?? problem.Since })]);
+    public Verdict After(Verdict? before) => new(KeepSince(Problems, before?.Problems ?? [])) { Notices = KeepSince(Notices, before?.Notices ?? []) };
+
+    private static Problem[] KeepSince(IReadOnlyList<Problem> now, IReadOnlyList<Problem> before) =>
+        [.. now.Select(problem => problem with { Since = before.FirstOrDefault(old => old.What == problem.What)?.Since ?? problem.Since })];
 }

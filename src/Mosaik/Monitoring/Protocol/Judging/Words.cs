@@ -13,15 +13,21 @@ internal static class Words
     /// <summary><c>a, b and c</c>; of more than three the first two, and how many follow.</summary>
     public static string List(IEnumerable<string> names) => names.Distinct(StringComparer.Ordinal).Order(Order).ToList() switch
     {
-        [] => "nobody",
+        [] => "no node",
         [var one] => one,
         [var one, var two] => $"{one} and {two}",
         [var one, var two, var three] => $"{one}, {two} and {three}",
         var all => $"{all[0]}, {all[1]} and {Count(all.Count - 2)} more",
     };
 
+    /// <summary>Lists of names, separated by semicolons; at most four.</summary>
+    public static string Parts(IReadOnlyList<string> lists) => string.Join("; ", lists.Take(4)) + (lists.Count > 4 ? "; and more" : "");
+
     /// <summary>The form that goes with a number.</summary>
     public static string Of(long count, string one, string many) => count == 1 ? one : many;
+
+    /// <summary>A number with the matching form of a noun: <c>1 voter</c>, <c>3 voters</c>.</summary>
+    public static string Count(long number, string noun) => $"{Count(number)} {noun}{Of(number, "", "s")}";
 
     public static string Count(long number) => number.ToString("N0", CultureInfo.InvariantCulture);
 
@@ -45,26 +51,26 @@ internal static class Words
     /// <summary>Why nodes do not answer, as a clause.</summary>
     public static string Reason(Silence why, int nodes = 1) => why switch
     {
-        Silence.PortClosed => Of(nodes, "nothing listens on its port, so the process has ended", "nothing listens on their ports, so the processes have ended"),
-        Silence.OtherKey => Of(nodes, "a node with another key answers at its address", "nodes with other keys answer at their addresses"),
-        Silence.OtherNetwork => Of(nodes, "it belongs to another network now", "they belong to another network now"),
-        Silence.Refused => Of(nodes, "it refuses connections, as an overloaded node does", "they refuse connections, as overloaded nodes do"),
-        Silence.NoAddress => Of(nodes, "it has no address that can be used", "they have no address that can be used"),
-        _ => "nothing comes back, as when a host is down or cut off, or a process hangs",
+        Silence.PortClosed => Of(nodes, "its port is closed, so the process has exited", "their ports are closed, so the processes have exited"),
+        Silence.OtherKey => Of(nodes, "a node with a different identity answers at its address", "nodes with different identities answer at their addresses"),
+        Silence.OtherNetwork => Of(nodes, "it now uses a different network name", "they now use a different network name"),
+        Silence.Refused => Of(nodes, "it refuses connections and may be overloaded", "they refuse connections and may be overloaded"),
+        Silence.NoAddress => Of(nodes, "it has no usable address", "they have no usable address"),
+        _ => "requests time out, so the process is paused or hung, or its host is down or unreachable",
     };
 
     /// <summary>Why a group has ended on a node, as a clause, and what to do.</summary>
     /// <param name="number">Of the event.</param>
     /// <param name="node">Its name.</param>
     public static (string Reason, string Cure) Ending(long number, string node) => number is < 1 or > byte.MaxValue
-        ? ("its machine has failed", $"Mend what the exception in the log of {node} says (event 4003), and start it again.")
+        ? ("its state machine threw an exception", $"Fix the cause of the exception in the log of {node} (event 4003), then restart {node}.")
         : (StorageProblem)(number - 1) switch
         {
-            StorageProblem.Full => ("its disk is full", $"Make room on the disk of {node}, and start it again. Nothing that was acknowledged is lost."),
-            StorageProblem.Damaged => ("its folder is damaged", $"Put a backup in the place of the group's folder on {node}, or delete it, and start {node} again."),
-            StorageProblem.OldCopy => ("its folder is an old copy", $"Delete the group's folder on {node}, and start it again: it gets everything from the others."),
-            StorageProblem.NewerFormat => ("a later version has written its folder", $"Start that version on {node}."),
-            _ => ("its disk has failed", $"Look after the disk of {node}, and start it again."),
+            StorageProblem.Full => ("its disk is full", $"Free up disk space on {node}, then restart it. No acknowledged write is lost."),
+            StorageProblem.Damaged => ("its data is corrupted", $"Delete the group's directory on {node} or restore it from a backup, then restart {node}."),
+            StorageProblem.OldCopy => ("its data is a stale copy", $"Delete the group's directory on {node}, then restart it. It fetches the state from the other members."),
+            StorageProblem.NewerFormat => ("a later version of Mosaik has written its data", $"Run that version on {node}."),
+            _ => ("its disk has failed", $"Repair or replace the disk of {node}, then restart it."),
         };
 
     /// <summary>Not by a culture: every process has to say the same sentence.</summary>

@@ -42,7 +42,7 @@ internal sealed class PageFeed(IReadOnlyList<(string Key, double?[] Values)> his
     private static string NewsOf(Picture picture) => string.Join(
         '\n',
         [
-            .. picture.Verdict.Problems.Select(static problem => problem.What + problem.Cure),
+            .. picture.Verdict.Problems.Concat(picture.Verdict.Notices).Select(static problem => problem.What + problem.Cure),
             string.Concat(picture.Nodes.Select(static node => (char)('0' + node.State))),
             .. picture.Groups.Select(static group => $"{group.Leader:S}{Key(group.Present)}"),
             Key(picture.Streams.Count),
@@ -68,14 +68,14 @@ internal sealed class PageFeed(IReadOnlyList<(string Key, double?[] Values)> his
         .Add("id", node.Id.ToString(null, null)).Add("name", node.Name).Add("trouble", Unless0((int)verdict.LevelOf(node.Id)))
         .AddJson("tags", JsonTree.List(node.Tags.Select(static tag => JsonTree.Text(tag.Name))))
         .Add("state", PictureJson.NameOf(node.State)).Add("since", node.Silence?.Since).Add("why", node.Silence is { } silence ? Words.Reason(silence.Why) : null)
-        .Add("address", node.Address).Add("path", PictureJson.NameOf(node.Path)).Add("via", node.Path?.ToString())
+        .Add("zone", node.Zone).Add("address", node.Address).Add("path", PictureJson.NameOf(node.Path)).Add("via", node.Path?.ToString())
         .Add("rtt", Calm(node.Rtt?.TotalMilliseconds)).Add("started", node.Uptime is null ? null : node.StartedAt).Add("version", node.Version)
         .Add("cpu", node.Processor is { } percent ? Math.Round(percent) : null).Add("memory", Calm(node.Memory));
 
     private static JsonTree TreeOf(GroupView group, Verdict verdict, Dictionary<PeerId, string> keys) => new JsonTree()
         .Add("name", group.Name).Add("type", group.Type).Add("trouble", Unless0((int)verdict.LevelOf(group.Id)))
         .Add("leader", group.Leader is { } leader ? keys.GetValueOrDefault(leader) : null)
-        .Add("voters", group.Needed > 0 ? group.Present : null).Add("of", Unless0(group.Voters.Count)).Add("needed", Unless0(group.Needed))
+        .Add("voters", group.Needed > 0 ? group.Present : null).Add("of", group.Needed > 0 ? group.Size : null).Add("needed", Unless0(group.Needed))
         .Add("writes", Calm(group.Rate)).Add("writeMs", Calm(group.WriteTime?.TotalMilliseconds)).Add("items", group.Items).Add("log", Calm(Unless0(group.LogBytes)))
         .Add("members", JsonTree.Of(
             group.Members, member => keys[member.Node], static member => new JsonTree().Add("role", member.Role).Add("behind", Calm(Unless0(member.Lag)))));
@@ -114,11 +114,11 @@ internal sealed class PageFeed(IReadOnlyList<(string Key, double?[] Values)> his
         return new JsonTree()
             .Add("at", picture.At).Add("network", picture.Network.Name ?? picture.Network.ToString("S", null)).Add("seenFrom", picture.SeenFrom).Add("here", here)
             .Add("settled", picture.IsSettled ? 1 : 0).Add("sentence", verdict.Sentence).Add("quietSince", verdict.Level == Level.Well ? picture.QuietSince : null)
-            .Add("problems", JsonTree.Of(verdict.Problems.Index(), static problem => Key(problem.Index), static problem => TreeOf(problem.Item)))
+            .Add("problems", JsonTree.Of(verdict.Problems.Concat(verdict.Notices).Index(), static problem => Key(problem.Index), static problem => TreeOf(problem.Item)))
             .Add("nodes", JsonTree.Of(picture.Nodes, node => keys[node.Id], node => TreeOf(node, verdict)))
             .Add("paths", JsonTree.Of(picture.Paths.GroupBy(static path => path.From), from => keys[from.Key], from => TreeOf(from, keys)))
             .Add("groups", JsonTree.Of(picture.Groups, static group => group.Id.ToString("S", null), group => TreeOf(group, verdict, keys)))
             .Add("streams", JsonTree.Of(picture.Streams, static stream => stream.Id.ToString("S", null), stream => TreeOf(stream, verdict, keys)))
-            .Add("events", JsonTree.Of(picture.Events, static item => Key(item.Number), TreeOf));
+            .Add("events", JsonTree.Of(picture.Digest, static item => Key(item.Number), TreeOf));
     }
 }

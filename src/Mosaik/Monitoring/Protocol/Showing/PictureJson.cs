@@ -20,6 +20,7 @@ internal static class PictureJson
             writer.WriteString("level", NameOf(picture.Verdict.Level));
             writer.WriteString("sentence", picture.Verdict.Sentence);
             WriteAll(writer, "problems", picture.Verdict.Problems, Write);
+            WriteAll(writer, "notices", picture.Verdict.Notices, Write);
             if (!isVerdictOnly)
             {
                 WriteAll(writer, "nodes", picture.Nodes, (writer, node) => Write(writer, node, picture));
@@ -90,6 +91,7 @@ internal static class PictureJson
         Write(writer, "silentSince", TextOf(node.Silence?.Since));
         Write(writer, "why", node.Silence is { } silence ? Words.Reason(silence.Why) : null);
         Write(writer, "address", node.Address);
+        Write(writer, "zone", node.Zone);
         Write(writer, "path", NameOf(node.Path));
         Write(writer, "rttMs", node.Rtt?.TotalMilliseconds);
         if (node.Uptime is { } uptime)
@@ -134,7 +136,7 @@ internal static class PictureJson
         Write(writer, "cannotWrite", group.MissingVoters);
         if (group.Needed > 0)
         {
-            writer.WriteNumber("voters", group.Voters.Count);
+            writer.WriteNumber("voters", group.Size);
             writer.WriteNumber("votersPresent", group.Present);
             writer.WriteNumber("votersNeeded", group.Needed);
         }

@@ -49,11 +49,31 @@ internal sealed class EventBook(PeerId self)
         var all = _entries.Where(entry => isShown || entry.What.Peer != self).Reverse()
             .Select(entry => new EventView(entry.Number, epoch + entry.At, entry.What, [.. entry.Witnesses])).ToList();
         var (words, ends) = (new EventWords(picture, all, self), all.Where(static item => Chronicle.IsEndOfVisit(item.What)).ToLookup(static item => item.What.Peer));
-        return all.ConvertAll(item => words.Tell(item) with
+        return all.ConvertAll(item => words.Tell([item]) with
         {
             IsOfVisit = item.What.Kind <= HappeningKind.Back && ends[item.What.Peer].Any(end => (end.At - item.At).Duration() < SilentTogether),
         });
     }
+
+    /// <summary>The events of a picture in which the same thing happening to several groups or streams is one event.</summary>
+    public List<EventView> Merge(Picture picture)
+    {
+        var runs = new List<List<EventView>>();
+        foreach (var item in picture.Events.Reverse())
+        {
+            if (item.What.Subject is not null && runs.FindLast(run => IsAlike(run[0], item)) is { } alike && !alike.Exists(other => other.What.Subject == item.What.Subject))
+                alike.Add(item);
+            else
+                runs.Add([item]);
+        }
+
+        var words = new EventWords(picture, picture.Events, self);
+        return [.. runs.Select(run => run.Count == 1 ? run[0] : words.Tell(run)).Reverse()];
+    }
+
+    private static bool IsAlike(EventView first, EventView later) =>
+        first.What.Kind == later.What.Kind && later.At - first.At <= Together && (first.What.Peer, first.What.Number, first.Level) == (later.What.Peer, later.What.Number, later.Level)
+        && first.Why == later.Why;
 
     private static bool IsRoutine(Entry entry) => Chronicle.IsRoutine(entry.What);
 

@@ -50,6 +50,11 @@ internal sealed class GroupPainter
         voters.Count(voter => scene.Alive.Contains(voter) && !scene.Broken.Between(member.Node.Id, voter)),
         member.Details?.Present ?? int.MaxValue);
 
+    /// <summary>A member of an earlier version that must not bootstrap says so in words, instead of counting the voters that are present.</summary>
+    private static bool AwaitsBootstrap(Member member) =>
+        member is { Figures: { Leader: null, LogEnd.Value: 0, Keeping: null or { Voters.Count: 0 } }, Details: { } details } && details.Present < details.Needed
+        && (member.Configuration?.MayBootstrap ?? member.Figures.MissingVoters is [>= '0' and <= '9', ..]);
+
     private GroupView ViewOf(GroupId id, List<Seen> nodes, Scene scene)
     {
         var told = nodes.Select(node => node.Current is { } sample && sample.Group(id) is { } figures ? new Member(node, figures, sample.DetailsOf(id), sample.At) : null)
@@ -61,8 +66,10 @@ internal sealed class GroupPainter
         var (any, type, store) = (leader ?? furthest, known.FirstOrDefault()?.Machine ?? "", known.FirstOrDefault()?.Store);
         var name = scene.Painter.NameOf(store, ever.Select(sample => sample.DetailsOf(id)?.Name));
         var voters = furthest?.Figures.Keeping?.Voters ?? [];
+        var present = voters.Count == 0 ? 0 : told.Where(static m => m.Figures.Keeping?.Voters.Count > 0).Max(m => PresentAround(m, voters, scene));
         return new GroupView(id, name.Length > 0 ? name : type.Split('<')[0])
         {
+            GivenName = name,
             Type = type,
             Store = store,
             Members = [.. nodes.Select(node => ViewOf(id, node, leader?.Node, scene))],
@@ -71,7 +78,11 @@ internal sealed class GroupPainter
                 ? scene.Painter.ClockAt(told.Max(static m => m.At - (m.Details?.LeaderAge ?? default)))
                 : null,
             Voters = voters,
-            Present = voters.Count == 0 ? 0 : told.Where(static m => m.Figures.Keeping?.Voters.Count > 0).Max(m => PresentAround(m, voters, scene)),
+            Size = any?.Configuration?.TargetVoters is > 0 and var target ? Math.Max(target, present) : voters.Count > 0 ? voters.Count : any?.Details?.Needed ?? 0,
+            AwaitsBootstrap = told.Count == nodes.Count && told.TrueForAll(AwaitsBootstrap) && told.MaxBy(static m => m.Details?.Present)?.Details is { } most
+                ? (most.Present, most.Needed)
+                : null,
+            Present = present,
             Needed = voters.Count == 0 ? 0 : furthest?.Details?.Needed is > 0 and var needed ? needed : (voters.Count / 2) + 1,
             Forgetful = furthest?.Details?.Forgetful ?? 0,
 
@@ -94,7 +105,12 @@ internal sealed class GroupPainter
         var role = figures.Leader == node.Id ? "leader"
             : !figures.IsOnline ? "offline"
             : figures.Role == GroupRole.Learner ? "learner" : "follower";
-        var view = new MemberView(node.Id, role) { Figures = figures, Lag = leader is null ? null : LagOf(node.Samples, leader.Samples, id) };
+        var view = new MemberView(node.Id, role)
+        {
+            Figures = figures,
+            ConfiguredVoters = node.Current.ConfigurationOf(id)?.ConfiguredVoters,
+            Lag = leader is null ? null : LagOf(node.Samples, leader.Samples, id),
+        };
         if (view.Lag is not > 0)
             return view;
         var since = scene.Behind.TryGetValue((id, node.Id), out var before) && before.Committed == figures.Committed ? before.Since : scene.Painter.Now;
@@ -102,7 +118,10 @@ internal sealed class GroupPainter
         return view with { StuckSince = since };
     }
 
-    private sealed record Member(Seen Node, GroupFigures Figures, GroupDetails? Details, TimeSpan At);
+    private sealed record Member(Seen Node, GroupFigures Figures, GroupDetails? Details, TimeSpan At)
+    {
+        public GroupConfiguration? Configuration => Node.Current?.ConfigurationOf(Figures.Id);
+    }
 
     private sealed record Scene(
         HashSet<PeerId> Alive, BrokenWays Broken, Painter Painter, Dictionary<(GroupId, PeerId), (LogIndex Committed, DateTimeOffset Since)> Behind);

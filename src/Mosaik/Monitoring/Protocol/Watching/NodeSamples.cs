@@ -67,6 +67,8 @@ internal sealed class Sample(NodeFigures figures, TimeSpan at)
 
     public GroupDetails? DetailsOf(GroupId id) => figures.Details?.Groups.ElementAtOrDefault(PlaceOf(id));
 
+    public GroupConfiguration? ConfigurationOf(GroupId id) => figures.Details?.Configuration?.Groups.ElementAtOrDefault(PlaceOf(id));
+
     public StreamFigures? Stream(StreamId id, bool isProducer) => figures.Streams.ElementAtOrDefault(PlaceOf(id, isProducer));
 
     public StreamDetails? DetailsOf(StreamId id, bool isProducer) => figures.Details?.Streams.ElementAtOrDefault(PlaceOf(id, isProducer));

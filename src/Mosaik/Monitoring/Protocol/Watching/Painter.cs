@@ -135,6 +135,7 @@ internal sealed class Painter(DateTimeOffset epoch, TimeSpan now, IReadOnlyDicti
         {
             Address = entry.Address.EndPoints.OrderBy(static e => e.Address.GetAddressBytes().Length).FirstOrDefault()?.ToString(),
             StartedAt = entry.StartedAt,
+            Configuration = node.Samples.Newest?.Figures.Details?.Configuration,
             Version = node.Samples.Newest?.Figures.Version,
         };
         if (reach?.SilenceAt(now) is not { } why)

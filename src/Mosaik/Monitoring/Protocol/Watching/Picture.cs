@@ -23,6 +23,18 @@ internal sealed record Picture(NetworkId Network, DateTimeOffset At)
     /// <summary>The newest first.</summary>
     public IReadOnlyList<EventView> Events { get; init; } = [];
 
+    /// <summary>The same events for display: what happens to several groups or streams at the same time is listed once.</summary>
+    public IReadOnlyList<EventView> Digest { get; init; } = [];
+
+    /// <summary>The current faults of the nodes that answer, and of the watcher.</summary>
+    public IReadOnlyList<FaultView> Faults { get; init; } = [];
+
+    /// <summary>The groups that a node has opened but takes no part in.</summary>
+    public IReadOnlyList<SuspensionView> Suspensions { get; init; } = [];
+
+    /// <summary>Sets of nodes that do not know each other, the largest first; empty if all nodes are one cluster, or if that is unknown.</summary>
+    public IReadOnlyList<IReadOnlyList<PeerId>> Clusters { get; init; } = [];
+
     /// <summary>Those of visitors, which are worth a word only while they happen.</summary>
     public IReadOnlyList<EventView> Visits { get; init; } = [];
 
@@ -88,6 +100,12 @@ internal sealed record NodeView(PeerId Id, string Name, NodeState State)
     /// <summary>Of its library; null = it has told no figures.</summary>
     public string? Version { get; init; }
 
+    /// <summary>What it last reported about its configuration; null if it reports none.</summary>
+    public NodeConfiguration? Configuration { get; init; }
+
+    /// <summary>Its zone; null if it has none, or does not report it.</summary>
+    public string? Zone => Configuration?.Zone is { Length: > 0 } zone ? zone : null;
+
     /// <summary>In the order of their names.</summary>
     public IReadOnlyList<(Tag Id, string Name)> Tags { get; init; } = [];
 
@@ -96,6 +114,18 @@ internal sealed record NodeView(PeerId Id, string Name, NodeState State)
 
     public long? Memory { get; init; }
 }
+
+/// <summary>A fault that a node currently reports.</summary>
+/// <param name="Node">The node that reports it, which may be the watcher.</param>
+/// <param name="What">The fault.</param>
+/// <param name="Since">When it first occurred.</param>
+internal sealed record FaultView(PeerId Node, ContactFault What, DateTimeOffset Since);
+
+/// <summary>A group that is suspended on a node.</summary>
+/// <param name="Node">The node.</param>
+/// <param name="Name">The name of the group; never empty.</param>
+/// <param name="What">What the node reports.</param>
+internal sealed record SuspensionView(PeerId Node, string Name, SuspendedGroup What);
 
 /// <summary>The way from one node to another.</summary>
 /// <param name="From">Who has tried it.</param>
@@ -156,6 +186,9 @@ internal sealed record ConsumerView(PeerId Node, double? Taken, long Behind = 0,
 /// <param name="Name">Never empty, and no other group of the picture has the same.</param>
 internal sealed record GroupView(GroupId Id, string Name)
 {
+    /// <summary>The name that its members or the user have given it, which other groups may have too; empty if there is none.</summary>
+    public string GivenName { get; init; } = "";
+
     /// <summary>Of its machine, or the kind of collection with its types; empty = not known.</summary>
     public string Type { get; init; } = "";
 
@@ -174,7 +207,13 @@ internal sealed record GroupView(GroupId Id, string Name)
     /// <summary>The roster; empty where voters are not counted, or the group has not begun.</summary>
     public IReadOnlyList<PeerId> Voters { get; init; } = [];
 
-    /// <summary>The most of them that reach each other.</summary>
+    /// <summary>How many voters the group maintains, or needs to be bootstrapped; 0 where voters are not counted.</summary>
+    public int Size { get; init; }
+
+    /// <summary>If the group has never been bootstrapped and waits for more members, how many it has and needs; otherwise null.</summary>
+    public (int Present, int Needed)? AwaitsBootstrap { get; init; }
+
+    /// <summary>The most voters that reach each other.</summary>
     public int Present { get; init; }
 
     /// <summary>For a write.</summary>
@@ -211,6 +250,9 @@ internal sealed record MemberView(PeerId Node, string Role)
 {
     /// <summary>What it tells; null = nothing.</summary>
     public GroupFigures? Figures { get; init; }
+
+    /// <summary>The voter count that it is configured with; null if it does not report it.</summary>
+    public int? ConfiguredVoters { get; init; }
 
     /// <summary>Commands that the leader had committed and this member had not; null = not known.</summary>
     public ulong? Lag { get; init; }

@@ -1,4 +1,5 @@
 using Mosaik.Diagnostics;
+using Mosaik.Discovery.Protocol.Catalog;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Monitoring.Protocol.Judging;
 using Mosaik.Primitives;
@@ -59,7 +60,8 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
     /// <param name="sightings">The nodes that discovery lists; the watcher's own if it is to be shown.</param>
     /// <param name="now">The time that has passed.</param>
     /// <param name="clock">What the clock shows.</param>
-    public Picture Look(IReadOnlyList<Sighting> sightings, TimeSpan now, DateTimeOffset clock)
+    /// <param name="catalogs">The catalogs of other nodes, if the watcher is an observer.</param>
+    public Picture Look(IReadOnlyList<Sighting> sightings, TimeSpan now, DateTimeOffset clock, IReadOnlyList<RemoteCatalog>? catalogs = null)
     {
         if (_last is null || (clock - now - _epoch).Duration() > Drift)
             _epoch = clock - now;
@@ -70,6 +72,7 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
         foreach (var node in nodes)
             names[node.Id] = node.View.Name;
         var paths = painter.Paths(nodes);
+        var reports = nodes.Where(node => node.Id != self).Select(static node => node.Current).Append(SamplesOf(self).Newest).OfType<Sample>();
         var picture = new Picture(network, _epoch + now)
         {
             SeenFrom = selfName,
@@ -77,13 +80,16 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
             Paths = paths,
             Streams = StreamPainter.Paint(nodes, painter),
             Groups = _groups.Paint(nodes, paths, painter),
+            Faults = ConfigurationPainter.Faults(reports, painter),
+            Suspensions = ConfigurationPainter.Suspensions(nodes, painter),
+            Clusters = ConfigurationPainter.Clusters(nodes, catalogs ?? [], now),
             NameOf = id => names.GetValueOrDefault(id) ?? id.ToString("S", null),
             GivenNames = _given,
             IsSettled = nodes.Count > 0 && now - _lastAdded >= Quiet && nodes.TrueForAll(IsSettled),
         };
         var events = _events.Read(picture, _epoch);
         picture = picture with { Events = events.FindAll(static item => !item.IsOfVisit), Visits = events.FindAll(static item => item.IsOfVisit) };
-        picture = picture with { Verdict = Judge.Of(picture).After(_last?.Verdict) };
+        picture = picture with { Digest = _events.Merge(picture), Verdict = Judge.Of(picture).After(_last?.Verdict) };
         var lastTrouble = picture.Events.FirstOrDefault(static item => item.Level > Level.Well)?.At;
         var quietSince = picture.Verdict.Level > Level.Well ? picture.At : _last?.QuietSince;
         _last = picture with { QuietSince = quietSince is null || lastTrouble > quietSince ? lastTrouble : quietSince };

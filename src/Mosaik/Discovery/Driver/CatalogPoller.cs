@@ -1,0 +1,135 @@
+using Mosaik.Discovery.Protocol.Catalog;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Discovery.Driver;
+
+/// <summary>
+/// Keeps the catalog of an observer current (docs/protocol/discovery.md#observers). An observer takes no part in gossip, so it reads the
+/// catalogs of the nodes in turn. Thread-safe.
+/// </summary>
+internal sealed class CatalogPoller(DiscoveryDriver driver)
+{
+    /// <summary>The most syncs, and the most pings, that run at a time. Those to a node that does not answer last for seconds.</summary>
+    private const int MaxRunning = 32;
+
+    private static readonly TimeSpan ShortestPause = TimeSpan.FromSeconds(1);
+
+    /// <summary>A large catalog is read less often, which bounds the traffic at 200 entries per second.</summary>
+    private static readonly TimeSpan PausePerEntry = TimeSpan.FromMilliseconds(5);
+
+    /// <summary>Several nodes must be read within <see cref="DiscoveryOptions.PurgeAfter"/>, or the entries expire.</summary>
+    private readonly TimeSpan _longestPause = driver.Options.PurgeAfter / 10;
+
+    private readonly Lock _lock = new();
+    private readonly RemoteCatalogs _catalogs = new();
+    private readonly HashSet<PeerId> _syncing = [], _pinging = [];
+    private PeerId _last;
+
+    /// <summary>The catalogs as they were last read.</summary>
+    public IReadOnlyList<RemoteCatalog> Catalogs
+    {
+        get
+        {
+            lock (_lock)
+                return _catalogs.All;
+        }
+    }
+
+    /// <summary>Polls until the node stops.</summary>
+    public async Task RunAsync()
+    {
+        var clock = new Signal(driver.Scheduler, driver.TimeProvider);
+        try
+        {
+            while (true)
+            {
+                var pause = TimeSpan.FromTicks(Math.Min(Math.Max(ShortestPause.Ticks, driver.State.Signed.Count * PausePerEntry.Ticks), _longestPause.Ticks));
+                await clock.WaitAsync(pause, driver.Node.Termination).ConfigureAwait(false);
+                if (TakeNext() is { } peer)
+                    driver.Start(() => PollAsync(peer));
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The node stops.
+        }
+    }
+
+    /// <summary>A sync has delivered the catalog of a peer.</summary>
+    public void OnRead(PeerId owner, IReadOnlySet<PeerId> listed)
+    {
+        List<SignedPeerEntry> missing;
+        lock (_lock)
+        {
+            missing =
+            [
+                .. _catalogs.Update(new RemoteCatalog(owner, listed, driver.Node.Now)).Select(driver.Catalog.GetSigned).OfType<SignedPeerEntry>()
+                    .Where(entry => entry.Id != driver.Node.Id && _pinging.Count < MaxRunning && _pinging.Add(entry.Id)),
+            ];
+        }
+
+        foreach (var entry in missing)
+            driver.Start(() => RemoveIfGoneAsync(entry));
+    }
+
+    /// <summary>The next peer in the order of ids, without those that have not answered their last sync yet.</summary>
+    private PeerId? TakeNext()
+    {
+        var known = driver.State.Signed;
+        lock (_lock)
+        {
+            _catalogs.Retain(known.ContainsKey);
+            var idle = known.Keys.Where(peer => !_syncing.Contains(peer)).Order().ToList();
+            if (idle.Count == 0 || _syncing.Count == MaxRunning)
+                return null;
+            _last = idle[Math.Max(0, idle.FindIndex(peer => peer > _last))];
+            _syncing.Add(_last);
+            return _last;
+        }
+    }
+
+    private async Task PollAsync(PeerId peer)
+    {
+        try
+        {
+            await driver.SyncWithAsync(peer, driver.Node.Termination).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is MosaikException or OperationCanceledException)
+        {
+            // The driver has logged it, and the peer gets another turn.
+        }
+        finally
+        {
+            lock (_lock)
+                _syncing.Remove(peer);
+        }
+    }
+
+    /// <summary>A node that a catalog no longer lists has left, unless it still answers: the catalog's owner may have been restarted or isolated.</summary>
+    private async Task RemoveIfGoneAsync(SignedPeerEntry entry)
+    {
+        try
+        {
+            await Ping.RunAsync(driver, entry.Id, driver.Node.Termination).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is MosaikException or OperationCanceledException)
+        {
+            if (!IsListedByAnother(entry.Id))
+                await driver.OnFoundGoneAsync(entry).ConfigureAwait(false);
+        }
+        finally
+        {
+            lock (_lock)
+                _pinging.Remove(entry.Id);
+        }
+    }
+
+    /// <summary>Whether a catalog that was read during the ping still lists the node, as catalogs do after a crash.</summary>
+    private bool IsListedByAnother(PeerId peer)
+    {
+        lock (_lock)
+            return _catalogs.All.Any(catalog => catalog.Owner != peer && catalog.Listed.Contains(peer) && driver.Node.Now - catalog.ReadAt < Ping.Limit);
+    }
+}

@@ -1,0 +1,124 @@
+using System.Net;
+using System.Net.Sockets;
+using Mosaik.Monitoring.Driver;
+using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Tests.Discovery;
+
+namespace Mosaik.Tests.Monitoring;
+
+/// <summary>An observer follows a network without changing it.</summary>
+public sealed class ObserverTests : IDisposable
+{
+    private const string Key = "the key of this network";
+
+    private readonly DiscoveryWorld _world = new();
+
+    public void Dispose() => _world.Dispose();
+
+    [Fact]
+    public void Nodes_that_cannot_find_each_other_stay_apart_and_are_reported() => _world.Run(async () =>
+    {
+        Network[] nodes = [await StartAsync(1, "dns:misspelt:7001"), await StartAsync(2, "dns:misspelt:7001"), await StartAsync(3, "dns:misspelt:7001")];
+        foreach (var node in nodes)
+            node.Collections.Map<string, int>("stock");
+        await SecondsAsync(12);
+        await using var watcher = await WatchAsync(1, 2, 3);
+        var problem = Assert.Single(watcher.Picture.Verdict.Problems);
+        Assert.Equal((Level.Broken, "web-1, web-2 and web-3 do not know each other."), (problem.Level, problem.What));
+        Assert.StartsWith("The peer name dns:misspelt:7001 does not resolve on web-1, web-2 and web-3", problem.Why, StringComparison.Ordinal);
+        await SecondsAsync(30);
+        Assert.All(nodes, static node => Assert.Empty(node.Discovery.Catalog.Peers));
+        Assert.Equal(problem.What, watcher.Picture.Verdict.Sentence);
+
+        await nodes[1].SyncWithAsync(nodes[0].Local.Address);
+        await UntilAsync(watcher, static picture => picture.Verdict.Sentence == "The nodes form 2 clusters that do not know each other: web-1 and web-2; web-3.");
+        await nodes[2].SyncWithAsync(nodes[0].Local.Address);
+        await UntilAsync(watcher, static picture => picture.Verdict.Sentence == "web-1, web-2 and web-3 cannot resolve their configured peers.");
+    });
+
+    [Fact]
+    public void It_sees_nodes_join_and_leave_even_if_they_send_no_status_reports() => _world.Run(async () =>
+    {
+        var first = await StartAsync(1, configure: static options => options with { SharesFigures = false });
+        await using var watcher = await WatchAsync(1);
+        var second = await StartAsync(2, "dns:10.1.0.1:7001", static options => options with { SharesFigures = false });
+        await UntilAsync(watcher, static picture => picture.Nodes.Count == 2);
+        await SecondsAsync(320);
+        Assert.Equal([NodeState.Mute, NodeState.Mute], watcher.Picture.Nodes.Select(static node => node.State));
+        Assert.Equal([second.Local.Id], first.Discovery.Catalog.Peers.Select(static peer => peer.Id));
+        await second.DisposeAsync();
+        await SecondsAsync(8);
+        Assert.Equal((first.Local.Id, Level.Well), (Assert.Single(watcher.Picture.Nodes).Id, watcher.Picture.Verdict.Level));
+    });
+
+    [Fact]
+    public void Nodes_that_name_it_as_their_peer_find_each_other_through_it() => _world.Run(async () =>
+    {
+        var first = await StartAsync(1);
+        await using var watcher = await WatchAsync(1);
+        var second = await StartAsync(2, "dns:10.1.0.9:7001");
+        await SecondsAsync(3);
+        Assert.Equal([second.Local.Id], first.Discovery.Catalog.Peers.Select(static peer => peer.Id));
+        Assert.Equal([first.Local.Id], second.Discovery.Catalog.Peers.Select(static peer => peer.Id));
+    });
+
+    [Theory]
+    [InlineData("another key, by mistake", "10.1.0.3:7001 has a different network key."), InlineData(null, "10.1.0.3:7001 has no network key.")]
+    public void A_replica_with_the_wrong_key_is_reported_until_it_is_corrected(string? key, string sentence) => _world.Run(async () =>
+    {
+        await StartAsync(1);
+        await StartAsync(2, "dns:10.1.0.1:7001");
+        var odd = await StartAsync(3, "dns:10.1.0.1:7001", options => options with { Key = key });
+        await using var watcher = await WatchAsync(1, 2, 3);
+        Assert.Equal(sentence, Assert.Single(watcher.Picture.Verdict.Problems).What);
+        await odd.DisposeAsync();
+        await StartAsync(3, "dns:10.1.0.1:7001");
+        await UntilAsync(watcher, static picture => picture is { Nodes.Count: 3, Verdict: { Problems: [], Notices: [] } });
+    });
+
+    [Fact]
+    public void Zones_reach_the_picture_and_a_new_group_is_a_notice() => _world.Run(async () =>
+    {
+        var nodes = new List<Network>();
+        foreach (var zone in new[] { "west", "west", "east" })
+            nodes.Add(await StartAsync(nodes.Count + 1, "dns:10.1.0.1:7001", options => options with { Zone = zone }));
+        nodes[0].Collections.Map<string, int>("stock");
+        await SecondsAsync(20);
+        await using var watcher = await WatchAsync(1);
+        Assert.Equal((Level.Well, "stock has not been bootstrapped yet."), (watcher.Picture.Verdict.Level, Assert.Single(watcher.Picture.Verdict.Notices).What));
+        nodes[1].Collections.Map<string, int>("stock");
+        await nodes[2].Collections.Map<string, int>("stock").When.Online();
+        await UntilAsync(watcher, static picture => picture.Verdict is { Problems: [], Notices: [{ What: "Zone west holds a quorum of the voters of stock." }] });
+    });
+
+    private Task UntilAsync(Watcher watcher, Func<Picture, bool> condition) => _world.UntilAsync(() => condition(watcher.Picture), TimeSpan.FromSeconds(5), "the expected picture");
+
+    private Task SecondsAsync(int seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
+
+    private async Task<Watcher> WatchAsync(params int[] hosts)
+    {
+        var observer = await StartAsync(9, configure: options => options with
+        {
+            Peers = [.. hosts.Select(static host => $"dns:10.1.0.{host}:7001")],
+            Discovery = new() { IsObserver = true },
+        });
+        var watcher = observer.Monitor.Watch(new WatchSettings());
+        Assert.True((await watcher.SettleAsync(TimeSpan.FromSeconds(10), default)).IsSettled);
+        return watcher;
+    }
+
+    private Task<Network> StartAsync(int host, string? peer = null, Func<NetworkOptions, NetworkOptions>? configure = null) => _world.StartAsync(new(), configure: defaults =>
+    {
+        var options = defaults with
+        {
+            Name = $"web-{host}",
+            Key = Key,
+            Replicas = 3,
+            BindAddresses = [IPEndPoint.Parse($"10.1.0.{host}:7001")],
+            Peers = peer is null ? [] : [peer],
+            HostLookup = static (_, _) => Task.FromException<IPAddress[]>(new SocketException((int)SocketError.HostNotFound)),
+        };
+        return configure?.Invoke(options) ?? options;
+    });
+}
