@@ -3,7 +3,9 @@ using Mosaik.Collections;
 using Mosaik.Diagnostics;
 using Mosaik.Discovery;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Monitoring.Protocol;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Networking;
@@ -71,7 +73,13 @@ internal sealed class FiguresSource(
     }
 
     /// <summary>The configuration of this node, without that of its groups.</summary>
-    public NodeConfiguration ReadConfiguration() => new() { Zone = groups.Context.Zone ?? "", Seeds = seeds, Faults = _node.Faults.Current };
+    public NodeConfiguration ReadConfiguration() => new()
+    {
+        Zone = groups.Context.Zone ?? "",
+        Seeds = seeds,
+        Faults = _node.Faults.Current,
+        Suspended = [.. groups.Drivers.Select(SuspensionOf).OfType<SuspendedGroup>().OrderBy(static group => group.Id)],
+    };
 
     /// <summary>The events of this node behind a place, with the names that it knows by now.</summary>
     public IReadOnlyList<Happening> EventsAfter(ulong serial) =>
@@ -102,9 +110,16 @@ internal sealed class FiguresSource(
     {
         if (groups.Find(figures.Id) is not { } group)
             return new GroupConfiguration(0, 0, MayBootstrap: false); // it was left a moment ago
-        var configured = group.Options.Safety.RosterSize;
-        return new GroupConfiguration(configured, configured, group.Status.Current.Core.Attendance.MayFound);
+        var (configured, status) = (group.Options.Safety.RosterSize, group.Status.Current.Core);
+        return new GroupConfiguration(configured, status.Voters.Count > 0 ? status.TargetVoters : configured, status.Attendance.MayFound);
     }
+
+    private static SuspendedGroup? SuspensionOf(GroupDriver group) => group.Status.Current.Suspension is var (kind, reason)
+        ? new SuspendedGroup(group.GroupId, kind == SuspensionKind.Rejoining ? SuspensionCause.Rejoining : SuspensionCause.DefinitionConflict, reason)
+        {
+            Name = group.Account.Name ?? "",
+        }
+        : null;
 
     private GroupFigures? Describe(GroupId id)
     {
