@@ -114,12 +114,18 @@ internal sealed class FiguresSource(
         return new GroupConfiguration(configured, status.Voters.Count > 0 ? status.TargetVoters : configured, status.Attendance.MayFound);
     }
 
-    private static SuspendedGroup? SuspensionOf(GroupDriver group) => group.Status.Current.Suspension is var (kind, reason)
-        ? new SuspendedGroup(group.GroupId, kind == SuspensionKind.Rejoining ? SuspensionCause.Rejoining : SuspensionCause.DefinitionConflict, reason)
+    private SuspendedGroup? SuspensionOf(GroupDriver group)
+    {
+        if (group.Status.Current.Suspension is not var (kind, reason) || Describe(group.GroupId) is not { } figures)
+            return null;
+        return new SuspendedGroup(group.GroupId, kind == SuspensionKind.Rejoining ? SuspensionCause.Rejoining : SuspensionCause.DefinitionConflict, reason)
         {
             Name = group.Account.Name ?? "",
-        }
-        : null;
+            Type = figures.Machine,
+            Store = figures.Store,
+            ConfiguredVoters = group.Options.Safety.RosterSize,
+        };
+    }
 
     private GroupFigures? Describe(GroupId id)
     {
