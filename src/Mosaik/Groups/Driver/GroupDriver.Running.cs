@@ -91,7 +91,8 @@ internal sealed partial class GroupDriver
     {
         // A learner in memory has promised nothing and is nobody's only copy, so it can start over.
         var effects = _batches.Filling;
-        if (effects.OtherHistoryOf is { } leader && !_core.IsVoter && Keeper is null && _parts.Machine.TryReset())
+        if (!_core.IsVoter && Keeper is null && (effects.OtherHistoryOf ?? _membership.FindSecondLeader(_core, _bonds)) is { } leader
+            && _parts.Machine.TryReset())
         {
             effects.Termination = null;
             effects.Divergences.Add(new RaftDivergence(_core.Committed, LogCursor.Zero, leader, [], IsRebuilt: true));

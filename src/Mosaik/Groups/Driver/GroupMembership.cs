@@ -31,6 +31,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     // A fault that only a new member overcomes, once the timer has fired.
     private GroupSuspension? _fault;
     private bool _hasStarted;
+    private (Term Term, GroupMember Leader)? _followed;
 
     /// <summary>The directory of the current member; null if it has none.</summary>
     public GroupKeeper? Keeper { get; private set; }
@@ -54,6 +55,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         var seedOf = _definition.Bootstrap is { Converts: true } ? context.GroupId : (GroupId?)null;
         if (_hasStarted)
             context.Forget();
+        _followed = null;
         (_hasStarted, MustRestart, _fault) = (true, false, context.Now < _retry.Deadline ? _fault : null);
         _jobs = data is null ? null : new DiskJobs(context, data.Workers, isLeaving);
         await SurveyAsync().ConfigureAwait(false);
@@ -121,6 +123,19 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
                 Suspension = Suspension,
             }
             : _definition.Bootstrap?.Reason is { } reason ? status with { BootstrapObstacle = reason } : status;
+    }
+
+    /// <summary>
+    /// The leader of a group with a quorum, if another member has led the same term before. That proves a second bootstrap, whose entries
+    /// the log cannot tell from its own because they have the same terms and indices.
+    /// </summary>
+    public PeerId? FindSecondLeader(RaftCore core, BondManager bonds)
+    {
+        if (!context.CountsVoters || !core.Online || core.Leader is not { } leader || !bonds.TryGet(leader, out var bond))
+            return null;
+        var before = _followed;
+        _followed = (core.Term, bond.Member);
+        return before is var (term, member) && term == core.Term && member != bond.Member ? leader : default(PeerId?);
     }
 
     /// <summary>The learner has met another history of its group and has discarded its state. It joins again after a delay.</summary>
