@@ -1,0 +1,100 @@
+using System.Globalization;
+
+namespace Mosaik.EndToEnd.Tests.Deployments;
+
+/// <summary>Four clients that never retry: one each for the map, the state machine, a lock and Data Protection.</summary>
+internal sealed class Traffic : IAsyncDisposable
+{
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
+
+    private readonly Cluster _cluster;
+    private readonly Findings _findings;
+    private readonly CancellationTokenSource _stop = new();
+    private readonly List<int> _inMap = [], _inLedger = [];
+    private readonly Task _clients;
+    private string? _firstToken;
+    private long _fencingToken;
+
+    public Traffic(Cluster cluster, Findings findings)
+    {
+        (_cluster, _findings) = (cluster, findings);
+        _clients = Task.WhenAll(
+            RepeatAsync(n => WriteAsync("map", n, _inMap)), RepeatAsync(n => WriteAsync("ledger", n, _inLedger)), RepeatAsync(_ => LockAsync()), RepeatAsync(ProtectAsync));
+    }
+
+    /// <summary>The number of acknowledged writes.</summary>
+    public int Writes => _inMap.Count + _inLedger.Count;
+
+    /// <summary>Waits until both the map and the state machine have acknowledged more writes.</summary>
+    public async Task ProgressAsync()
+    {
+        const int More = 10;
+        var (map, ledger) = (_inMap.Count + More, _inLedger.Count + More);
+        await BusyMachine.UntilAsync(() => _clients.IsCompleted || (_inMap.Count >= map && _inLedger.Count >= ledger), "writes continue");
+        if (_clients.IsCompleted)
+            await _clients;
+    }
+
+    /// <summary>Stops the clients. Every pod must have every acknowledged write, each command once, and the first key.</summary>
+    public async Task VerifyAsync()
+    {
+        await _stop.CancelAsync();
+        await _clients;
+        foreach (var pod in _cluster.Serving)
+        {
+            Assert.Empty(_inMap.Except(await ReadAsync(pod, "/map")));
+            var ledger = await ReadAsync(pod, "/ledger");
+            Assert.Empty(_inLedger.Except(ledger));
+            Assert.Distinct(ledger);
+            Assert.Equal("first", await _cluster.SendAsync(pod, $"/unprotect/{_firstToken}"));
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await Task.WhenAny(_clients); // ProgressAsync or VerifyAsync reports their exception
+        _stop.Dispose();
+    }
+
+    private async Task RepeatAsync(Func<int, Task> request)
+    {
+        for (var number = 1; !_stop.IsCancellationRequested; number++)
+        {
+            await request(number);
+            await Task.Delay(Pause, CancellationToken.None);
+        }
+    }
+
+    private async Task WriteAsync(string target, int number, List<int> acknowledged)
+    {
+        if (await _cluster.SendAsync($"/{target}/{number}") is not null)
+            acknowledged.Add(number);
+    }
+
+    private async Task LockAsync()
+    {
+        if (await _cluster.SendAsync("/lock") is not { } text)
+            return;
+        var token = long.Parse(text, CultureInfo.InvariantCulture);
+        Assert.True(token > _fencingToken, $"The fencing token {token} follows {_fencingToken}.");
+        _fencingToken = token;
+    }
+
+    /// <summary>Pods take turns, so a token is usually read by another pod than the one that issued it.</summary>
+    private async Task ProtectAsync(int number)
+    {
+        var start = _findings.Now;
+        _firstToken ??= await _cluster.SendAsync("/protect/first");
+        var (text, token) = number % 2 == 0 ? ("first", _firstToken) : ($"{number}", await _cluster.SendAsync($"/protect/{number}"));
+        if (token is not null && await _cluster.SendAsync($"/unprotect/{token}") is { } read && read != text)
+            _findings.Failed(start, $"the token of '{text}' was read as '{read}'");
+    }
+
+    private async Task<int[]> ReadAsync(Pod pod, string path)
+    {
+        string? text = null;
+        await BusyMachine.UntilAsync(async () => (text = await _cluster.SendAsync(pod, path)) is not null);
+        return [.. text!.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(static word => int.Parse(word, CultureInfo.InvariantCulture))]; // awaited above
+    }
+}
