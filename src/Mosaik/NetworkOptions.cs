@@ -40,8 +40,8 @@ public sealed record NetworkOptions
     public string? PreviousKey { get; init; }
 
     /// <summary>
-    /// How many replicas vote: groups and collections whose options name no <see cref="Safety"/> have <see cref="Safety.Majority(int)"/> of so
-    /// many. The same on all nodes, for it is part of their ids. Null (the default): they have <see cref="Safety.Available"/>.
+    /// The number of voters: groups and collections without an explicit <see cref="Safety"/> use <see cref="Safety.Majority(int)"/> with it.
+    /// Set it on all nodes; it can change later. With null (the default) they use <see cref="Safety.Available"/>.
     /// </summary>
     public int? Replicas { get; init; }
 

@@ -157,7 +157,8 @@ internal sealed class LayoutCheck(Layout own, Layout other)
     {
         var known = theirs.Members.ToLookup(static member => member.Tag);
         var named = theirs.Members.Select(static member => (member.Name, member.Tag)).ToHashSet();
-        var tags = theirs.Members.DistinctBy(static member => member.Name).ToDictionary(static m => m.Name, static m => m.Tag, StringComparer.Ordinal);
+        var tags = theirs.Members.DistinctBy(static member => member.Name, StringComparer.Ordinal)
+            .ToDictionary(static m => m.Name, static m => m.Tag, StringComparer.Ordinal);
         var kept = mine.Members.Where(member => named.Contains((member.Name, member.Tag))).ToList();
         var (keptNames, keptTags) = (kept.Select(static m => m.Name).ToHashSet(StringComparer.Ordinal), kept.Select(static m => m.Tag).ToHashSet());
         foreach (var member in mine.Members)

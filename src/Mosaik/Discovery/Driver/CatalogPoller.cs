@@ -1,5 +1,4 @@
 using Mosaik.Discovery.Protocol.Catalog;
-using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 

@@ -41,7 +41,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     {
         Name = Options.Collection is { } collection ? collection.Name : Options.Name,
         Definition = $"{Definition.Family}",
-        Identity = Identity?.ToString(),
+        Identity = Identity?.ToString(null, null),
     };
 
     public GroupOptions Options { get; } = options;

@@ -2,7 +2,6 @@ using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
-using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Driver.Definitions;
 

@@ -22,7 +22,7 @@ internal sealed class FolderIndex(IDisk groups)
                 if (name.Length != 2 * UniqueId.Length || !name.All(char.IsAsciiHexDigitLower) || (_known.TryGetValue(name, out var file) && !isMatch(file)))
                     continue;
                 if (Read(name) is { } current && isMatch(_known[name] = current))
-                    found.Add((GroupId.Parse(name), current));
+                    found.Add((GroupId.From(name), current));
             }
         }
 

@@ -224,7 +224,7 @@ internal sealed class GroupKeeper
             SeedConversion.Clear(disk); // a conversion was interrupted
         }
 
-        var folder = new GroupFolder(disk, _id, _context.About with { ConvertedFrom = seed?.ToString() }, settings.Voters);
+        var folder = new GroupFolder(disk, _id, _context.About with { ConvertedFrom = seed?.ToString(null, null) }, settings.Voters);
         _open = (folder, machine, settings);
 
         // The only voter has nobody to get its memory from.

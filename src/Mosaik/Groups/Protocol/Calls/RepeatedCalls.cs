@@ -22,6 +22,7 @@ internal sealed class RepeatedCalls(RaftCore core, bool isCommitFinal)
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly List<Repetition> _line = [];
+    private RaftCore _core = core;
     private long _lastNumber;
 
     // The latest call that was carried out, or may be.
@@ -38,20 +39,20 @@ internal sealed class RepeatedCalls(RaftCore core, bool isCommitFinal)
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
     /// <summary>Whether those that wait can go on.</summary>
-    public bool HasWork => _line.Count > 0 && _submitted == 0 && core.Online && !core.HoldsCalls
-        && (_inDoubt == 0 || LeaderLives || core.RemainsOf(_submittedIn) is not null);
+    public bool HasWork => _line.Count > 0 && _submitted == 0 && _core.Online && !_core.HoldsCalls
+        && (_inDoubt == 0 || LeaderLives || _core.RemainsOf(_submittedIn) is not null);
 
     // It may still append what it has got, at any time.
-    private bool LeaderLives => core.Term == _submittedIn && core.LeaderHeardAt > _doubtedAt;
+    private bool LeaderLives => _core.Term == _submittedIn && _core.LeaderHeardAt > _doubtedAt;
 
     /// <summary>Another core has taken the place of the one that has failed all its calls. The calls that wait go to the new one.</summary>
-    public void Attach(RaftCore next) => core = next;
+    public void Attach(RaftCore next) => _core = next;
 
     /// <summary>A new call.</summary>
     public void Submit(Repetition call, TimeSpan now, RaftEffects effects)
     {
         call.Number = ++_lastNumber;
-        if (_line.Count > 0 || (_submitted > 0 && core.Term != _submittedIn))
+        if (_line.Count > 0 || (_submitted > 0 && _core.Term != _submittedIn))
             Hold(call, now);
         else
             Send(call, now, effects);
@@ -96,14 +97,14 @@ internal sealed class RepeatedCalls(RaftCore core, bool isCommitFinal)
     private void Send(Repetition call, TimeSpan now, RaftEffects effects)
     {
         // What is committed here says nothing about a leader with another history.
-        call.After = Math.Min(call.After, isCommitFinal || core.Online ? core.Committed.Index.Value : 0);
-        call.Term = core.Term;
+        call.After = Math.Min(call.After, isCommitFinal || _core.Online ? _core.Committed.Index.Value : 0);
+        call.Term = _core.Term;
         OnSubmitted(call);
         var command = call.Command;
-        core.Submit(call.Token, new ReadOnlySpan<ReadOnlyMemory<byte>>(in command), SubmitMode.Execute, now, effects);
+        _core.Submit(call.Token, new ReadOnlySpan<ReadOnlyMemory<byte>>(in command), SubmitMode.Execute, now, effects);
     }
 
-    private void OnSubmitted(Repetition call) => (call.Phase, _submitted, _submittedIn) = (RepetitionPhase.Submitted, _submitted + 1, core.Term);
+    private void OnSubmitted(Repetition call) => (call.Phase, _submitted, _submittedIn) = (RepetitionPhase.Submitted, _submitted + 1, _core.Term);
 
     private void Hold(Repetition call, TimeSpan now)
     {
@@ -116,7 +117,7 @@ internal sealed class RepeatedCalls(RaftCore core, bool isCommitFinal)
     private void Resume(TimeSpan now, RaftEffects effects)
     {
         _line.Sort(static (one, other) => one.Number.CompareTo(other.Number));
-        var remains = core.RemainsOf(_submittedIn);
+        var remains = _core.RemainsOf(_submittedIn);
         var passed = _passed;
         foreach (var call in _line)
         {
@@ -143,14 +144,14 @@ internal sealed class RepeatedCalls(RaftCore core, bool isCommitFinal)
     {
         if (!call.Assigned.IsZero && remains?.IsAt(new LogCursor(call.Term, call.Assigned), call.Command) == true)
         {
-            if (call.Assigned <= core.Committed.Index)
+            if (call.Assigned <= _core.Committed.Index)
             {
                 End(call, null, effects);
                 return false;
             }
 
             OnSubmitted(call);
-            core.Await(call.Token, new LogRange(call.Assigned, call.Assigned), call.Term);
+            _core.Await(call.Token, new LogRange(call.Assigned, call.Assigned), call.Term);
             return false;
         }
 

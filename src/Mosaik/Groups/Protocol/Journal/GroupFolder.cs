@@ -13,6 +13,8 @@ namespace Mosaik.Groups.Protocol.Journal;
 /// <param name="voters">The n of Majority(n); 0 = Available.</param>
 internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, int voters)
 {
+    private GroupFile _about = about;
+
     /// <summary>Reads the folder; an empty one becomes the memory of a new member.</summary>
     /// <param name="log">Is filled.</param>
     /// <param name="mayRenew">Whether others may have what is damaged here, so that it can be put aside.</param>
@@ -22,7 +24,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
     public OpenedJournal Open(ILogStore log, bool mayRenew, RandomSource random, SegmentSizes sizes)
     {
         var found = GroupFile.Read(disk);
-        about = about with { ConvertedFrom = found?.ConvertedFrom ?? about.ConvertedFrom, Name = about.Name ?? found?.Name };
+        _about = _about with { ConvertedFrom = found?.ConvertedFrom ?? _about.ConvertedFrom, Name = _about.Name ?? found?.Name };
         if (found?.Condition == FolderCondition.OldCopy)
             throw new OldCopyException();
         if (found?.Condition == FolderCondition.Damaged)
@@ -34,7 +36,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         catch (JournalDamagedException damage) when (mayRenew)
         {
             // First: some of the files, under the old incarnation, would pass for a member that has promised less.
-            (about with { Condition = FolderCondition.Damaged }).Write(disk);
+            (_about with { Condition = FolderCondition.Damaged }).Write(disk);
             return Renew(damage.Message, log, random, sizes);
         }
     }
@@ -63,7 +65,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
     }
 
     /// <summary>It must never be used again, whoever is there to say so at the next start.</summary>
-    public void MarkAsOldCopy() => (about with { Condition = FolderCondition.OldCopy }).Write(disk);
+    public void MarkAsOldCopy() => (_about with { Condition = FolderCondition.OldCopy }).Write(disk);
 
     private static int? TargetSizeOf(OpenedJournal journal)
     {
@@ -93,7 +95,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
                 throw new JournalDamagedException("all segments are gone");
             if (isNew)
                 files.Write(new JournalBatch(), Term.Zero, null, LogIndex.Zero);
-            if (about with { Condition = condition } is var wanted && wanted != found)
+            if (_about with { Condition = condition } is var wanted && wanted != found)
                 wanted.Write(disk);
             return new OpenedJournal(files, log, restored, MemoryOf(restored)) { IsRenewed = condition == FolderCondition.Renewed, IsNew = isNew };
         }

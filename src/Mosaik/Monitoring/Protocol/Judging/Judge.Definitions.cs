@@ -136,8 +136,8 @@ internal sealed partial class Judge
             where @group.Voters.Count > 1
             from zone in @group.Voters.GroupBy(voter => _nodes.GetValueOrDefault(voter)?.Zone, StringComparer.Ordinal)
             where zone.Key is not null && zone.Count() >= @group.Needed
-            group (Group: @group, Voters: zone.ToList()) by zone.Key;
-        foreach (var zone in crowded.ToList())
+            select (Zone: zone.Key, Group: @group, Voters: zone.ToList());
+        foreach (var zone in crowded.GroupBy(static one => one.Zone, static one => (one.Group, one.Voters), StringComparer.Ordinal).ToList())
         {
             var (groups, (first, voters)) = (zone.Select(static one => one.Group).ToList(), zone.MinBy(static one => one.Group.Name, Words.Order));
             var level = zones >= ZonesForSpreading ? Level.Impaired : Level.Well;
