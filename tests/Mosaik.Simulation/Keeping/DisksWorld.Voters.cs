@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Simulation.Deployments;
 
 namespace Mosaik.Simulation.Keeping;
@@ -146,7 +147,8 @@ internal sealed partial class DisksWorld
 
         if (_mustNotFail && process.Effects.Queries.Exists(static q => q.Outcome == QueryOutcome.Offline))
             throw new InvariantViolationException("graceful stops fail no call", $"{process}: a query fails");
-        if (!_isResizing && process.Core.Role == RaftRole.Leader && process.Effects.Events.Exists(e => e is RaftEvent.Resized { Voters: var n } && n != _voters))
+        if (!_isResizing && process.Core.Role == RaftRole.Leader
+            && process.Effects.Events.Exists(e => e is RaftEvent.Resized { Voters: var n } && n != _voters))
             throw new InvariantViolationException("one wrong setting changes nothing", $"{process} has resized the group");
     }
 

@@ -1,4 +1,4 @@
-using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Waiting;

@@ -7,6 +7,7 @@ using Mosaik.Groups.Driver.Telling;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;

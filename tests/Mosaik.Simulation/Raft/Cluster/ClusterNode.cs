@@ -1,5 +1,6 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
 using Mosaik.Primitives;

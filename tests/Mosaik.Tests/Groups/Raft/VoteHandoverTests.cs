@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Networking;
 
 namespace Mosaik.Tests.Groups.Raft;

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Text;
 using System.Text.Unicode;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Protocol.Bonds;
@@ -145,7 +146,8 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
                 case StartType when value.Length == Groups.Incarnation.Length:
                     start = Groups.Incarnation.FromRaw(value);
                     break;
-                case DesiredVotersType when value.Length == sizeof(int) && BinaryPrimitives.ReadInt32LittleEndian(value) is > 0 and < int.MaxValue and var voters:
+                case DesiredVotersType when value.Length == sizeof(int)
+                    && BinaryPrimitives.ReadInt32LittleEndian(value) is > 0 and < int.MaxValue and var voters:
                     profile = profile with { DesiredVoters = voters };
                     break;
                 case ZoneType when value.Length <= MaxZoneBytes && Utf8.IsValid(value):

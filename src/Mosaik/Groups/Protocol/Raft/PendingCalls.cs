@@ -8,8 +8,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// </summary>
 /// <remarks>
 /// Executes are kept in the order of their indices: indices of one term are assigned in order, and no call of a later term
-/// is added before those of the earlier term have ended. All forwarded calls wait equally long, so the oldest one is due first; none is due while what is before it on
-/// the bond moves.
+/// is added before those of the earlier term have ended. All forwarded calls wait equally long, so the oldest one is due first; none is
+/// due while what is before it on the bond moves.
 /// </remarks>
 internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bool isCommitFinal)
 {

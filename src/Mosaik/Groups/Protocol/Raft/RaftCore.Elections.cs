@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft.Leading;
+using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Groups.Protocol.Raft.Voting;
 

@@ -1,3 +1,6 @@
+using Mosaik.Groups.Protocol.Raft.Leaving;
+using Mosaik.Groups.Protocol.Raft.Voting;
+
 namespace Mosaik.Groups.Protocol.Raft;
 
 // Graceful departure: first the vote is handed over, then the leadership (docs/protocol/groups.md#leaving).

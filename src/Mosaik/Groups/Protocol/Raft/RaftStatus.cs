@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
 

@@ -1,3 +1,5 @@
+using Mosaik.Groups.Protocol.Raft.Leaving;
+
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>

@@ -1,3 +1,5 @@
+using Mosaik.Groups.Protocol.Raft.Leaving;
+
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
 /// <summary>The content of the message <see cref="RaftMessageKind.Leaving"/>.</summary>

@@ -1,4 +1,4 @@
-namespace Mosaik.Groups.Protocol.Raft;
+namespace Mosaik.Groups.Protocol.Raft.Leaving;
 
 /// <summary>
 /// Carries this node's pending calls across a leadership handover, where any other change of term fails them with an unknown outcome

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Mosaik.Groups.Protocol.Raft;
+namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>Majority: the settings of a member by which a leader chooses voters. The member announces them in its handshake.</summary>
 /// <param name="DesiredVoters">Its configured voter count; null from an earlier version, which wants the count of the bootstrap.</param>

@@ -1,4 +1,4 @@
-namespace Mosaik.Groups.Protocol.Raft;
+namespace Mosaik.Groups.Protocol.Raft.Leaving;
 
 /// <summary>How far the graceful departure of a member has come. It only advances.</summary>
 internal enum DeparturePhase : byte

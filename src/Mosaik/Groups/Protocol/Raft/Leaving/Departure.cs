@@ -1,6 +1,6 @@
 using Mosaik.Groups.Protocol.Raft.Messages;
 
-namespace Mosaik.Groups.Protocol.Raft;
+namespace Mosaik.Groups.Protocol.Raft.Leaving;
 
 /// <summary>
 /// Graceful departures: which members are leaving, and when this node may go (docs/protocol/groups.md#leaving).
