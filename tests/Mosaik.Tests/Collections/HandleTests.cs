@@ -180,6 +180,9 @@ public sealed class HandleTests : IDisposable
         await _world.OnlineAsync(map);
         var writes = Enumerable.Range(0, 100).Select(i => map.SetAsync(i, i).AsTask()).ToArray();
         await _world.DelayAsync(0.001); // they have left this node, and no answer can be here
+
+        // Closing waits briefly for the answers, so they must not arrive.
+        _world.Transports.Links.Partition([GroupWorld.HostOf(nodes[0])], [GroupWorld.HostOf(nodes[1])]);
         await map.DisposeAsync();
         foreach (var write in writes)
         {
