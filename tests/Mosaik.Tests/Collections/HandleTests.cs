@@ -4,6 +4,7 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using Mosaik.Tests.Groups;
 
 namespace Mosaik.Tests.Collections;
 
@@ -182,7 +183,7 @@ public sealed class HandleTests : IDisposable
         await _world.DelayAsync(0.001); // they have left this node, and no answer can be here
 
         // Closing waits briefly for the answers, so they must not arrive.
-        _world.Transports.Links.Partition([GroupWorld.HostOf(nodes[0])], [GroupWorld.HostOf(nodes[1])]);
+        _world.Nodes.Transports.Links.Partition([GroupWorld.HostOf(nodes[0])], [GroupWorld.HostOf(nodes[1])]);
         await map.DisposeAsync();
         foreach (var write in writes)
         {

@@ -69,9 +69,10 @@ public sealed class MistakeTests : IDisposable
         await using var view = (await _world.JoinAsync(_log, other)).Collections.MapReader<string, int>("prices");
         await _world.OnlineAsync(prices);
         await _world.DelayAsync(20);
-        var warning = Warning(5004);
-        Assert.Contains("other types or options", warning, StringComparison.Ordinal);
-        Assert.Contains(view.GroupId.ToString(), warning, StringComparison.Ordinal);
+        var (_, level, text) = Assert.Single(_log.Lines, static line => line.Id == 4201);
+        Assert.Equal(LogLevel.Error, level);
+        Assert.Matches("as \"map of .*i64\", but this node opens it as \"map of .*i32\"", text);
+        Assert.False(view.When.Online().IsMet);
     });
 
     [Fact]
