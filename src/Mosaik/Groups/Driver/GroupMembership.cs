@@ -46,7 +46,8 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     public bool MayBootstrap => _definition.Bootstrap?.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse);
 
     /// <summary>When <see cref="Advance"/> has to be called again.</summary>
-    public TimeSpan NextDeadline => _fault is not null && _retry.Deadline < _definition.NextDeadline ? _retry.Deadline : _definition.NextDeadline;
+    public TimeSpan NextDeadline =>
+        _fault is not null && !isLeaving() && _retry.Deadline < _definition.NextDeadline ? _retry.Deadline : _definition.NextDeadline;
 
     /// <summary>Finds the group, and opens its directory unless the node is suspended.</summary>
     /// <returns>The settings of the new member, and what it remembers.</returns>
