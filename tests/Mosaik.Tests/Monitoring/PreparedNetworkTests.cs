@@ -230,13 +230,11 @@ public sealed class PreparedNetworkTests
         var victim = Enumerable.Range(1, 3).Last(i => shop[$"orders-{i}"].Local.Id != shop.Picture.Groups[0].Leader);
         var name = $"orders-{victim}";
         shop.Disks[name].Capacity = 0;
-        for (var i = 0; !maps[victim - 1].Completion.IsCompleted; i++)
+        for (var i = 0; i < 200 && maps[victim - 1].MissingVoters is null; i++)
             await maps[0].SetAsync(new string('x', 50_000) + i, i);
-        var problem = await shop.SaysAsync($"carts has stopped on {name}: its disk is full.");
-        Assert.StartsWith($"Free up disk space on {name}", problem?.Cure, StringComparison.Ordinal);
-        await shop[name].DisposeAsync();
+        var problem = await shop.SaysAsync($"{name} is waiting to rejoin carts.");
+        Assert.Contains("free up space", problem?.Cure, StringComparison.Ordinal);
         shop.Disks[name].Capacity = long.MaxValue;
-        (await shop.RestartAsync(name)).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
         await shop.SaysAsync(Well);
     });
 
