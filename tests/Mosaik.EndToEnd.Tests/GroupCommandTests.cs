@@ -96,7 +96,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         Assert.Contains($"cannot write: {why}", stuck.Output, StringComparison.Ordinal);
         await using (var live = _running[1].Monitor.Watch(new() { Interval = TimeSpan.FromMilliseconds(100) }))
         {
-            await BusyMachine.UntilAsync(() => Screen.Lines(live.Picture, 80, 24).Any(static line => line.Contains(why, StringComparison.Ordinal))
+            await BusyMachine.UntilAsync(() => Screen.Lines(live.Picture, 80, 24).Any(static line => line.Contains("2 of 3 voters have restarted", StringComparison.Ordinal))
                 && PictureJson.Of(live.Picture).Contains($"\"cannotWrite\":\"{why}", StringComparison.Ordinal));
         }
 

@@ -252,8 +252,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
         where TCall : CommandCall
     {
         ThrowIfDisposed();
-        if (patience.Time > Patience.Default || !IsAwaitingReplicas)
-            call.WaitForLeader(patience, _groups.Context.Now, cancellationToken);
+        call.WaitForLeader(patience, _groups.Context.Now, cancellationToken);
         return Submit(call);
     }
 

@@ -38,7 +38,7 @@ public sealed class ReadinessTests : IDisposable
             var start = _world.Scheduler.TimeProvider.GetTimestamp();
             var error = await Assert.ThrowsAnyAsync<CollectionOfflineException>(async () => await maps[i].SetAsync("first", 1));
             Assert.True(error is { IsTransient: true, IsSafeToRepeat: true });
-            Assert.InRange(_world.Scheduler.TimeProvider.GetElapsedTime(start), TimeSpan.Zero, TimeSpan.FromSeconds(0.1));
+            Assert.InRange(_world.Scheduler.TimeProvider.GetElapsedTime(start), TimeSpan.FromSeconds(14.9), TimeSpan.FromSeconds(15.1)); // WriteTimeout
         }
 
         Assert.True(maps[2].When.Online().IsMet);
