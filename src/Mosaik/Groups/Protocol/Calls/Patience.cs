@@ -11,6 +11,6 @@ namespace Mosaik.Groups.Protocol.Calls;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Patience(TimeSpan Time, bool AddsUp)
 {
-    /// <summary>The default wait. A call that asks for a longer one also waits for a group that too few replicas have opened.</summary>
+    /// <summary>The default wait.</summary>
     public static readonly TimeSpan Default = TimeSpan.FromSeconds(15);
 }
