@@ -56,15 +56,14 @@ public sealed class KilledGroupTests : IDisposable
     }
 
     [Fact(Skip = "see eng/durable", SkipUnless = nameof(HasSmallDisk))]
-    public async Task A_replica_whose_disk_is_full_ends_and_comes_back_when_there_is_room()
+    public async Task A_replica_whose_disk_was_full_rejoins_without_a_restart()
     {
         await using var group = await StartAsync(3, key => key == "0" ? Path.Combine(SmallDisk!, "data") : DataOf(key));
         var ballast = Path.Combine(SmallDisk!, "ballast");
         Assert.Throws<IOException>(() => Fill(ballast));
-        Assert.Equal("Full", await group.EndedAsync("0"));
-        await group.WritesAsync(Writes);
+        await group.WritesAsync(3000); // more flushes than the segments that were allocated before can take
         File.Delete(ballast);
-        await group.StartAsync("0");
+        await group.CompleteAsync();
         await EndAsync(group);
     }
 
