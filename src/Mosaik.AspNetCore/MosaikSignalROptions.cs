@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Mosaik.Networking;
 
 namespace Mosaik.AspNetCore;
@@ -24,17 +25,21 @@ public sealed class MosaikSignalROptions
     /// How long the other servers have to say whether they have a connection, when its groups are changed or it is asked for a result;
     /// default 30 s.
     /// </summary>
-    public TimeSpan AnswerTimeout { get; set; } = TimeSpan.FromSeconds(30);
+    public TimeSpan ResponseTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Whether the backplane counts for the readiness and liveness of the node. The default is true.</summary>
     public bool AffectsReadiness { get; set; } = true;
+
+    /// <summary>The former name of <see cref="ResponseTimeout"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public TimeSpan AnswerTimeout { get => ResponseTimeout; set => ResponseTimeout = value; }
 
     internal void Validate()
     {
         if (MaxBytesPerClient < 1)
             throw Invalid(nameof(MaxBytesPerClient), "must be at least 1");
-        if (AnswerTimeout <= TimeSpan.Zero || AnswerTimeout > TimeSpan.FromDays(1))
-            throw Invalid(nameof(AnswerTimeout), "must be longer than zero, and at most a day");
+        if (ResponseTimeout <= TimeSpan.Zero || ResponseTimeout > TimeSpan.FromDays(1))
+            throw Invalid(nameof(ResponseTimeout), "must be longer than zero, and at most a day");
     }
 
     private static MosaikConfigurationException Invalid(string property, string problem) =>

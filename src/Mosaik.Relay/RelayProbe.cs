@@ -37,7 +37,7 @@ internal static class RelayProbe
             {
                 Latency = clock.GetElapsedTime(start),
                 AddressPort = PortOf(second),
-                QuicAddressPort = relay.Scheme == Uri.UriSchemeHttps ? RelayServerOptions.DefaultRefusalPort : null,
+                QuicAddressPort = relay.Scheme == Uri.UriSchemeHttps ? RelayServerOptions.DefaultQuicAddressPort : null,
             };
         }
         catch (HttpRequestException failure)

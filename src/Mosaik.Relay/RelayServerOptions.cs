@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net;
 using Microsoft.Extensions.Logging;
 
@@ -13,7 +14,7 @@ public sealed record RelayServerOptions
     public const int DefaultAddressPort = 3478;
 
     /// <summary>The UDP port where nodes of iroh ask, whatever the port of the relay is.</summary>
-    public const int DefaultRefusalPort = 7842;
+    public const int DefaultQuicAddressPort = 7842;
 
     /// <summary>Where the relay listens; all addresses of the machine and port 3340 by default.</summary>
     public IReadOnlyList<IPEndPoint> Listen { get; init; } = [new(IPAddress.IPv6Any, DefaultPort)];
@@ -41,7 +42,7 @@ public sealed record RelayServerOptions
     /// <see cref="CertificateFile"/> they are told; without one they are refused at once, since nodes that hear nothing begin 3 s late. Another
     /// program may have the port instead. Null: it is not opened.
     /// </summary>
-    public int? RefusalPort { get; init; } = DefaultRefusalPort;
+    public int? QuicAddressPort { get; init; } = DefaultQuicAddressPort;
 
     /// <summary>How many connections the relay takes.</summary>
     public int MaxConnections { get; init; } = 10_000;
@@ -60,6 +61,14 @@ public sealed record RelayServerOptions
 
     /// <summary>Where messages go; null for nowhere.</summary>
     public ILoggerFactory? LoggerFactory { get; init; }
+
+    /// <summary>The former name of <see cref="DefaultQuicAddressPort"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public const int DefaultRefusalPort = DefaultQuicAddressPort;
+
+    /// <summary>The former name of <see cref="QuicAddressPort"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public int? RefusalPort { get => QuicAddressPort; init => QuicAddressPort = value; }
 
     /// <summary>Where it listens, and never the token.</summary>
     public override string ToString() => $"{nameof(RelayServerOptions)} {{ {nameof(Listen)} = {string.Join(", ", Listen)} }}";

@@ -21,9 +21,16 @@ public sealed class RelayServerTests
     {
         Listen = [new(IPAddress.Loopback, 0)],
         AddressPort = null,
-        RefusalPort = null,
+        QuicAddressPort = null,
         TimeProvider = new FakeTimeProvider(),
     };
+
+    [Fact]
+    public void The_former_name_of_QuicAddressPort_sets_the_same_option()
+    {
+        Assert.Equal(new RelayServerOptions { QuicAddressPort = 7843 }, new RelayServerOptions { RefusalPort = 7843 });
+        Assert.Null(new RelayServerOptions { QuicAddressPort = null }.RefusalPort);
+    }
 
     [Fact]
     public async Task Datagrams_reach_the_other_node_as_they_were_sent()
@@ -236,7 +243,7 @@ public sealed class RelayServerTests
     public async Task Without_a_certificate_those_who_ask_by_QUIC_are_refused_at_once()
     {
         var port = FreeUdpPort();
-        await using var relay = await RelayServer.StartAsync(Options with { RefusalPort = port, TimeProvider = TimeProvider.System });
+        await using var relay = await RelayServer.StartAsync(Options with { QuicAddressPort = port, TimeProvider = TimeProvider.System });
         await using var node = QuicEndpoint.Bind(new QuicOptions { IdentitySeed = new byte[32], BindEndPoints = [new(IPAddress.Loopback, 0)] });
         var refusal = await Assert.ThrowsAsync<QuicException>(
             async () => await node.ConnectAsync(new IPEndPoint(IPAddress.Loopback, port), Node.IdOf(1), ["/iroh-qad/0"]).AsTask().WaitAsync(BusyMachine.Patience));
@@ -251,7 +258,7 @@ public sealed class RelayServerTests
         using var authority = X509CertificateLoader.LoadCertificateFromFile(certificate);
         var at = new IPEndPoint(IPAddress.Loopback, FreeUdpPort());
         await using var relay = await RelayServer.StartAsync(
-            Options with { RefusalPort = at.Port, CertificateFile = certificate, KeyFile = key, TimeProvider = TimeProvider.System });
+            Options with { QuicAddressPort = at.Port, CertificateFile = certificate, KeyFile = key, TimeProvider = TimeProvider.System });
         await using var node = QuicEndpoint.Bind(new QuicOptions { IdentitySeed = new byte[32], BindEndPoints = [new(IPAddress.Loopback, 0)] });
 
         Assert.Equal((node.LocalEndPoints[0], null), await AskAsync("relay.example.", TimeProvider.System, [authority]));

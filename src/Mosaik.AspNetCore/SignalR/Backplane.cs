@@ -16,12 +16,12 @@ internal sealed class Backplane : IAsyncDisposable
     private readonly HubClients _clients;
     private readonly Invocations _invocations;
     private readonly ILogger _logger;
-    private readonly TimeSpan _answerTimeout;
+    private readonly TimeSpan _responseTimeout;
     private readonly Task _hearing;
 
     public Backplane(Network network, string hub, HubClients clients, Invocations invocations, MosaikSignalROptions options, ILogger logger)
     {
-        (_self, _clients, _invocations, _logger, _answerTimeout) = (network.Local.Id, clients, invocations, logger, options.AnswerTimeout);
+        (_self, _clients, _invocations, _logger, _responseTimeout) = (network.Local.Id, clients, invocations, logger, options.ResponseTimeout);
         Questions = new Questions((ulong)TimeProvider.System.GetUtcNow().UtcTicks);
         _talk = network.Streams.Broadcast<HubDatum>($"signalr/1/{options.Prefix}{hub}", new BroadcastOptions { AffectsReadiness = options.AffectsReadiness });
         _hearing = TaskScheduler.Default.Start(HearAsync);
@@ -59,14 +59,14 @@ internal sealed class Backplane : IAsyncDisposable
         try
         {
             return await question.IsTaken.WaitAsync(CancellationToken.None).AsTask()
-                .WaitAsync(_answerTimeout, TimeProvider.System, cancellationToken).ConfigureAwait(false);
+                .WaitAsync(_responseTimeout, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
         catch (TimeoutException error)
         {
             if (Questions.SilentAmong(question, Servers) is not [var silent, ..])
                 return false; // they have left
             throw new TimeoutException(
-                $"The server {silent:N} has not said within {_answerTimeout} whether it has the connection '{datum.Targets[0]}'. "
+                $"The server {silent:N} has not said within {_responseTimeout} whether it has the connection '{datum.Targets[0]}'. "
                 + "If it has, and is back soon, it will still do what was asked.",
                 error);
         }

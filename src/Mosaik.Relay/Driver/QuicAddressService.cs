@@ -34,7 +34,7 @@ internal sealed class QuicAddressService : IAsyncDisposable
     /// <summary>Begins to listen, if it can: this is an aid, and the port may belong to somebody who has the answer.</summary>
     public static QuicAddressService? Open(RelayServerOptions options, RelayCertificate? certificate, ILogger logger)
     {
-        if (options.RefusalPort is not { } port)
+        if (options.QuicAddressPort is not { } port)
             return null;
         IPEndPoint[] all = [.. options.Listen.Select(e => new IPEndPoint(e.Address, port)).Distinct()];
         var seed = new byte[QuicOptions.KeyLength];
@@ -57,7 +57,7 @@ internal sealed class QuicAddressService : IAsyncDisposable
         }
         catch (SocketException error)
         {
-            RelayServerLog.NoRefusal(logger, port, error.Message);
+            RelayServerLog.NoQuicAddressPort(logger, port, error.Message);
             return null;
         }
     }

@@ -23,8 +23,8 @@ internal static class RelayServerCheck
             throw Wrong(nameof(options.AccessToken), "is empty; leave it out for an open relay");
         if (options.AccessToken?.Trim().All(static c => c is >= ' ' and < '\x7f') == false)
             throw Wrong(nameof(options.AccessToken), "has characters that no header of HTTP can carry: use letters without accents, digits and signs");
-        if (options.RefusalPort is < 0 or > ushort.MaxValue)
-            throw Wrong(nameof(options.RefusalPort), "is no port");
+        if (options.QuicAddressPort is < 0 or > ushort.MaxValue)
+            throw Wrong(nameof(options.QuicAddressPort), "is no port");
         if (options.AddressPort is < 0 or > ushort.MaxValue)
             throw Wrong(nameof(options.AddressPort), "is no port");
         if (options.MaxConnections < 1 || options.MaxConnectionsPerAddress < 1)

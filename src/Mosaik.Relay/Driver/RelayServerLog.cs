@@ -38,7 +38,7 @@ internal static partial class RelayServerLog
     public static partial void NoAddresses(ILogger logger, int port, string reason);
 
     [LoggerMessage(6111, LogLevel.Debug, "UDP port {Port} is not the relay's: {Reason}. If nobody answers there, nodes of iroh start 3 s late")]
-    public static partial void NoRefusal(ILogger logger, int port, string reason);
+    public static partial void NoQuicAddressPort(ILogger logger, int port, string reason);
 
     [LoggerMessage(6112, LogLevel.Debug, "A node from {Address} is refused: it has another token than this relay, or none")]
     public static partial void WrongToken(ILogger logger, IPAddress address);
