@@ -1,0 +1,82 @@
+# This workflow has been checked with actionlint, but it has never run. See "Continuous integration" in CONTRIBUTING.md.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+defaults:
+  run:
+    shell: bash
+
+env:
+  # The lock files name the version of Microsoft.NET.ILLink.Tasks that belongs to this SDK. A separate directory keeps a later SDK on the
+  # runner from being selected.
+  SDK_VERSION: 10.0.401
+  DOTNET_INSTALL_DIR: ${{ github.workspace }}/../dotnet
+  DOTNET_CLI_TELEMETRY_OPTOUT: 1
+  DOTNET_NOLOGO: 1
+
+jobs:
+  test:
+    name: Test on ${{ matrix.os }}
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, windows-latest, macos-latest]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-dotnet@v4
+        with:
+          dotnet-version: ${{ env.SDK_VERSION }}
+      - name: Add the second loopback address, which some tests bind
+        if: runner.os == 'macOS'
+        run: sudo ifconfig lo0 alias 127.0.0.2 up
+      - run: dotnet restore Mosaik.slnx --locked-mode
+      - run: dotnet build Mosaik.slnx -c Checked --no-restore -warnaserror
+      - run: dotnet test -c Checked --no-build
+
+  analyze:
+    name: Format and analyzers
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-dotnet@v4
+        with:
+          dotnet-version: ${{ env.SDK_VERSION }}
+      - run: dotnet restore Mosaik.slnx --locked-mode
+      - run: dotnet format whitespace --folder --exclude artifacts --verify-no-changes
+      - run: dotnet build Mosaik.slnx -c Checked --no-restore -warnaserror -p:RunAnalyzersDuringBuild=true
+
+  scripts:
+    name: eng/${{ matrix.script }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        script: [simulate, packages, native, site]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-dotnet@v4
+        with:
+          dotnet-version: ${{ env.SDK_VERSION }}
+      - run: eng/${{ matrix.script }}
