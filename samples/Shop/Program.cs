@@ -3,6 +3,7 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Mosaik.AspNetCore;
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Primitives;
 
 var builder = WebApplication.CreateBuilder(args);
 
@@ -11,6 +12,7 @@ builder.Configuration.AddCommandLine(args, new Dictionary<string, string> { ["--
 
 // Who the other replicas are, how many, and their key: the section "Mosaik" of the settings, as in Properties/launchSettings.json.
 builder.Services.AddMosaik(builder.Environment.ApplicationName)
+    .UseFormat(DatumFormat.Json()) // values are JSON, so their types can change from release to release
     .AddMap<string, int>("stock")
     .AddRateLimits(answerTimeout: TimeSpan.FromSeconds(10)) // an order waits for the other replicas anyway
     .AddGroup("jobs", key: GroupKey.FromSecret("jobs")) // no secret: Mosaik:Key keeps strangers out

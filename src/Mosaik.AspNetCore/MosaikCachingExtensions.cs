@@ -8,6 +8,7 @@ using Mosaik.AspNetCore;
 using Mosaik.AspNetCore.Caching;
 using Mosaik.Collections;
 using Mosaik.Hosting.Driver;
+using Mosaik.Primitives;
 
 // Where every program that has services to add already looks.
 #pragma warning disable IDE0130
@@ -40,7 +41,8 @@ public static class MosaikCachingExtensions
         if (services.Any(static s => s.ServiceType == typeof(MosaikDistributedCache)))
             throw new InvalidOperationException("AddMosaikCache was called twice. A host has one IDistributedCache.");
         services.AddSingleton(provider => new MosaikDistributedCache(
-            provider.RequireNode(nameof(AddMosaikCache)).Collections.Cache<string, byte[]>(name, configure?.Invoke(new CacheOptions())),
+            provider.RequireNode(nameof(AddMosaikCache)).Collections.Cache<string, byte[]>(
+                name, (configure?.Invoke(new CacheOptions()) ?? new CacheOptions()) with { Format = DatumFormat.Postcard }),
             provider.GetService<TimeProvider>() ?? TimeProvider.System));
         services.RemoveAll<IDistributedCache>();
         services.AddSingleton<IDistributedCache>(static provider => provider.GetRequiredService<MosaikDistributedCache>());

@@ -40,7 +40,7 @@ public static class MosaikRateLimitExtensions
             options =>
             {
                 options = options with { Safety = Safety.Available, IsStored = options.IsStored ?? false };
-                return (configure?.Invoke(options) ?? options) with { AgreesOnTime = true };
+                return (configure?.Invoke(options) ?? options) with { AgreesOnTime = true, Format = DatumFormat.Postcard };
             },
             GroupKey.FromSecret(UniqueId.From("mosaik.net/rate-limits")));
         mosaik.Services.AddSingleton(services =>

@@ -34,7 +34,7 @@ public sealed class MosaikLockProvider : IDistributedLockProvider, IAsyncDisposa
         _driver = new LockDriver(
             network,
             GroupKey.FromSecret(UniqueId.From("mosaik.net/locks").Derive(options.Name)),
-            new GroupOptions { Name = options.Name, Safety = safety, AgreesOnTime = true, AffectsReadiness = options.AffectsReadiness },
+            new GroupOptions { Name = options.Name, Safety = safety, AgreesOnTime = true, AffectsReadiness = options.AffectsReadiness, Format = DatumFormat.Postcard },
             options.Lease,
             logger ?? NullLogger<MosaikLockProvider>.Instance);
     }

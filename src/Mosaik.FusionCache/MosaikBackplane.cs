@@ -27,7 +27,8 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         lock (_lock)
         {
             Unsubscribe();
-            var subscription = new Subscription(network.Streams.Broadcast<byte[]>($"fusion-cache/1/{options.ChannelName}"), options);
+            var subscription = new Subscription(
+                network.Streams.Broadcast<byte[]>($"fusion-cache/1/{options.ChannelName}", new BroadcastOptions { Format = DatumFormat.Postcard }), options);
             _ended = Task.WhenAll(
                 _ended, TaskScheduler.Default.Start(() => ListenAsync(subscription)), TaskScheduler.Default.Start(() => ForgetAsync(subscription)));
             _subscription = subscription;

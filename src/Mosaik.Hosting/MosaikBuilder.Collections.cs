@@ -76,12 +76,13 @@ public sealed partial class MosaikBuilder
     internal static CollectionOptions OptionsOf(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
     {
         var section = starter.Section.Section("Collections").Section(name);
-        section.Expect("Secret", "Safety", "Stored", "MayFound", "AllowEmptyStart", "AffectsReadiness");
+        section.Expect("Secret", "Safety", "Stored", "MayFound", "AllowEmptyStart", "AffectsReadiness", "Format");
         var options = new CollectionOptions();
         options = options with
         {
             Secret = section.Value("Secret", static text => (UniqueId?)UniqueId.From(SettingText.Read(text)), null),
             Safety = section.Value("Safety", SafetyText.Parse, starter.DefaultSafety),
+            Format = FormatOf(starter, section),
             IsStored = IsStored(starter, section),
             MayFound = section.Value("MayFound", SwitchText.Parse, options.MayFound),
             AllowEmptyStart = section.Value("AllowEmptyStart", SwitchText.Parse, options.AllowEmptyStart),

@@ -79,6 +79,7 @@ public sealed partial class MosaikBuilder
             Name = RecentNames.IsName(name) ? name : null,
             IsHosted = true,
             Safety = section.Value("Safety", SafetyText.Parse, starter.DefaultSafety),
+            Format = FormatOf(starter, section),
             IsStored = IsStored(starter, section),
             MayFound = section.Value("MayFound", SwitchText.Parse, options.MayFound),
             AllowEmptyStart = section.Value("AllowEmptyStart", SwitchText.Parse, options.AllowEmptyStart),
@@ -86,6 +87,10 @@ public sealed partial class MosaikBuilder
         };
         return configure?.Invoke(options) ?? options;
     }
+
+    /// <summary>The format of one collection or group. If it names the node's format, the node's serializer options apply to it.</summary>
+    private static DatumFormat? FormatOf(NodeStarter starter, SettingsSection section) =>
+        section.Value("Format", FormatText.Parse, null) is var format && format?.Name == starter.DefaultFormat.Name ? starter.DefaultFormat : format;
 
     private static bool? IsStored(NodeStarter starter, SettingsSection section)
     {
@@ -98,7 +103,7 @@ public sealed partial class MosaikBuilder
     private static SettingsSection SectionOf(NodeStarter starter, string name)
     {
         var section = starter.Section.Section("Groups").Section(name);
-        section.Expect("Key", "Safety", "Stored", "MayFound", "AllowEmptyStart", "AffectsReadiness");
+        section.Expect("Key", "Safety", "Stored", "MayFound", "AllowEmptyStart", "AffectsReadiness", "Format");
         return section;
     }
 }

@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Mosaik.Hosting.Driver;
+using Mosaik.Primitives;
 
 namespace Mosaik.Hosting;
 
@@ -23,6 +24,22 @@ public sealed partial class MosaikBuilder
 
     /// <summary>The host's services.</summary>
     public IServiceCollection Services { get; }
+
+    /// <summary>
+    /// Sets the serialization format of all collections, caches, streams, broadcasts and groups of the application whose options name none.
+    /// The setting <c>Mosaik:Format</c> does the same for JSON with default options.
+    /// </summary>
+    /// <example>
+    /// <code>builder.Services.AddMosaik("shop").UseFormat(DatumFormat.Json(ShopJson.Default)).AddMap&lt;string, Basket&gt;("baskets");</code>
+    /// </example>
+    /// <param name="format">The format; see <see cref="NetworkOptions.Format"/>.</param>
+    /// <returns>This builder.</returns>
+    public MosaikBuilder UseFormat(DatumFormat format)
+    {
+        ArgumentNullException.ThrowIfNull(format);
+        _plan.Format = format;
+        return this;
+    }
 
     /// <summary>
     /// Adds a singleton service that runs only on the leader of a group. A new instance is created in its own scope each time this node

@@ -166,6 +166,7 @@ public sealed partial class Network
         var context = new StreamContext(Discovery, LoggerOf("Streams"))
         {
             Options = _options.Streams,
+            DefaultFormat = _options.Format,
             Metrics = new StreamMetrics(MosaikDiagnostics.MeterOf(_options.MeterFactory), NetworkId),
             Failure = () => Local.Failure,
             Stopping = _termination.Token,
@@ -187,6 +188,7 @@ public sealed partial class Network
         var context = new GroupsContext(Discovery, LoggerOf("Groups"))
         {
             Options = _options.Groups,
+            DefaultFormat = _options.Format,
             Data = _data,
             Zone = _options.Zone,
             VoteHandoverTime = _options.ShutdownTimeout * VoteHandoverShare,

@@ -52,6 +52,13 @@ public sealed record NetworkOptions
     public string? Zone { get; init; }
 
     /// <summary>
+    /// How the application's collections, caches, streams, broadcasts and groups serialize their values if their options name no format.
+    /// The default is <see cref="DatumFormat.Postcard"/>. It must be the same on all nodes, and it does not affect what the library and its
+    /// integration packages store or send for their own purposes.
+    /// </summary>
+    public DatumFormat Format { get; init; } = DatumFormat.Postcard;
+
+    /// <summary>
     /// Where the node keeps its identity, its groups and its collections; null (the default) = in memory. A directory on a local file
     /// system, for this node alone; it is made if it is missing.
     /// </summary>
@@ -262,6 +269,7 @@ public sealed record NetworkOptions
         CheckKey(PreviousKey, nameof(PreviousKey));
         if (PreviousKey is not null && Key is null)
             throw Invalid(nameof(PreviousKey), $"is set, but {nameof(Key)} is not");
+        NotNull(Format, nameof(Format));
         if (Replicas < 1)
             throw Invalid(nameof(Replicas), "must be at least 1");
         if (Zone is not null && !RecentNames.IsName(Zone))

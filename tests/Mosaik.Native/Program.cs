@@ -1,11 +1,12 @@
 // A program of a user that is published as a native one: what is found by reflection alone is missing there, and shows only when
-// the program runs. Streams of nested types, criteria over an enum, and a group whose commands are classes of one family.
+// the program runs. Streams of nested types, criteria over an enum, a group whose commands are classes of one family, and a JSON map.
 using System.Diagnostics;
 using System.Net;
 using System.Runtime.CompilerServices;
 using Mosaik;
 using Mosaik.Groups;
 using Mosaik.Native;
+using Mosaik.Primitives;
 using Mosaik.Streams;
 
 var options = new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
@@ -31,6 +32,11 @@ await group.ExecuteAsync(new SumCommand.Add(40));
 await group.ExecuteAsync(new SumCommand.Twice());
 var sum = await group.QueryAsync(default, Consistency.Strong);
 
+await using var lines = shop.Collections.Map<string, OrderLine>("lines", new() { Format = DatumFormat.Json(NativeJson.Default) });
+await lines.SetAsync("first", new("x", 3));
+await lines.UpdateAsync("first", static line => line! with { Count = line.Count + 1 });
+var isLineRight = (await lines.GetAsync("first")).Value is { Count: 4 };
+
 Console.WriteLine($"{(RuntimeFeature.IsDynamicCodeSupported ? "with the runtime" : "native")}: received {order}, the sum is {sum}");
 Console.WriteLine($"the first node ran {started.TotalMilliseconds:F0} ms after the start of the process");
-return isOrderRight && sum == 80 ? 0 : 1;
+return isOrderRight && isLineRight && sum == 80 ? 0 : 1;

@@ -3,6 +3,7 @@ using System.Threading.Channels;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Mosaik.Primitives;
 using Mosaik.Streams;
 using Mosaik.Waiting;
 
@@ -47,7 +48,7 @@ internal sealed partial class Removals : IAsyncDisposable
         Time = provider.GetService<TimeProvider>() ?? TimeProvider.System;
         _logger = provider.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.AspNetCore.Caching") ?? NullLogger.Instance;
         (_gap, _pause) = (new Signal(), new Signal(timeProvider: Time));
-        _others = provider.RequireNode(method).Streams.Broadcast<string>(channel);
+        _others = provider.RequireNode(method).Streams.Broadcast<string>(channel, new BroadcastOptions { Format = DatumFormat.Postcard });
     }
 
     public TimeProvider Time { get; }

@@ -12,6 +12,7 @@ using Mosaik.Collections;
 using Mosaik.Hosting;
 using Mosaik.Hosting.Driver;
 using Mosaik.Networking;
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.Keys;
@@ -32,6 +33,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     private readonly Lock _lock = new();
     private readonly ILogger _logger = provider.Logger;
     private Map<string, string>? _map;
+    private volatile MapSnapshot<string, string>? _lastEntries;
     private CancellationTokenSource _changed = new();
     private Task _following = Task.CompletedTask;
     private TimeSpan _patience;
@@ -51,7 +53,23 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     }
 
     /// <summary>A map that has nothing yet is not read: it would warn of that in the log.</summary>
-    private bool HasKeys => Map.Revision != default && !Map.IsEmpty;
+    private bool HasKeys => Map.Revision != default && Entries.Count > 0;
+
+    /// <summary>If the map fails, for example with its disk, the keys that it had last stay in use, so that users stay logged in.</summary>
+    private MapSnapshot<string, string> Entries
+    {
+        get
+        {
+            try
+            {
+                return Map.Snapshot();
+            }
+            catch (CollectionClosedException) when (_lastEntries is { Count: > 0 } last)
+            {
+                return last;
+            }
+        }
+    }
 
     private KeyManagementOptions Management => provider.GetRequiredService<IOptions<KeyManagementOptions>>().Value;
 
@@ -59,7 +77,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     public IReadOnlyCollection<XElement> GetAllElements()
     {
         WaitForKeysAsync().GetAwaiter().GetResult();
-        var entries = Map.Snapshot();
+        var entries = Entries;
         _wasEmpty = entries.Count == 0;
         return [.. Read(entries).Select(static e => e.Element)];
     }
@@ -76,7 +94,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
     {
         ArgumentNullException.ThrowIfNull(chooseElements);
-        var entries = Map.Snapshot();
+        var entries = Entries;
         var elements = Read(entries);
         chooseElements(elements);
 
@@ -128,7 +146,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
                 + $"cookies. Set it, or Mosaik:Collections:{name}:Secret, or call ProtectKeysWithCertificate");
         }
 
-        var map = network.Collections.Map<string, string>(name, options);
+        var map = network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard });
         _patience = options.WriteTimeout;
         _following = TaskScheduler.Default.Start(() => FollowAsync(map));
         return map;
@@ -186,6 +204,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         {
             await foreach (var update in map.WatchAsync().ConfigureAwait(false))
             {
+                _lastEntries = update.Snapshot;
                 if (update.Changes.Any())
                     TellChange();
             }

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Configuration;
 using Mosaik.Collections;
+using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Driver;
 
@@ -22,7 +23,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
     public Map<string, string> Open(NodeStarter starter)
     {
         var options = MosaikBuilder.OptionsOf(starter, name, configure);
-        var map = starter.Network.Collections.Map<string, string>(name, options);
+        var map = starter.Network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard });
         lock (_lock)
             (_map, _hasCaughtUp) = (map, !options.AffectsReadiness);
         return map;
@@ -36,7 +37,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
             if (_map is null || _hasCaughtUp)
                 return !_hasCaughtUp;
             var isOnline = _map.When.Online().IsMet;
-            var isBehind = _map.Revision != default && !AreEqual(SettingsOf(_map.Snapshot()), _applied);
+            var isBehind = _map.Revision != default && !_map.Completion.IsCompleted && !AreEqual(SettingsOf(_map.Snapshot()), _applied);
             _hasCaughtUp = isOnline && !isBehind;
             return isBehind;
         }

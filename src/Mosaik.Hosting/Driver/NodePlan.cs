@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Mosaik.Groups;
+using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Driver;
 
@@ -32,6 +33,9 @@ internal sealed class NodePlan(string? key, string section, string? network, Fun
 
     /// <summary>What the node opens when the host starts, in this order.</summary>
     public IReadOnlyList<NodePart> Parts => _parts;
+
+    /// <summary>The format that the program has chosen; null = that of the settings.</summary>
+    public DatumFormat? Format { get; set; }
 
     /// <summary>The options, after the program has had its say.</summary>
     public NetworkOptions Configure(NetworkOptions options) => configure?.Invoke(options) ?? options;

@@ -33,6 +33,9 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
     /// <summary>The safety of what names none.</summary>
     public Safety DefaultSafety => Network.Groups.Context.DefaultSafety;
 
+    /// <summary>The format of collections and groups whose settings name none.</summary>
+    public DatumFormat DefaultFormat => Network.Groups.Context.DefaultFormat;
+
     /// <summary>The running node.</summary>
     /// <remarks>
     /// Services are made synchronously, and one that takes a <see cref="Mosaik.Network"/> may be made before the host starts. A node
@@ -86,6 +89,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             ?? throw Section.Wrong(nameof(settings.Network), "is missing: name the network there, or in AddMosaik(\"name\")");
         if (plan.Network is not null && plan.Network != name)
             HostingLog.OtherNetwork(provider.Logger, plan.Section);
+        if (plan.Format is { } format && settings.Format is { } configured && configured.Name != format.Name)
+            throw Section.Wrong(nameof(settings.Format), $"is {configured}, but the program calls UseFormat with {format}: remove one of the two");
         var options = new NetworkOptions
         {
             Name = settings.Name ?? (RecentNames.IsName(Environment.MachineName) ? Environment.MachineName : null), // given, so that it learns those of others
@@ -93,6 +98,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             Key = settings.Key,
             PreviousKey = settings.PreviousKey,
             Replicas = settings.Replicas,
+            Format = plan.Format ?? settings.Format ?? DatumFormat.Postcard,
             Zone = settings.Zone,
             DataDirectory = DataDirectoryOf(settings),
             BindAddresses = settings.Listen,

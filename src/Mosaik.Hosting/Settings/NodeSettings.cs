@@ -13,7 +13,7 @@ internal sealed record NodeSettings
     /// <summary>The keys of the section.</summary>
     public static readonly string[] Names =
     [
-        "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Mdns", "DhtNodes", "Relays", "RelayToken", "RelayOnly",
+        "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Mdns", "DhtNodes", "Relays", "RelayToken", "RelayOnly",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name", "Groups", "Collections", "Networks",
     ];
 
@@ -37,6 +37,9 @@ internal sealed record NodeSettings
 
     /// <summary>The failure domain of the node; null = unknown.</summary>
     public string? Zone { get; init; }
+
+    /// <summary>The format of the application's values; null = not set.</summary>
+    public DatumFormat? Format { get; init; }
 
     /// <summary>Addresses to bind.</summary>
     public IReadOnlyList<IPEndPoint> Listen { get; init; } = [];
@@ -94,6 +97,7 @@ internal sealed record NodeSettings
             PreviousKey = section.Value<string?>(nameof(PreviousKey), NetworkKey.Read, null),
             Replicas = section.Value(nameof(Replicas), ReadReplicas, null),
             Zone = section.Value<string?>(nameof(Zone), ReadName, null),
+            Format = section.Value(nameof(Format), FormatText.Parse, null),
             Listen = section.List(nameof(Listen), NetworkOptions.ParseBindAddress),
             Peers = section.List(nameof(Peers), ReadPeer, ListText.SplitPeers),
             Mdns = section.Value(nameof(Mdns), SwitchText.Parse, false),

@@ -46,6 +46,7 @@ internal sealed class TableGroup : IAsyncDisposable
                 IsStored = role == GroupRole.Learner ? false : null,
                 RepeatableCalls = true,
                 AffectsReadiness = options.AffectsReadiness,
+                Format = DatumFormat.Postcard,
                 MaxCommandBytes = MaxCommandBytes,
 
                 // When all silos stop together, the slowest needs a quorum to write that it is dead, which Orleans retries for minutes.

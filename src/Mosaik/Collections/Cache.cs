@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver.Caching;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Caching;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -29,11 +30,11 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
     private readonly CacheDriver _driver;
     private readonly TimeSpan _lifetime;
     private readonly PostcardConverter<TKey> _keys = ValueForm<TKey>.Instance.Converter;
-    private readonly PostcardConverter<TValue> _values = ValueForm<TValue>.Instance.Converter;
+    private readonly ValueCodec<TValue> _values;
     private int _disposed;
 
     internal Cache(NetworkCollections collections, CacheDriver driver, TimeSpan lifetime) =>
-        (_collections, _driver, _lifetime) = (collections, driver, lifetime);
+        (_collections, _driver, _lifetime, _values) = (collections, driver, lifetime, (ValueCodec<TValue>)driver.Values); // checked at opening
 
     /// <summary>The cache's name.</summary>
     public string Name => _driver.Name;
@@ -198,16 +199,17 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
     private byte[] EncodeKey(TKey key)
     {
         Require(key);
-        return Encode(key, key, Math.Min(CacheSettings.MaxKeyBytes, _driver.MaxEntryBytes));
+        return Encode(key, key, ValueForm<TKey>.Instance, static (form, k) => form.Encode(k), Math.Min(CacheSettings.MaxKeyBytes, _driver.MaxEntryBytes));
     }
 
-    private byte[] EncodeValue(TKey key, byte[] keyBytes, TValue value) => Encode(key, value, _driver.MaxEntryBytes - keyBytes.Length);
+    private byte[] EncodeValue(TKey key, byte[] keyBytes, TValue value) =>
+        Encode(key, value, _values, static (codec, v) => codec.Encode(v), _driver.MaxEntryBytes - keyBytes.Length);
 
-    private byte[] Encode<T>(TKey key, T part, int limit)
+    private byte[] Encode<T, TCodec>(TKey key, T part, TCodec codec, Func<TCodec, T, byte[]> encode, int limit)
     {
         try
         {
-            var bytes = ValueForm<T>.Instance.Encode(part);
+            var bytes = encode(codec, part);
             return bytes.Length <= limit ? bytes : throw new InvalidDataException(
                 $"It has {bytes.Length} bytes, and there is room for {limit}: an entry takes a quarter of MaxBytes and 16 MiB at most, its key 16 KiB.");
         }

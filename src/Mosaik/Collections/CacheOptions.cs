@@ -1,6 +1,7 @@
 using Mosaik.Collections.Protocol.Caching;
 using Mosaik.Discovery;
 using Mosaik.Networking;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
@@ -41,6 +42,12 @@ public sealed record CacheOptions
     /// The first handle that this node opens decides.
     /// </summary>
     public bool AffectsReadiness { get; init; } = true;
+
+    /// <summary>
+    /// How values are serialized; null (the default) = <see cref="NetworkOptions.Format"/>. Keys always use postcard. Only nodes that use
+    /// the same format share the cache.
+    /// </summary>
+    public DatumFormat? Format { get; init; }
 
     /// <summary>Checks every value.</summary>
     /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>

@@ -73,6 +73,13 @@ public sealed record CollectionOptions
     /// </summary>
     public TimeSpan ReunionTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>
+    /// How values are serialized; null (the default) = <see cref="NetworkOptions.Format"/>. Keys, priorities and the elements of a set always
+    /// use postcard. The format's name is part of the collection's identity, so existing data cannot be opened with another format.
+    /// </summary>
+    [AffectsGroupId]
+    public DatumFormat? Format { get; init; }
+
     /// <summary>Priority queues: what orders their priorities. Only <see cref="PriorityOrder.ByComparer"/> makes another collection.</summary>
     [AffectsGroupId]
     public PriorityOrder PriorityOrder { get; init; }
@@ -84,6 +91,7 @@ public sealed record CollectionOptions
     /// How long a write waits for a leader, be it the first one or the next; default 15 s, zero = it fails at once. Meanwhile it is sent
     /// again if it is known to be lost, in its place among the writes of this node. It does not limit a write that moves.
     /// Unless it is longer than the default, a write fails at once when it is evident that too few replicas have opened the collection.
+    /// <c>GetAsync</c> and <see cref="CollectionReader.CatchUpAsync"/> wait for a leader equally long.
     /// </summary>
     public TimeSpan WriteTimeout { get; init; } = Patience.Default;
 
@@ -107,5 +115,5 @@ public sealed record CollectionOptions
     public override string ToString() =>
         $"{nameof(CollectionOptions)} {{ Safety = {Safety}, Preference = {Preference}, Secret = {(Secret is null ? "none" : "(hidden)")}, "
         + $"Tickets = {Tickets?.Count ?? 0}, MaxCommandBytes = {MaxCommandBytes}, WriteTimeout = {WriteTimeout}, "
-        + $"PriorityOrder = {PriorityOrder}, Sync = {Sync} }}";
+        + $"Format = {Format}, PriorityOrder = {PriorityOrder}, Sync = {Sync} }}";
 }

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Protocol.Calls;
@@ -11,10 +12,11 @@ namespace Mosaik.Collections;
 
 /// <summary>
 /// What the handles of all collections have in common. Reads look at the last state this node has: they take no lock, never
-/// wait, and work offline and after the handle was closed.
+/// wait, and work offline and after the handle was closed. If the collection has failed on this node, reads throw
+/// <see cref="CollectionClosedException"/>.
 /// </summary>
 /// <remarks>Thread-safe. The collection is left when its last handle on this node is disposed.</remarks>
-public abstract class CollectionReader : IAsyncDisposable
+public abstract partial class CollectionReader : IAsyncDisposable
 {
     private readonly CollectionHandle _handle;
     private int _disposed;
@@ -67,6 +69,24 @@ public abstract class CollectionReader : IAsyncDisposable
 
     internal CollectionState State => Instance.Read();
 
+    /// <inheritdoc cref="ReadBarrier.Rounds"/>
+    internal long CurrentReadRounds => Instance.Barrier.Rounds;
+
+    /// <summary>
+    /// Waits until this replica has every write that was acknowledged before the call, on any node. Reads that follow the call see those writes.
+    /// </summary>
+    /// <remarks>
+    /// The read is linearizable under <c>Safety.Majority</c> and <c>Safety.Strict</c>. Under <c>Safety.Available</c> it is current on this side of
+    /// a network partition only. It costs one round trip to the leader, which concurrent calls on a node share, and writes nothing to the log.
+    /// During a leader change it retries for <see cref="CollectionOptions.WriteTimeout"/>.
+    /// </remarks>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The revision of this replica after the wait.</returns>
+    /// <exception cref="CollectionOfflineException">No leader confirmed the state in time.</exception>
+    /// <exception cref="CollectionClosedException">The collection was left or has failed, or the node stops.</exception>
+    public async ValueTask<Revision> CatchUpAsync(CancellationToken cancellationToken = default) =>
+        new((await CurrentStateAsync(cancellationToken).ConfigureAwait(false)).Revision);
+
     /// <summary>Closes the handle. Others to the same collection stay open.</summary>
     /// <returns>A task for that; the last handle leaves the collection, within a second.</returns>
     public async ValueTask DisposeAsync()
@@ -76,23 +96,40 @@ public abstract class CollectionReader : IAsyncDisposable
             await _handle.Collections.ReleaseAsync(_handle).ConfigureAwait(false);
     }
 
+    /// <summary>The codec of the values; a set has none.</summary>
+    private protected ValueCodec<T> ValuesOf<T>() => (ValueCodec<T>)Instance.Values!; // handles have the types of their instance
+
+    /// <summary>A state that contains every write that was acknowledged before the call.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private protected async ValueTask<CollectionState> CurrentStateAsync(CancellationToken cancellationToken)
+    {
+        ThrowIfDisposed();
+        cancellationToken.ThrowIfCancellationRequested();
+        await Instance.Barrier.WaitAsync(_handle.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
+        return State;
+    }
+
     /// <summary>Encodes and submits a write, and only then becomes asynchronous.</summary>
     private protected ValueTask<Revision> SubmitAsync<TArguments>(
-        Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken)
-    {
-        var command = Encode(encode, arguments);
-        return ObserveAsync(arguments, Instance.Group.ExecuteEncodedAsync(command, command, Patience, cancellationToken));
-    }
+        Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken) =>
+        ExecuteAsync(Encode(encode, arguments), arguments, cancellationToken);
+
+    /// <summary>The same for a write that contains values.</summary>
+    private protected ValueTask<Revision> SubmitAsync<TArguments, TValue>(
+        Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> values, TArguments arguments, CancellationToken cancellationToken) =>
+        ExecuteAsync(Encode(encode, values, arguments), arguments, cancellationToken);
 
     /// <summary>The same for a caller that wants to know whether the write did what it was for.</summary>
     private protected ValueTask<bool> TryAsync<TArguments>(
-        Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken)
-    {
-        var command = Encode(encode, arguments);
-        return ObserveAsync(arguments, Instance.Group.AskEncodedAsync(command, command, Patience, cancellationToken));
-    }
+        Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken) =>
+        OutcomeOf(AskAsync(Encode(encode, arguments), arguments, cancellationToken));
 
-    /// <summary>The same for a list; nothing is submitted where there is nothing to write.</summary>
+    /// <summary>The same for a write that contains values.</summary>
+    private protected ValueTask<bool> TryAsync<TArguments, TValue>(
+        Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> values, TArguments arguments, CancellationToken cancellationToken) =>
+        OutcomeOf(AskAsync(Encode(encode, values, arguments), arguments, cancellationToken));
+
+    /// <summary>Submits a list; nothing is submitted where there is nothing to write.</summary>
     private protected ValueTask<Revision> SubmitManyAsync<T>(
         Func<IReadOnlyList<T>, byte[]> encode, IEnumerable<T> items, CancellationToken cancellationToken)
     {
@@ -100,6 +137,11 @@ public abstract class CollectionReader : IAsyncDisposable
         IReadOnlyList<T> list = [.. items];
         return list.Count == 0 ? new ValueTask<Revision>(Revision) : SubmitAsync(encode, list, cancellationToken);
     }
+
+    /// <summary>The same for a list that contains values.</summary>
+    private protected ValueTask<Revision> SubmitManyAsync<T, TValue>(
+        Func<IReadOnlyList<T>, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> values, IEnumerable<T> items, CancellationToken cancellationToken) =>
+        SubmitManyAsync(list => encode(list, values), items, cancellationToken);
 
     /// <summary>The state now, then each time it has changed the one there is then, with the one before.</summary>
     private protected async IAsyncEnumerable<(CollectionState? Before, CollectionState After)> StatesAsync(
@@ -109,6 +151,7 @@ public abstract class CollectionReader : IAsyncDisposable
         while (true)
         {
             var updated = When.Updated(); // before the look, so that nothing falls between
+            Instance.ThrowIfFailed();
             var after = Instance.State;
             if (before is null || !after.HasItemsOf(before))
             {
@@ -127,12 +170,21 @@ public abstract class CollectionReader : IAsyncDisposable
             throw new ObjectDisposedException($"{GetType().Name.Split('`')[0]} {StoreId:S}");
     }
 
-    private byte[] Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments)
+    private ValueTask<Revision> ExecuteAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken) =>
+        ObserveAsync(arguments, Instance.Group.ExecuteEncodedAsync(command, command, Patience, cancellationToken));
+
+    private ValueTask<ReplyAt<bool>> AskAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken) =>
+        ObserveAsync(arguments, Instance.Group.AskEncodedAsync(command, command, Patience, cancellationToken));
+
+    private byte[] Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments) =>
+        Encode(static (given, encode) => encode(given), encode, arguments);
+
+    private byte[] Encode<TArguments, TState>(Func<TArguments, TState, byte[]> encode, TState state, TArguments arguments)
     {
         ThrowIfDisposed();
         try
         {
-            var command = encode(arguments);
+            var command = encode(arguments, state);
             CommandEncoder.RequireFits(command.Length, _handle.Options.MaxCommandBytes);
             return command;
         }
@@ -156,7 +208,7 @@ public abstract class CollectionReader : IAsyncDisposable
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<bool> ObserveAsync<TArguments>(TArguments arguments, ValueTask<ReplyAt<bool>> write)
+    private async ValueTask<ReplyAt<bool>> ObserveAsync<TArguments>(TArguments arguments, ValueTask<ReplyAt<bool>> write)
     {
         try
         {

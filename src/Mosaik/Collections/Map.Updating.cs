@@ -17,6 +17,7 @@ public sealed partial class Map<TKey, TValue>
     /// <remarks>
     /// Updates of one key that wait on this handle are written together, in the order of their calls. They keep no order with other writes that
     /// were not awaited. With <c>Safety.Available</c> a key that both parts of a divided network have updated keeps the updates of one.
+    /// Members of the stored value that this release does not know are kept.
     /// </remarks>
     /// <param name="key">The key.</param>
     /// <param name="update">
@@ -26,14 +27,15 @@ public sealed partial class Map<TKey, TValue>
     /// <param name="cancellationToken">Stops the wait, and the update unless it is under way.</param>
     /// <returns>The value that it has made.</returns>
     /// <exception cref="CollectionOfflineException{TArguments}">It was not carried out, or it is not known whether; it names the key.</exception>
+    /// <exception cref="CollectionDecodingException">This release cannot decode the stored value; nothing was written.</exception>
     /// <exception cref="CollectionEncodingException{TArguments}">It cannot be encoded, or is too large.</exception>
     /// <exception cref="NetworkClosedException">The collection was left, or the node stops.</exception>
     public async ValueTask<TValue> UpdateAsync(TKey key, Func<TValue?, TValue> update, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(update);
-        var made = await _updates.UpdateAsync(key, old => EncodeValue(key, update(ValueOf(old))), cancellationToken).ConfigureAwait(false);
-        return ValueOf(made)!; // null only where the caller has returned that
+        var made = await _updates.UpdateAsync(key, old => EncodeValue(key, update(ValueOf(key, old)), old), cancellationToken).ConfigureAwait(false);
+        return ValueOf(key, made)!; // null only where the caller has returned that
     }
 
     /// <summary>The value of a key; if it has none, it gets one. Of all callers on all nodes one adds its value, and all get that one.</summary>
@@ -83,7 +85,7 @@ public sealed partial class Map<TKey, TValue>
             && await TryCompareExchangeAsync(entry.Key, expected, default, cancellationToken).ConfigureAwait(false);
     }
 
-    private static TValue? ValueOf(byte[]? bytes) => bytes is null ? default : ValueForm<TValue>.Instance.Decode(bytes);
+    private TValue? ValueOf(TKey key, byte[]? bytes) => bytes is null ? default : Codec.Decode(bytes, key);
 
     private async ValueTask<TValue> AddUnlessThereAsync(TKey key, TValue made, CancellationToken cancellationToken)
     {
@@ -98,13 +100,13 @@ public sealed partial class Map<TKey, TValue>
         return made;
     }
 
-    private byte[]? EncodeValue(TKey key, TValue value)
+    private byte[]? EncodeValue(TKey key, TValue value, byte[]? old)
     {
         if (value is null && !typeof(TValue).IsValueType)
             return null;
         try
         {
-            return ValueForm<TValue>.Instance.Encode(value);
+            return old is null ? Codec.Encode(value) : Codec.KeepUnknownMembers(old, Codec.Encode(value));
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
@@ -116,5 +118,5 @@ public sealed partial class Map<TKey, TValue>
     private byte[]? EncodedValueOf(TKey key) => Stored.TryFind(Instance.State.Items, key, out var item) ? item.Part(1).ToArray() : null;
 
     private ValueTask<bool> ExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement) =>
-        TryAsync(k => MapCommands<TKey, TValue>.ExchangeEncoded(k, expected, replacement), key, CancellationToken.None);
+        TryAsync(k => MapCommands<TKey, TValue>.Exchange(k, expected, replacement, Codec), key, CancellationToken.None);
 }

@@ -29,7 +29,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// <exception cref="CollectionEncodingException{TArguments}">It cannot be encoded, or is too large.</exception>
     /// <exception cref="NetworkClosedException">The collection was left, or the node stops.</exception>
     public ValueTask<Revision> SetAsync(TKey key, TValue value, CancellationToken cancellationToken = default) =>
-        SubmitAsync(MapCommands<TKey, TValue>.SetOne, KeyValuePair.Create(key, value), cancellationToken);
+        SubmitAsync(MapCommands<TKey, TValue>.SetOne, Codec, KeyValuePair.Create(key, value), cancellationToken);
 
     /// <summary>Gives several keys values, all at once.</summary>
     /// <param name="entries">The keys and their values; of several for one key the last one counts.</param>
@@ -38,7 +38,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public ValueTask<Revision> SetManyAsync(
         IEnumerable<KeyValuePair<TKey, TValue>> entries, CancellationToken cancellationToken = default) =>
-        SubmitManyAsync(MapCommands<TKey, TValue>.SetAll, entries, cancellationToken);
+        SubmitManyAsync(MapCommands<TKey, TValue>.SetAll, Codec, entries, cancellationToken);
 
     /// <summary>Removes a key, if it is there.</summary>
     /// <param name="key">The key.</param>
@@ -74,7 +74,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public ValueTask<Revision> CompareExchangeAsync(
         TKey key, Optional<TValue> expected, Optional<TValue> replacement, CancellationToken cancellationToken = default) =>
-        SubmitAsync(MapCommands<TKey, TValue>.Exchange, (key, expected, replacement), cancellationToken);
+        RevisionOf(ExchangeAsync(key, expected, replacement, cancellationToken));
 
     /// <summary>Replaces the value of a key if it is the expected one, and says whether it was.</summary>
     /// <param name="key">The key.</param>
@@ -89,7 +89,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// <exception cref="NetworkClosedException">The collection was left, or the node stops.</exception>
     public ValueTask<bool> TryCompareExchangeAsync(
         TKey key, Optional<TValue> expected, Optional<TValue> replacement, CancellationToken cancellationToken = default) =>
-        TryAsync(MapCommands<TKey, TValue>.Exchange, (key, expected, replacement), cancellationToken);
+        OutcomeOf(ExchangeAsync(key, expected, replacement, cancellationToken));
 
     /// <summary>Removes everything.</summary>
     /// <param name="cancellationToken">Stops the wait, not the write.</param>
@@ -97,4 +97,9 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default) =>
         SubmitAsync(MapCommands<TKey, TValue>.ClearAll, default(Unit), cancellationToken);
+
+    private ValueTask<ReplyAt<bool>> ExchangeAsync(TKey key, Optional<TValue> expected, Optional<TValue> replacement, CancellationToken cancellationToken) =>
+        ExchangeAsync(
+            (key, expected, replacement), expected, replacement, () => EncodedValueOf(key),
+            (old, bytes) => MapCommands<TKey, TValue>.Exchange(key, old, bytes, Codec), cancellationToken);
 }

@@ -1,6 +1,6 @@
 using Mosaik.Collections.Driver.Caching;
-using Mosaik.Collections.Protocol;
 using Mosaik.Networking;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
@@ -36,16 +36,16 @@ public sealed partial class NetworkCollections
         options ??= new CacheOptions();
         options.Validate();
         RequireKey<TKey>(nameof(TKey));
-        RequireSendable<TValue>();
-        var channel = $"cache/1/{name}/{_names.Resolve(typeof(TKey))}/{_names.Resolve(typeof(TValue))}";
+        var values = ValuesOf<TValue>(StoreId.From(name), options.Format);
+        var channel = $"cache/1/{name}/{string.Join('/', NamesOf([typeof(TKey), typeof(TValue)], values))}";
         lock (_lock)
         {
             if (!_caches.TryGetValue(channel, out var driver))
             {
-                driver = new CacheDriver(name, channel, options, ValueForm<TValue>.Instance, _streams, _context, _logger);
+                driver = new CacheDriver(name, channel, options, values, _streams, _context, _logger);
                 _caches.Add(channel, driver);
             }
-            else if (driver.Values != ValueForm<TValue>.Instance)
+            else if (driver.Values.Type != typeof(TValue))
             {
                 throw new MosaikConfigurationException(
                     typeof(TValue).Name, "is not the type that the cache was opened with, though it has the same name on the wire");

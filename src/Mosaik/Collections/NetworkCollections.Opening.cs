@@ -1,4 +1,5 @@
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 
@@ -119,36 +120,33 @@ public sealed partial class NetworkCollections
     private Driver.CollectionHandle OpenMap<TKey, TValue>(StoreId store, CollectionOptions? options, bool isWriter)
     {
         RequireKey<TKey>(nameof(TKey));
-        RequireSendable<TValue>();
+        var values = ValuesOf<TValue>(store, options?.Format);
         return Open(
             CollectionKind.Map, store, options, isWriter,
-            static () => new MapCore(ValueForm<TKey>.Instance, ValueForm<TValue>.Instance), [typeof(TKey), typeof(TValue)]);
+            () => new MapCore(ValueForm<TKey>.Instance, values.ComparedForm), [typeof(TKey), typeof(TValue)], values);
     }
 
-    private Driver.CollectionHandle OpenVec<T>(StoreId store, CollectionOptions? options, bool isWriter)
-    {
-        RequireSendable<T>();
-        return Open(CollectionKind.Vec, store, options, isWriter, static () => new VecCore(ValueForm<T>.Instance), [typeof(T)]);
-    }
+    private Driver.CollectionHandle OpenVec<T>(StoreId store, CollectionOptions? options, bool isWriter) =>
+        Open(CollectionKind.Vec, store, options, isWriter, static () => new VecCore(), [typeof(T)], ValuesOf<T>(store, options?.Format));
 
     private Driver.CollectionHandle OpenSet<T>(StoreId store, CollectionOptions? options, bool isWriter)
     {
+        OptionCheck.Require(
+            options?.Format is null or { IsPostcard: true }, nameof(options.Format),
+            "must not be set for a set: its elements are keys, which always use postcard. Use a map to store values in another format");
         RequireKey<T>(nameof(T));
         return Open(
-            CollectionKind.Set, store, options, isWriter, static () => new SetCore(ValueForm<T>.Instance), [typeof(T)]);
+            CollectionKind.Set, store, options, isWriter, static () => new SetCore(ValueForm<T>.Instance), [typeof(T)], values: null);
     }
 
     private Driver.CollectionHandle OpenRegister<T>(CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter)
     {
-        RequireSendable<T>();
-        return Open(kind, store, options, isWriter, static () => new RegisterCore(ValueForm<T>.Instance), [typeof(T)]);
+        var values = ValuesOf<T>(store, options?.Format);
+        return Open(kind, store, options, isWriter, () => new RegisterCore(values.ComparedForm), [typeof(T)], values);
     }
 
-    private Driver.CollectionHandle OpenOnce<T>(StoreId store, CollectionOptions? options, bool isWriter)
-    {
-        RequireSendable<T>();
-        return Open(CollectionKind.Once, store, options, isWriter, static () => new OnceCore(ValueForm<T>.Instance), [typeof(T)]);
-    }
+    private Driver.CollectionHandle OpenOnce<T>(StoreId store, CollectionOptions? options, bool isWriter) =>
+        Open(CollectionKind.Once, store, options, isWriter, static () => new OnceCore(), [typeof(T)], ValuesOf<T>(store, options?.Format));
 
     private Driver.CollectionHandle OpenQueue<TPriority, TKey, TValue>(
         StoreId store, ulong capacity, CollectionOptions? options, bool isWriter)
@@ -157,10 +155,17 @@ public sealed partial class NetworkCollections
             Driver.CollectionsLog.NoCapacity(_logger, store);
         RequireKey<TKey>(nameof(TKey));
         var priorities = PrioritiesOf<TPriority, TKey>(store, options?.PriorityOrder ?? PriorityOrder.Unspecified);
-        RequireSendable<TValue>();
+        var values = ValuesOf<TValue>(store, options?.Format);
         return Open(
             CollectionKind.PriorityQueue, store, options, isWriter,
-            () => new QueueCore(priorities, ValueForm<TKey>.Instance, ValueForm<TValue>.Instance, capacity),
-            [typeof(TPriority), typeof(TKey), typeof(TValue)], capacity);
+            () => new QueueCore(priorities, ValueForm<TKey>.Instance, values.ComparedForm, capacity),
+            [typeof(TPriority), typeof(TKey), typeof(TValue)], values, capacity);
     }
+
+    private ValueCodec<T> ValuesOf<T>(StoreId store, DatumFormat? format) => ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
+
+    /// <summary>The names of the types in the identity. The value type comes last; any format except postcard replaces its name.</summary>
+    private string[] NamesOf(Type[] types, ValueCodec? values) => values?.Format.WireName is { } format
+        ? [.. types[..^1].Select(_names.Resolve), format]
+        : Array.ConvertAll(types, _names.Resolve);
 }

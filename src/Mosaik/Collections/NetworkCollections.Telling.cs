@@ -45,7 +45,7 @@ public sealed partial class NetworkCollections
     {
         if (instance.Types.Length != 1)
             return instance.Types.Length == 2 ? nameof(Map) : nameof(PriorityQueue);
-        var names = Array.ConvertAll(instance.Types, _names.Resolve);
+        var names = NamesOf(instance.Types, instance.Values);
         var signature = instance.Group.Signature;
         return Array.Find(KindsOfOneType, k => k.Kind.SignatureOf(instance.StoreId, names, null) == signature).Name ?? "";
     }

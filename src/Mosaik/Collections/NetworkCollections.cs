@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Merging;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol;
@@ -66,12 +67,12 @@ public sealed partial class NetworkCollections
 
     private CollectionHandle Open(
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore> rules,
-        Type[] types, ulong? capacity = null)
+        Type[] types, ValueCodec? values, ulong? capacity = null)
     {
         if (options is not { NamesSafety.Value: true })
             options = (options ?? new CollectionOptions()) with { Safety = _context.DefaultSafety };
         options.Validate();
-        var names = Array.ConvertAll(types, _names.Resolve);
+        var names = NamesOf(types, values);
         var signature = kind.SignatureOf(store, names, capacity);
         if (capacity is not null && options.PriorityOrder == PriorityOrder.ByComparer)
             signature = signature.Derive("mosaik.net/collections/priority-comparer/1");
@@ -102,9 +103,11 @@ public sealed partial class NetworkCollections
             {
                 instance = new CollectionInstance(store, options, types)
                 {
+                    Values = values,
                     Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
                 };
                 instance.Merger = new Merger(instance, _context, _logger);
+                instance.Barrier = new ReadBarrier(instance, _context);
                 instance.Count(wish, 1);
                 instance.Group = _groups.Join(key, MachineOf(instance, rules, signature, sync, capacity), group);
                 instance.Notice = new OfflineNotice(instance, _logger, _context.TimeProvider);
@@ -121,7 +124,7 @@ public sealed partial class NetworkCollections
             }
             else
             {
-                if (options.Sync != instance.Options.Sync)
+                if (options.Sync != instance.Options.Sync || !Equals(values?.Format, instance.Values?.Format))
                     CollectionsLog.OpenedAgain(_logger, store);
                 instance.Count(wish, 1);
                 instance.Group.Loop.Wake(); // its preference may have changed

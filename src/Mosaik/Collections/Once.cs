@@ -22,7 +22,7 @@ public sealed class Once<T> : OnceReader<T>
     /// <returns>The revision after it.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> WriteAsync(T value, CancellationToken cancellationToken = default) =>
-        SubmitAsync(OnceCommands<T>.Put, value, cancellationToken);
+        SubmitAsync(OnceCommands<T>.Put, Codec, value, cancellationToken);
 
     /// <summary>Writes the value, unless there is one, and says whether this one counts: one writer is told so.</summary>
     /// <param name="value">The value.</param>
@@ -30,5 +30,5 @@ public sealed class Once<T> : OnceReader<T>
     /// <returns>Whether this call has written it.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryWriteAsync(T value, CancellationToken cancellationToken = default) =>
-        TryAsync(OnceCommands<T>.Put, value, cancellationToken);
+        TryAsync(OnceCommands<T>.Put, Codec, value, cancellationToken);
 }

@@ -24,6 +24,7 @@ public class OnceReader<T> : ValueReader<T>
         while (true)
         {
             var updated = When.Updated(); // before the look, so that nothing falls between
+            Instance.ThrowIfFailed();
             if (ValueOf(Instance.State) is { HasValue: true } known) // not State, which tells those who read too early
                 return known.Value!; // there is one
             await updated.WaitAsync(cancellationToken).ConfigureAwait(false);

@@ -31,7 +31,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> SetAsync(
         TPriority priority, TKey key, TValue value, CancellationToken cancellationToken = default) => SubmitAsync(
-        QueueCommands<TPriority, TKey, TValue>.SetOne, new PriorityEntry<TPriority, TKey, TValue>(priority, key, value), cancellationToken);
+        QueueCommands<TPriority, TKey, TValue>.SetOne, Codec, new PriorityEntry<TPriority, TKey, TValue>(priority, key, value), cancellationToken);
 
     /// <summary>The same for several entries, one after the other in one write.</summary>
     /// <param name="entries">The entries.</param>
@@ -40,7 +40,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> SetManyAsync(
         IEnumerable<PriorityEntry<TPriority, TKey, TValue>> entries, CancellationToken cancellationToken = default) =>
-        SubmitManyAsync(QueueCommands<TPriority, TKey, TValue>.SetAll, entries, cancellationToken);
+        SubmitManyAsync(QueueCommands<TPriority, TKey, TValue>.SetAll, Codec, entries, cancellationToken);
 
     /// <summary>Changes the priority of a key, if it is there.</summary>
     /// <param name="key">The key.</param>
@@ -58,7 +58,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <returns>The revision after it.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> UpdateValueAsync(TKey key, TValue value, CancellationToken cancellationToken = default) =>
-        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.Change, (key, value), cancellationToken);
+        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.Change, Codec, (key, value), cancellationToken);
 
     /// <summary>Replaces the value of a key, or removes its entry, if the value is the expected one.</summary>
     /// <remarks><see cref="TryCompareExchangeValueAsync"/> says whether it was.</remarks>
@@ -70,7 +70,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> CompareExchangeValueAsync(
         TKey key, TValue expected, Optional<TValue> replacement, CancellationToken cancellationToken = default) =>
-        SubmitAsync(QueueCommands<TPriority, TKey, TValue>.Exchange, (key, expected, replacement), cancellationToken);
+        RevisionOf(ExchangeAsync(key, expected, replacement, cancellationToken));
 
     /// <summary>
     /// Replaces the value of a key, or removes its entry, if the value is the expected one, and says whether it was.
@@ -83,7 +83,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryCompareExchangeValueAsync(
         TKey key, TValue expected, Optional<TValue> replacement, CancellationToken cancellationToken = default) =>
-        TryAsync(QueueCommands<TPriority, TKey, TValue>.Exchange, (key, expected, replacement), cancellationToken);
+        OutcomeOf(ExchangeAsync(key, expected, replacement, cancellationToken));
 
     /// <summary>Removes a key, if it is there.</summary>
     /// <param name="key">The key.</param>
@@ -120,4 +120,12 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <inheritdoc cref="Map{TKey, TValue}.ClearAsync"/>
     public ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default) =>
         SubmitAsync(QueueCommands<TPriority, TKey, TValue>.ClearAll, default(Unit), cancellationToken);
+
+    private ValueTask<ReplyAt<bool>> ExchangeAsync(TKey key, TValue expected, Optional<TValue> replacement, CancellationToken cancellationToken) =>
+        ExchangeAsync(
+            (key, expected, replacement), new Optional<TValue>(expected), replacement,
+            () => Stored.TryFind(Instance.State.Items, key, out var item) ? item.Part(2).ToArray() : null,
+            (old, bytes) => QueueCommands<TPriority, TKey, TValue>.Exchange(
+                key, old ?? throw new InvalidDataException("The expected value must not be null."), bytes, Codec),
+            cancellationToken);
 }

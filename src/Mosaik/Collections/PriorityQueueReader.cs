@@ -2,6 +2,8 @@ using System.Collections;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
+using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
@@ -18,21 +20,24 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     where TKey : notnull
 {
     internal PriorityQueueReader(CollectionHandle handle, ulong capacity)
-        : base(handle) => Capacity = capacity;
+        : base(handle) => (Capacity, Codec) = (capacity, ValuesOf<TValue>());
+
+    private protected ValueCodec<TValue> Codec { get; }
 
     /// <summary>How many entries there are at most; above that the lowest goes.</summary>
     public ulong Capacity { get; }
 
     /// <summary>The lowest priority, or none.</summary>
-    public Optional<TPriority> MinPriority => TryPeekMin(out var entry) ? entry.Priority : default(Optional<TPriority>);
+    public Optional<TPriority> MinPriority => State.ByPriority is { Count: > 0 } items ? PriorityOf(items[0]) : default(Optional<TPriority>);
 
     /// <summary>The highest priority, or none.</summary>
-    public Optional<TPriority> MaxPriority => TryPeekMax(out var entry) ? entry.Priority : default(Optional<TPriority>);
+    public Optional<TPriority> MaxPriority => State.ByPriority is { Count: > 0 } items
+        ? PriorityOf(items[items.Count - 1])
+        : default(Optional<TPriority>);
 
     /// <summary>The state as it is now, with its revision.</summary>
     /// <returns>An immutable queue.</returns>
-    public PriorityQueueSnapshot<TPriority, TKey, TValue> Snapshot() =>
-        State.View(static s => new PriorityQueueSnapshot<TPriority, TKey, TValue>(s));
+    public PriorityQueueSnapshot<TPriority, TKey, TValue> Snapshot() => ViewOf(State);
 
     /// <inheritdoc cref="PriorityQueueSnapshot{TPriority, TKey, TValue}.ContainsKey"/>
     public bool ContainsKey(TKey key) => Snapshot().ContainsKey(key);
@@ -48,14 +53,30 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
         return isThere;
     }
 
+    /// <summary>Reads the current entry of a key: the result reflects every write that was acknowledged before the call, on any node.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The entry, with a copy of the value that the caller may change; none if the key does not exist.</returns>
+    /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
+    /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
+    public async ValueTask<Optional<PriorityEntry<TPriority, TKey, TValue>>> GetAsync(TKey key, CancellationToken cancellationToken = default)
+    {
+        if (key is null)
+            throw new ArgumentNullException(nameof(key));
+        var state = await CurrentStateAsync(cancellationToken).ConfigureAwait(false);
+        return Stored.TryFind(state.Items, key, out var item)
+            ? new Optional<PriorityEntry<TPriority, TKey, TValue>>(new(PriorityOf(item), key, Codec.Decode(item.Part(2), key)))
+            : default;
+    }
+
     /// <summary>The priority of a key.</summary>
     /// <param name="key">The key.</param>
     /// <param name="priority">Its priority, if it is there.</param>
     /// <returns>Whether it is there.</returns>
     public bool TryGetPriority(TKey key, [MaybeNullWhen(false)] out TPriority priority)
     {
-        var isThere = Snapshot().TryGet(key, out var entry);
-        priority = entry.Priority;
+        var isThere = Stored.TryFind(State.Items, key, out var item);
+        priority = isThere ? PriorityOf(item!) : default; // it was found
         return isThere;
     }
 
@@ -78,18 +99,23 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
         await foreach (var (before, after) in StatesAsync(cancellationToken).ConfigureAwait(false))
         {
             yield return new PriorityQueueUpdate<TPriority, TKey, TValue>(
-                before?.View(static s => new PriorityQueueSnapshot<TPriority, TKey, TValue>(s)),
-                after.View(static s => new PriorityQueueSnapshot<TPriority, TKey, TValue>(s)));
+                before is null ? null : ViewOf(before),
+                ViewOf(after));
         }
     }
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<PriorityQueueDivergence<TPriority, TKey, TValue>> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        Instance.Merger.ReportsAsync(static (report, missed) => new PriorityQueueDivergence<TPriority, TKey, TValue>(report, missed), cancellationToken);
+        Instance.Merger.ReportsAsync((report, missed) => new PriorityQueueDivergence<TPriority, TKey, TValue>(report, missed, Codec), cancellationToken);
 
     /// <summary>The entries of the state as it is now, the lowest priority first; later writes do not show.</summary>
     /// <returns>The entries.</returns>
     public IEnumerator<PriorityEntry<TPriority, TKey, TValue>> GetEnumerator() => Snapshot().GetEnumerator();
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    private static TPriority PriorityOf(StoredItem item) => PriorityQueueSnapshot<TPriority, TKey, TValue>.PriorityOf(item);
+
+    private PriorityQueueSnapshot<TPriority, TKey, TValue> ViewOf(CollectionState state) =>
+        state.View(Codec, static (s, values) => new PriorityQueueSnapshot<TPriority, TKey, TValue>(s, values));
 }

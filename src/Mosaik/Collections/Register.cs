@@ -21,7 +21,7 @@ public sealed class Register<T> : RegisterReader<T>
     /// <returns>The revision that contains it.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> WriteAsync(T value, CancellationToken cancellationToken = default) =>
-        SubmitAsync(RegisterCommands<T>.Put, value, cancellationToken);
+        SubmitAsync(RegisterCommands<T>.Put, Codec, value, cancellationToken);
 
     /// <summary>Replaces the value if it is the expected one.</summary>
     /// <remarks><see cref="TryCompareExchangeAsync"/> says whether it was.</remarks>
@@ -32,7 +32,7 @@ public sealed class Register<T> : RegisterReader<T>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> CompareExchangeAsync(
         Optional<T> expected, Optional<T> replacement, CancellationToken cancellationToken = default) =>
-        SubmitAsync(RegisterCommands<T>.Exchange, (expected, replacement), cancellationToken);
+        RevisionOf(ExchangeAsync(expected, replacement, cancellationToken));
 
     /// <summary>Replaces the value if it is the expected one, and says whether it was.</summary>
     /// <param name="expected">The value there must be; <c>default</c> or a null reference = none.</param>
@@ -42,7 +42,7 @@ public sealed class Register<T> : RegisterReader<T>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryCompareExchangeAsync(
         Optional<T> expected, Optional<T> replacement, CancellationToken cancellationToken = default) =>
-        TryAsync(RegisterCommands<T>.Exchange, (expected, replacement), cancellationToken);
+        OutcomeOf(ExchangeAsync(expected, replacement, cancellationToken));
 
     /// <summary>Removes the value.</summary>
     /// <param name="cancellationToken">Stops the wait, not the write.</param>
@@ -50,4 +50,9 @@ public sealed class Register<T> : RegisterReader<T>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default) =>
         SubmitAsync(RegisterCommands<T>.Empty, default(Unit), cancellationToken);
+
+    private ValueTask<ReplyAt<bool>> ExchangeAsync(Optional<T> expected, Optional<T> replacement, CancellationToken cancellationToken) =>
+        ExchangeAsync(
+            (expected, replacement), expected, replacement, () => Instance.State.Items is { Count: > 0 } items ? items[0].Part(0).ToArray() : null,
+            (old, bytes) => RegisterCommands<T>.Exchange(old, bytes, Codec), cancellationToken);
 }

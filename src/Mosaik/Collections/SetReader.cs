@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
+using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Collections;
 
@@ -17,10 +18,22 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
 
     /// <summary>The state as it is now, with its revision.</summary>
     /// <returns>An immutable set.</returns>
-    public SetSnapshot<T> Snapshot() => State.View(static s => new SetSnapshot<T>(s));
+    public SetSnapshot<T> Snapshot() => ViewOf(State);
 
     /// <inheritdoc/>
     public bool Contains(T item) => Snapshot().Contains(item);
+
+    /// <summary>Whether the set currently has an element: the result reflects every write that was acknowledged before the call, on any node.</summary>
+    /// <param name="item">The element.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>Whether the set has the element.</returns>
+    /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
+    public async ValueTask<bool> ContainsAsync(T item, CancellationToken cancellationToken = default)
+    {
+        if (item is null)
+            throw new ArgumentNullException(nameof(item));
+        return ViewOf(await CurrentStateAsync(cancellationToken).ConfigureAwait(false)).Contains(item);
+    }
 
     /// <inheritdoc/>
     public bool IsSubsetOf(IEnumerable<T> other) => Snapshot().IsSubsetOf(other);
@@ -46,7 +59,7 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
         await foreach (var (before, after) in StatesAsync(cancellationToken).ConfigureAwait(false))
         {
             yield return new SetUpdate<T>(
-                before?.View(static s => new SetSnapshot<T>(s)), after.View(static s => new SetSnapshot<T>(s)));
+                before is null ? null : ViewOf(before), ViewOf(after));
         }
     }
 
@@ -59,4 +72,6 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
     public IEnumerator<T> GetEnumerator() => Snapshot().GetEnumerator();
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    private static SetSnapshot<T> ViewOf(CollectionState state) => state.View(0, static (s, _) => new SetSnapshot<T>(s));
 }

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
@@ -11,9 +12,9 @@ namespace Mosaik.Collections;
 public abstract class ValueReader<T> : CollectionReader
 {
     private protected ValueReader(CollectionHandle handle)
-        : base(handle)
-    {
-    }
+        : base(handle) => Codec = ValuesOf<T>();
+
+    private protected ValueCodec<T> Codec { get; }
 
     /// <summary>Whether there is a value.</summary>
     public bool HasValue => Count > 0;
@@ -31,6 +32,17 @@ public abstract class ValueReader<T> : CollectionReader
         return now.HasValue;
     }
 
+    /// <summary>Reads the current value: the result reflects every write that was acknowledged before the call, on any node.</summary>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>A copy of the value, which the caller may change; none if there is no value.</returns>
+    /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
+    /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
+    public async ValueTask<Optional<T>> GetAsync(CancellationToken cancellationToken = default)
+    {
+        var items = (await CurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items;
+        return items.Count > 0 ? new Optional<T>(Codec.Decode(items[0].Part(0))) : default;
+    }
+
     /// <inheritdoc cref="MapReader{TKey, TValue}.WatchAsync"/>
     public async IAsyncEnumerable<RegisterUpdate<T>> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
@@ -43,8 +55,7 @@ public abstract class ValueReader<T> : CollectionReader
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<ValueDivergence<T>> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        Instance.Merger.ReportsAsync(static (report, missed) => new ValueDivergence<T>(report, missed), cancellationToken);
+        Instance.Merger.ReportsAsync((report, missed) => new ValueDivergence<T>(report, missed, Codec), cancellationToken);
 
-    private protected static Optional<T> ValueOf(CollectionState state) =>
-        state.Items.Count > 0 ? new Optional<T>(Stored.Value<T>(state.Items[0], 0)) : default;
+    private protected Optional<T> ValueOf(CollectionState state) => Stored.SingleValue(state.Items.Count > 0 ? state.Items[0] : null, Codec);
 }

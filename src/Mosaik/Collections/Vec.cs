@@ -26,7 +26,7 @@ public sealed class Vec<T> : VecReader<T>
     /// <returns>The revision that contains it.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PushBackAsync(T element, CancellationToken cancellationToken = default) =>
-        SubmitAsync(VecCommands<T>.Back, element, cancellationToken);
+        SubmitAsync(VecCommands<T>.Back, Codec, element, cancellationToken);
 
     /// <summary>Puts several elements behind the last, all at once.</summary>
     /// <param name="elements">The elements.</param>
@@ -34,7 +34,7 @@ public sealed class Vec<T> : VecReader<T>
     /// <returns>The revision that contains them.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PushBackManyAsync(IEnumerable<T> elements, CancellationToken cancellationToken = default) =>
-        SubmitManyAsync(VecCommands<T>.AllBack, elements, cancellationToken);
+        SubmitManyAsync(VecCommands<T>.AllBack, Codec, elements, cancellationToken);
 
     /// <summary>Puts an element before the first.</summary>
     /// <param name="element">The element.</param>
@@ -42,7 +42,7 @@ public sealed class Vec<T> : VecReader<T>
     /// <returns>The revision that contains it.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PushFrontAsync(T element, CancellationToken cancellationToken = default) =>
-        SubmitAsync(VecCommands<T>.Front, element, cancellationToken);
+        SubmitAsync(VecCommands<T>.Front, Codec, element, cancellationToken);
 
     /// <summary>Puts an element at a position; those from there on move back.</summary>
     /// <param name="index">The position, at most the length.</param>
@@ -53,7 +53,7 @@ public sealed class Vec<T> : VecReader<T>
     public ValueTask<Revision> InsertAsync(long index, T element, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(index);
-        return SubmitAsync(VecCommands<T>.Put, (index, element), cancellationToken);
+        return SubmitAsync(VecCommands<T>.Put, Codec, (index, element), cancellationToken);
     }
 
     /// <summary>Removes the last element.</summary>

@@ -2,6 +2,9 @@ using System.Collections;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
+using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Values;
+using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
@@ -11,16 +14,16 @@ namespace Mosaik.Collections;
 public class VecReader<T> : CollectionReader, IReadOnlyList<T>
 {
     internal VecReader(CollectionHandle handle)
-        : base(handle)
-    {
-    }
+        : base(handle) => Codec = ValuesOf<T>();
+
+    private protected ValueCodec<T> Codec { get; }
 
     /// <inheritdoc/>
     public T this[int index] => Snapshot()[index];
 
     /// <summary>The state as it is now, with its revision.</summary>
     /// <returns>An immutable sequence.</returns>
-    public VecSnapshot<T> Snapshot() => State.View(static s => new VecSnapshot<T>(s));
+    public VecSnapshot<T> Snapshot() => ViewOf(State);
 
     /// <inheritdoc cref="VecSnapshot{T}.TryGet"/>
     public bool TryGet(long index, [MaybeNullWhen(false)] out T element) => Snapshot().TryGet(index, out element);
@@ -47,23 +50,38 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
     /// <inheritdoc cref="VecSnapshot{T}.IndexOf"/>
     public int IndexOf(T element) => Snapshot().IndexOf(element);
 
+    /// <summary>Reads the current element at an index: the result reflects every write that was acknowledged before the call, on any node.</summary>
+    /// <param name="index">The index.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>A copy of the element, which the caller may change; none if the index is out of range.</returns>
+    /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
+    /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
+    public async ValueTask<Optional<T>> GetAsync(long index, CancellationToken cancellationToken = default)
+    {
+        var items = (await CurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items;
+        return index >= 0 && index < items.Count ? new Optional<T>(Codec.Decode(items[(int)index].Part(0), (int)index)) : default;
+    }
+
     /// <inheritdoc cref="MapReader{TKey, TValue}.WatchAsync"/>
     public async IAsyncEnumerable<VecUpdate<T>> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         await foreach (var (before, after) in StatesAsync(cancellationToken).ConfigureAwait(false))
         {
             yield return new VecUpdate<T>(
-                before?.View(static s => new VecSnapshot<T>(s)), after.View(static s => new VecSnapshot<T>(s)));
+                before is null ? null : ViewOf(before), ViewOf(after));
         }
     }
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<VecDivergence<T>> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        Instance.Merger.ReportsAsync(static (report, missed) => new VecDivergence<T>(report, missed), cancellationToken);
+        Instance.Merger.ReportsAsync((report, missed) => new VecDivergence<T>(report, missed, Codec), cancellationToken);
 
     /// <summary>The elements of the state as it is now; later writes do not show.</summary>
     /// <returns>The elements.</returns>
     public IEnumerator<T> GetEnumerator() => Snapshot().GetEnumerator();
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    private VecSnapshot<T> ViewOf(CollectionState state) =>
+        state.View(Codec, static (s, values) => new VecSnapshot<T>(s, values));
 }

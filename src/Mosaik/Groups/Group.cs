@@ -93,6 +93,9 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     /// <summary>That of the machine, from which the group's id follows.</summary>
     internal UniqueId Signature => _instance.Machine.Signature;
 
+    /// <inheritdoc cref="GroupEnding.Failure"/>
+    internal Exception? Failure => _driver.Failure;
+
     /// <summary>Whether this node has been online in the group, now or before.</summary>
     internal bool HasBeenOnline => Status.Arrivals > 0;
 

@@ -127,6 +127,14 @@ public sealed record GroupOptions
     public bool AgreesOnTime { get; init; }
 
     /// <summary>
+    /// How commands, queries and results are serialized if the state machine has no codec for them; null (the default) =
+    /// <see cref="NetworkOptions.Format"/>. With any format except postcard, the format's name replaces the name of the state machine's
+    /// class in the group's id.
+    /// </summary>
+    [AffectsGroupId]
+    public DatumFormat? Format { get; init; }
+
+    /// <summary>
     /// <see cref="Safety.Available"/>: whether this node executes again the commands that a partition has taken back, behind those of the
     /// part that goes on: in their order, and each once however many members had it. A machine that is <see cref="IReconsidering{TCommand}"/>
     /// has a say in each. Needs <see cref="RepeatableCalls"/>. Default false, for a command may do something else the second time.

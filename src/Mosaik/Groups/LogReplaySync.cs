@@ -13,14 +13,12 @@ public sealed record LogReplaySync : IStateSync
 {
     private static readonly UniqueId Root = UniqueId.From("mosaik_log_replay_sync");
 
-    private readonly string _machineName;
-
     /// <summary>Log replay for a machine.</summary>
     /// <param name="machine">The machine's type; its wire name is used (<see cref="WireNames"/>).</param>
     public LogReplaySync(Type machine)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        _machineName = WireNames.Of(machine);
+        MachineName = WireNames.Of(machine);
     }
 
     /// <summary>How many entries one request asks for; default 2000.</summary>
@@ -38,11 +36,14 @@ public sealed record LogReplaySync : IStateSync
         {
             Span<byte> number = stackalloc byte[sizeof(ulong)];
             BinaryPrimitives.WriteUInt64LittleEndian(number, (ulong)BatchSize);
-            var id = Root.Derive(_machineName).Derive(number);
+            var id = Root.Derive(MachineName).Derive(number);
             BinaryPrimitives.WriteUInt64LittleEndian(number, (ulong)(FetchTimeout.Ticks / TimeSpan.TicksPerSecond));
             return id.Derive(number);
         }
     }
+
+    /// <summary>The name of the state machine in the signature.</summary>
+    internal string MachineName { get; init; }
 
     /// <summary>Checks every value.</summary>
     /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>

@@ -79,7 +79,7 @@ public sealed class NetworkGroups
         GroupKey key, IStateMachine<TCommand, TQuery, TResult> machine, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        return new(this, Enter(key, machine, new GroupMachine<TCommand, TQuery, TResult>(machine, null), options));
+        return new(this, Enter(key, machine, new GroupMachine<TCommand, TQuery, TResult>(machine, null, FormatOf(options)), options));
     }
 
     /// <summary>Joins a group with a factory of machines, so that the machine can be rebuilt.</summary>
@@ -100,7 +100,7 @@ public sealed class NetworkGroups
     {
         ArgumentNullException.ThrowIfNull(machineFactory);
         var machine = machineFactory() ?? throw new ArgumentException("The factory made no machine.", nameof(machineFactory));
-        return new(this, Enter(key, machine, new GroupMachine<TCommand, TQuery, TResult>(machine, machineFactory), options));
+        return new(this, Enter(key, machine, new GroupMachine<TCommand, TQuery, TResult>(machine, machineFactory, FormatOf(options)), options));
     }
 
     /// <summary>Joins a group with a machine that replies to commands.</summary>
@@ -113,7 +113,7 @@ public sealed class NetworkGroups
         GroupKey key, IStateMachine<TCommand, TQuery, TResult, TReply> machine, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        return new(this, Enter(key, machine, new AnsweringMachine<TCommand, TQuery, TResult, TReply>(machine, null), options));
+        return new(this, Enter(key, machine, new AnsweringMachine<TCommand, TQuery, TResult, TReply>(machine, null, FormatOf(options)), options));
     }
 
     /// <summary>Joins a group with a factory of machines that reply to commands.</summary>
@@ -128,7 +128,7 @@ public sealed class NetworkGroups
         ArgumentNullException.ThrowIfNull(machineFactory);
         var machine = machineFactory() ?? throw new ArgumentException("The factory made no machine.", nameof(machineFactory));
         return new(
-            this, Enter(key, machine, new AnsweringMachine<TCommand, TQuery, TResult, TReply>(machine, machineFactory), options));
+            this, Enter(key, machine, new AnsweringMachine<TCommand, TQuery, TResult, TReply>(machine, machineFactory, FormatOf(options)), options));
     }
 
     /// <summary>Joins a group without state: its members elect a leader, and that is all.</summary>
@@ -198,7 +198,7 @@ public sealed class NetworkGroups
         List<string> names = machineType == typeof(NoOp) ? [] : ["the machine"];
         if (first.Consensus != second.Consensus)
             names.Add(nameof(GroupOptions.Consensus));
-        if (first with { Consensus = second.Consensus, Tickets = second.Tickets, Name = second.Name } != second)
+        if (first with { Consensus = second.Consensus, Tickets = second.Tickets, Name = second.Name, Format = second.Format } != second)
             names.Add("other options");
         return names;
     }
@@ -237,11 +237,13 @@ public sealed class NetworkGroups
             throw new MosaikConfigurationException(
                 nameof(machine.StateSync),
                 $"is {sync?.GetType().Name ?? "null"}; groups catch up by {nameof(LogReplaySync)} or {nameof(SnapshotSync)}");
-        _names.Resolve(machine.GetType());
+        if (adapter.Format.IsPostcard)
+            _names.Resolve(machine.GetType());
         var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
         if (options.AgreesOnTime)
             signature = signature.Derive(AgreedClock.Signature);
-        var baseId = GroupIdentity.IdOf(key, options.Consensus, signature, TransferStore.SignatureOf(machine, sync), options.Tickets, Safety.Available);
+        var syncSignature = TransferStore.SignatureOf(machine, MachineFormat.IdentityOf(sync, adapter.Format));
+        var baseId = GroupIdentity.IdOf(key, options.Consensus, signature, syncSignature, options.Tickets, Safety.Available);
         var label = options.Label ?? machine.GetType().Name;
         var definition = new GroupDefinition(baseId, FamilyOf(key, baseId, machine.Signature, options), options.Safety, GroupFile.DescriptionOf(label))
         {
@@ -263,6 +265,8 @@ public sealed class NetworkGroups
             return instance;
         }
     }
+
+    private DatumFormat FormatOf(GroupOptions? options) => options?.Format ?? Context.DefaultFormat;
 
     /// <summary>Options that name no safety get that of the node. A machine that only observes cannot vote.</summary>
     private GroupOptions WithSafety(GroupOptions options, Func<LeadershipPreference> preference) => options.NamesSafety.Value ? options : options with

@@ -15,14 +15,12 @@ public sealed record SnapshotSync : IStateSync
 {
     private static readonly UniqueId Root = UniqueId.From("mosaik.net/groups/snapshot-sync/1");
 
-    private readonly string _machineName;
-
     /// <summary>Snapshots of a machine.</summary>
     /// <param name="machine">The machine's type; its wire name is used (<see cref="WireNames"/>).</param>
     public SnapshotSync(Type machine)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        _machineName = WireNames.Of(machine);
+        MachineName = WireNames.Of(machine);
     }
 
     /// <summary>
@@ -34,7 +32,10 @@ public sealed record SnapshotSync : IStateSync
     public long RetainedBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <inheritdoc/>
-    public UniqueId Signature => Root.Derive(_machineName);
+    public UniqueId Signature => Root.Derive(MachineName);
+
+    /// <summary>The name of the state machine in the signature.</summary>
+    internal string MachineName { get; init; }
 
     /// <summary>Checks every value.</summary>
     /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>

@@ -20,14 +20,14 @@ public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsync
     private readonly StreamContext _context;
     private readonly JoiningPart _readiness;
 
-    internal Broadcast(NetworkStreams streams, StreamContext context, string name, IDatumCodec<T> codec, BroadcastOptions options)
+    internal Broadcast(
+        NetworkStreams streams, StreamContext context, string name, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch)
     {
         (Name, _context) = (name, context);
-        var stream = StreamId.From($"broadcast/{name}");
         _speaker = new Speaker<T>(streams, context, stream, codec, options);
         try
         {
-            _listener = new Listener<T>(streams, context, stream, codec, options);
+            _listener = new Listener<T>(streams, context, stream, codec, options, mismatch);
         }
         catch
         {

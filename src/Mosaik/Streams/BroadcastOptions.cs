@@ -1,5 +1,6 @@
 using Mosaik.Discovery;
 using Mosaik.Networking;
+using Mosaik.Primitives;
 
 namespace Mosaik.Streams;
 
@@ -28,6 +29,12 @@ public sealed record BroadcastOptions
     /// Whether the broadcast counts for <see cref="Network.CheckReadiness()"/> and the health checks of a host. The default is true.
     /// </summary>
     public bool AffectsReadiness { get; init; } = true;
+
+    /// <summary>
+    /// How datums are serialized; null (the default) = <see cref="NetworkOptions.Format"/>. Nodes receive each other's datums only if their
+    /// formats have the same name. It must not be set together with a codec.
+    /// </summary>
+    public DatumFormat? Format { get; init; }
 
     /// <summary>Throws <see cref="MosaikConfigurationException"/>, naming the property, when a value makes no sense.</summary>
     public void Validate()

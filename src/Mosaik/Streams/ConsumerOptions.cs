@@ -76,8 +76,17 @@ public sealed record ConsumerOptions<T>
     /// </summary>
     public Func<ChannelCondition, ChannelCondition>? OnlineWhen { get; init; }
 
-    /// <summary>How datums are decoded; by default postcard through the shape of <typeparamref name="T"/>.</summary>
+    /// <summary>How datums are decoded; null (the default) = as <see cref="Format"/> says. A codec does not change the stream's id.</summary>
     public IDatumCodec<T>? Codec { get; init; }
+
+    /// <summary>
+    /// How datums are serialized; null (the default) = <see cref="NetworkOptions.Format"/>. Producers and consumers connect only if their
+    /// formats have the same name. It must not be set together with <see cref="Codec"/>.
+    /// </summary>
+    public DatumFormat? Format { get; init; }
+
+    /// <summary>Producers to report, because they use another format.</summary>
+    internal FormatMismatch? Mismatch { get; init; }
 
     /// <summary>Makes the backoff of one subscription; by default <see cref="StreamsOptions.Backoff"/>.</summary>
     public Func<IBackoff>? Backoff { get; init; }
@@ -102,6 +111,7 @@ public sealed record ConsumerOptions<T>
         OptionCheck.AtLeast(QueueSize, 1);
         OptionCheck.Defined(QueueFullMode);
         OptionCheck.NoNulls(Tickets);
+        OptionCheck.Require(Codec is null || Format is null, nameof(Format), "must not be set together with Codec");
         OptionCheck.NotNull(Criteria);
         OptionCheck.AtLeast(MaxReadAheadBytes, 0);
         OptionCheck.AtLeast(MaxDatumBytes, 1);

@@ -23,8 +23,14 @@ public sealed partial class NetworkStreams
     ///     Console.WriteLine(message.IsGap ? "…" : message.Datum);
     /// </code>
     /// </example>
-    public Broadcast<T> Broadcast<T>(string name, BroadcastOptions? options = null) =>
-        Broadcast(name, StreamContext.CodecOf<T>(null), options);
+    public Broadcast<T> Broadcast<T>(string name, BroadcastOptions? options = null)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        options ??= new BroadcastOptions();
+        options.Validate();
+        var format = StreamFormat<T>.Of(BroadcastIdOf(name), options.Format, _context.DefaultFormat);
+        return new Broadcast<T>(this, _context, name, format.Id, StreamContext.CodecOf(format.Codec), options, format.Mismatch);
+    }
 
     /// <summary>The same with a codec in place of postcard.</summary>
     /// <inheritdoc cref="Broadcast{T}(string, BroadcastOptions)"/>
@@ -37,6 +43,9 @@ public sealed partial class NetworkStreams
         ArgumentNullException.ThrowIfNull(codec);
         options ??= new BroadcastOptions();
         options.Validate();
-        return new Broadcast<T>(this, _context, name, codec, options);
+        OptionCheck.Require(options.Format is null, nameof(options.Format), "must not be set together with a codec");
+        return new Broadcast<T>(this, _context, name, BroadcastIdOf(name), codec, options, mismatch: null);
     }
+
+    private static StreamId BroadcastIdOf(string name) => StreamId.From($"broadcast/{name}");
 }

@@ -82,7 +82,7 @@ public sealed partial class NetworkStreams
         if (TryProduceNew(options, out var producer))
             return producer;
         producer.TryComplete();
-        throw new ProducerExistsException(this, producer.StreamId);
+        throw new ProducerExistsException(this, producer.StreamId, producer.Options.Codec);
     }
 
     /// <summary>Creates a stream, or opens a handle to it where this node produces it already.</summary>
@@ -99,6 +99,8 @@ public sealed partial class NetworkStreams
         options ??= new ProducerOptions<T>();
         options.Validate();
         var id = IdOf<T>(options.StreamId);
+        if (options.Codec is null && StreamFormat<T>.Of(id, options.Format, _context.DefaultFormat) is { Codec: not null } format)
+            (id, options) = (format.Id, options with { Codec = format.Codec, Format = null });
         lock (_lock)
         {
             if (_context.IsStopping)
@@ -149,6 +151,12 @@ public sealed partial class NetworkStreams
             if (_context.IsStopping)
                 throw new NetworkClosedException();
             var id = IdOf<T>(options.StreamId);
+            if (options.Codec is null)
+            {
+                var format = StreamFormat<T>.Of(id, options.Format, _context.DefaultFormat);
+                (id, options) = (format.Id, options with { Codec = format.Codec, Format = null, Mismatch = format.Mismatch });
+            }
+
             var driver = new ConsumerDriver<T>(_context, id, AliasOf<T>(id), options, Forget);
             _consumers.Add(driver);
             return new Consumer<T>(driver);

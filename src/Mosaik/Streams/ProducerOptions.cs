@@ -81,8 +81,14 @@ public sealed record ProducerOptions<T>
     /// </summary>
     public ChannelWriter<T>? UndeliveredSink { get; init; }
 
-    /// <summary>How datums are encoded; by default postcard through the shape of <typeparamref name="T"/>.</summary>
+    /// <summary>How datums are encoded; null (the default) = as <see cref="Format"/> says. A codec does not change the stream's id.</summary>
     public IDatumCodec<T>? Codec { get; init; }
+
+    /// <summary>
+    /// How datums are serialized; null (the default) = <see cref="NetworkOptions.Format"/>. Producers and consumers connect only if their
+    /// formats have the same name. It must not be set together with <see cref="Codec"/>.
+    /// </summary>
+    public DatumFormat? Format { get; init; }
 
     /// <summary>Set by a broadcast.</summary>
     internal IConnectionFraming? Framing { get; init; }
@@ -109,6 +115,7 @@ public sealed record ProducerOptions<T>
             nameof(DrainTimeout),
             "must be from zero to one day");
         OptionCheck.NoNulls(Tickets);
+        OptionCheck.Require(Codec is null || Format is null, nameof(Format), "must not be set together with Codec");
         OptionCheck.Defined(Lagging);
         OptionCheck.Require(
             StallTimeout > TimeSpan.Zero || StallTimeout == Timeout.InfiniteTimeSpan,

@@ -59,9 +59,15 @@ public sealed record StreamDefinition<T>
     public Func<IBackoff>? Backoff { get; init; }
 
     /// <summary>
-    /// How datums are encoded and decoded; by default postcard through the shape of <typeparamref name="T"/>.
+    /// How datums are encoded and decoded; null (the default) = as <see cref="Format"/> says.
     /// </summary>
     public IDatumCodec<T>? Codec { get; init; }
+
+    /// <summary>
+    /// How datums are serialized; null (the default) = <see cref="NetworkOptions.Format"/>. Producers and consumers connect only if their
+    /// formats have the same name. It must not be set together with <see cref="Codec"/>.
+    /// </summary>
+    public DatumFormat? Format { get; init; }
 
     /// <summary>The producer's side alone.</summary>
     public ProducerDefinition<T> ForProducers => new(this);
@@ -125,6 +131,7 @@ public sealed record StreamDefinition<T>
         BufferSize = BufferSize,
         Lagging = Lagging,
         Codec = Codec,
+        Format = Format,
     };
 
     /// <summary>The settings of a consumer of this stream, to be refined with <c>with</c>.</summary>
@@ -138,6 +145,7 @@ public sealed record StreamDefinition<T>
         IncludeOwnNode = IncludeOwnNode,
         Backoff = Backoff,
         Codec = Codec,
+        Format = Format,
     };
 
     private static NetworkStreams Checked(NetworkStreams streams)

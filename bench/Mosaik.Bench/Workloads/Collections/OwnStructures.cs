@@ -1,6 +1,7 @@
 using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
-using Mosaik.Postcard;
+using Mosaik.Collections.Protocol.Values;
+using Mosaik.Primitives;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
@@ -24,17 +25,17 @@ internal static class OwnStructures
     };
 
     private static MapCore Map(int entries) => Fill(
-        new MapCore(ValueForm<ulong>.Instance, ValueForm<ulong>.Instance), entries,
+        new MapCore(ValueForm<ulong>.Instance, null), entries,
         static i => MapCommands<ulong, ulong>.SetOne(new(Keys.At(i), i)));
 
     private static VecCore Vec(int entries) =>
-        Fill(new VecCore(ValueForm<ulong>.Instance), entries, static i => VecCommands<ulong>.Back(i));
+        Fill(new VecCore(), entries, static i => VecCommands<ulong>.Back(i));
 
     private static SetCore Set(int entries) =>
         Fill(new SetCore(ValueForm<ulong>.Instance), entries, static i => SetCommands<ulong>.AddOne(Keys.At(i)));
 
     private static QueueCore Queue(int entries) => Fill(
-        new QueueCore(PriorityForm<ulong>.Instance, ValueForm<ulong>.Instance, ValueForm<ulong>.Instance, ulong.MaxValue), entries,
+        new QueueCore(PriorityForm<ulong>.Instance, ValueForm<ulong>.Instance, null, ulong.MaxValue), entries,
         static i => QueueCommands<ulong, ulong, ulong>.SetOne(new(i % 1000, Keys.At(i), i)));
 
     private static TCore Fill<TCore>(TCore core, int entries, Func<ulong, byte[]> command)
@@ -75,7 +76,7 @@ internal static class OwnStructures
 
     private static Action<int> Get(MapCore core, int entries)
     {
-        var map = new MapSnapshot<ulong, ulong>(core.Freeze(0));
+        var map = new MapSnapshot<ulong, ulong>(core.Freeze(0), ValueCodec.Create<ulong>(DatumFormat.Postcard, "bench"));
         var next = 0UL;
         return times =>
         {
@@ -89,7 +90,7 @@ internal static class OwnStructures
 
     private static Action<int> VecGet(VecCore core, int entries)
     {
-        var vec = new VecSnapshot<ulong>(core.Freeze(0));
+        var vec = new VecSnapshot<ulong>(core.Freeze(0), ValueCodec.Create<ulong>(DatumFormat.Postcard, "bench"));
         var next = 0UL;
         return times =>
         {
@@ -102,13 +103,13 @@ internal static class OwnStructures
 
     private static Action<int> Exchange()
     {
-        var core = new RegisterCore(ValueForm<ulong>.Instance);
+        var core = new RegisterCore(null);
         var next = 1UL;
         core.Apply(RegisterCommands<ulong>.Put(0));
         return times =>
         {
             for (var i = 0; i < times; i++, next++)
-                core.Apply(RegisterCommands<ulong>.Exchange((new Optional<ulong>(next - 1), new Optional<ulong>(next))));
+                core.Apply(RegisterCommands<ulong>.Exchange(ValueForm<ulong>.Instance.Encode(next - 1), ValueForm<ulong>.Instance.Encode(next)));
             if (core.Freeze(0).Items[0].Part(0).IsEmpty)
                 throw new InvalidDataException("nothing was exchanged");
         };

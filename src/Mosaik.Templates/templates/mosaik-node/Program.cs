@@ -4,9 +4,9 @@
 //   dotnet run -- ADDRESS
 //   dotnet run -- --data DIR ADDRESS    keeps identity and map in a directory, one for each node
 using System.Runtime.InteropServices;
+using System.Text.Json.Serialization;
 using Mosaik;
 using Mosaik.Primitives;
-using PolyType;
 
 // Ctrl+C, SIGTERM of a service manager, a window that is closed: the node says goodbye before the program ends.
 using var stop = new CancellationTokenSource();
@@ -15,7 +15,10 @@ using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Leave)
 using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Leave);
 
 var (data, members) = args is ["--data", var directory, .. var rest] ? (directory, rest) : (null, args);
-await using var network = await Network.StartAsync("MosaikNode1", new NetworkOptions { DataDirectory = data });
+
+// Values are JSON, so their types can change from release to release.
+var options = new NetworkOptions { DataDirectory = data, Format = DatumFormat.Json(NodeJson.Default) };
+await using var network = await Network.StartAsync("MosaikNode1", options);
 Console.WriteLine($"join with: {network.Local.Address}");
 try
 {
@@ -41,5 +44,7 @@ void Leave(PosixSignalContext signal)
         Thread.Sleep(TimeSpan.FromSeconds(4)); // Windows ends the process when this returns
 }
 
-[GenerateShape]
-internal partial record Visit(string Machine, DateTimeOffset At);
+internal sealed record Visit(string Machine, DateTimeOffset At);
+
+[JsonSerializable(typeof(Visit))]
+internal sealed partial class NodeJson : JsonSerializerContext;

@@ -1,4 +1,5 @@
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups;
 using Mosaik.Primitives;
 
@@ -23,6 +24,12 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
 
     /// <summary>The group. Set before anybody sees the instance.</summary>
     public Group<byte[], Unit, Unit, bool> Group { get; set; } = null!; // see the summary
+
+    /// <summary>The codec of the values; null for a set.</summary>
+    public ValueCodec? Values { get; init; }
+
+    /// <summary>Makes reads current. Set before anybody sees the instance.</summary>
+    public ReadBarrier Barrier { get; set; } = null!; // see the summary
 
     /// <summary>The state published last.</summary>
     public CollectionState State => Volatile.Read(ref _state);
@@ -50,10 +57,18 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     /// <summary>The state for a user, who is told when there is none yet.</summary>
     public CollectionState Read()
     {
+        ThrowIfFailed();
         var state = State;
         if (ReferenceEquals(state, CollectionState.Empty))
             Notice.OnEmptyRead();
         return state;
+    }
+
+    /// <summary>Throws if the collection has failed on this node. Its state may then be empty or arbitrarily old, and must not pass for data.</summary>
+    public void ThrowIfFailed()
+    {
+        if (Group.Failure is { } failure)
+            throw CollectionClosedException.Failed(store, failure);
     }
 
     /// <summary>A new state, from the group's loop.</summary>

@@ -10,7 +10,7 @@ internal static partial class CollectionsLog
     public static partial void Opened(ILogger logger, string kind, StoreId store, string types, GroupId group);
 
     [LoggerMessage(5020, LogLevel.Warning,
-        "{Store:N} is opened again with other settings in Sync, which are not used: those of the first handle stay in force.")]
+        "{Store:N} is opened again with other settings in Sync or Format, which are not used: those of the first handle stay in force.")]
     public static partial void OpenedAgain(ILogger logger, StoreId store);
 
     [LoggerMessage(5001, LogLevel.Information, "Group {Group:N}: fetched the state, {Items} items, in {Duration}.")]

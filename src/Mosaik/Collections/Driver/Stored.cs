@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Driver;
@@ -29,20 +30,26 @@ internal static class Stored
         }
     }
 
-    /// <summary>The part that holds the value.</summary>
-    public static T Value<T>(StoredItem item, int part)
+    /// <summary>The part that holds the value; false = this release cannot decode it.</summary>
+    public static bool TryGetValue<T>(StoredItem item, int part, ValueCodec<T> values, [MaybeNullWhen(false)] out T value)
     {
-        if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
-            return ValueForm<T>.Instance.Decode(item.Part(part));
-        return item.Value is T known ? known : Keep(item, part);
-
-        static T Keep(StoredItem item, int part)
+        if (RuntimeHelpers.IsReferenceOrContainsReferences<T>() && item.Value is T known)
         {
-            var value = ValueForm<T>.Instance.Decode(item.Part(part));
-            item.Value = value;
-            return value;
+            value = known;
+            return true;
         }
+
+        if (!values.TryDecode(item.Part(part), out value))
+            return false;
+        if (RuntimeHelpers.IsReferenceOrContainsReferences<T>())
+            item.Value = value;
+        return true;
     }
+
+    /// <summary>The value of a collection that holds only one, or none.</summary>
+    public static Optional<T> SingleValue<T>(StoredItem? item, ValueCodec<T> values) => item is null ? default
+        : TryGetValue(item, 0, values, out var value) ? new Optional<T>(value)
+        : throw values.Undecodable(item.Part(0), null);
 
     /// <summary>Finds an item by its key, without memory but for long keys.</summary>
     [SkipLocalsInit]

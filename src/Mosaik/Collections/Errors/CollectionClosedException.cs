@@ -17,6 +17,9 @@ public sealed class CollectionClosedException : NetworkClosedException
     internal CollectionClosedException(StoreId store)
         : base($"The collection {store:N} was closed on this node, or the node stops.", null) => StoreId = store;
 
+    private CollectionClosedException(StoreId store, string message, Exception? cause)
+        : base(message, cause) => StoreId = store;
+
     /// <inheritdoc/>
     public override bool IsSafeToRepeat => Outcome is OfflineOutcome.NotSubmitted or OfflineOutcome.Lost;
 
@@ -25,6 +28,10 @@ public sealed class CollectionClosedException : NetworkClosedException
 
     /// <summary>What became of the write; null where there was none.</summary>
     public OfflineOutcome? Outcome { get; }
+
+    /// <summary>For a read of a collection that has failed on this node.</summary>
+    internal static CollectionClosedException Failed(StoreId store, Exception cause) =>
+        new(store, $"The collection {store:N} cannot be read, because it has failed on this node: {(cause.InnerException ?? cause).Message}", cause);
 
     private static string TextOf(OfflineOutcome? outcome) => outcome switch
     {

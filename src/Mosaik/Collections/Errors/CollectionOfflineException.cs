@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// A write was not carried out, as far as this node knows. <see cref="CollectionOfflineException{TArguments}"/> carries its
+/// A write was not carried out, as far as this node knows, or no leader confirmed a current read. <see cref="CollectionOfflineException{TArguments}"/> carries its
 /// arguments.
 /// </summary>
 public abstract class CollectionOfflineException : MosaikException
@@ -19,6 +19,10 @@ public abstract class CollectionOfflineException : MosaikException
             cause) =>
         (StoreId, Outcome, Reason) = (store, cause.Outcome, cause.Reason);
 
+    private protected CollectionOfflineException(StoreId store, OfflineReason reason, string? missingVoters, Exception cause)
+        : base($"The collection {store:N} could not confirm that its state is current ({reason}): {OfflineText.Of(reason, missingVoters)}.", cause) =>
+        (StoreId, Outcome, Reason) = (store, OfflineOutcome.NotSubmitted, reason);
+
     /// <summary>The collection's name.</summary>
     public StoreId StoreId { get; }
 
@@ -28,7 +32,7 @@ public abstract class CollectionOfflineException : MosaikException
     /// <inheritdoc/>
     public override bool IsSafeToRepeat => Outcome != OfflineOutcome.Unknown;
 
-    /// <summary>What became of the write.</summary>
+    /// <summary>What became of the write; <see cref="OfflineOutcome.NotSubmitted"/> for a read.</summary>
     public OfflineOutcome Outcome { get; }
 
     /// <summary>Why.</summary>

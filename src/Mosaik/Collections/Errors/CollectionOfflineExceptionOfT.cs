@@ -12,6 +12,9 @@ public sealed class CollectionOfflineException<TArguments> : CollectionOfflineEx
     internal CollectionOfflineException(StoreId store, TArguments arguments, GroupOfflineException cause)
         : base(store, cause) => Arguments = arguments;
 
+    internal CollectionOfflineException(StoreId store, TArguments arguments, OfflineReason reason, string? missingVoters, Exception cause)
+        : base(store, reason, missingVoters, cause) => Arguments = arguments;
+
     /// <summary>What the method was given, to call it again.</summary>
     public TArguments Arguments { get; }
 }

@@ -28,13 +28,14 @@ internal sealed class CollectionState(ulong revision, Tree<StoredItem> items, Tr
     public bool HasItemsOf(CollectionState other) => ReferenceEquals(items.Root, other.Items.Root);
 
     /// <summary>The state with its types, made once.</summary>
-    public TView View<TView>(Func<CollectionState, TView> make)
+    public TView View<TView, TCodec>(TCodec values, Func<CollectionState, TCodec, TView> make)
         where TView : class
     {
         if (_view is TView known)
             return known;
-        var view = make(this);
-        _view = view;
+        var view = make(this, values);
+        if (this != Empty) // all collections share it, whatever their codecs
+            _view = view;
         return view;
     }
 }

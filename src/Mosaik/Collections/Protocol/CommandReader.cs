@@ -1,13 +1,14 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Reads a command, or the items of a snapshot. Values come out canonical. After the first failure everything reads as
-/// empty, and <see cref="Applies"/> is false.
+/// Reads a command, or the items of a snapshot. Keys come out canonical, and values as they were written. After the first failure
+/// everything reads as empty, and <see cref="Applies"/> is false.
 /// </summary>
 internal ref struct CommandReader
 {
@@ -55,9 +56,16 @@ internal ref struct CommandReader
     /// <summary>Says that something was not as the command needed it, and that it did nothing there.</summary>
     public void Miss() => HasMissed = true;
 
-    /// <summary>A value with its length in front.</summary>
+    /// <summary>Whether the command ends with <see cref="ValueComparison.CompleteMark"/> at this position.</summary>
+    public readonly bool HasCompleteMark => _bytes[Position..] is [ValueComparison.CompleteMark, ..];
+
+    /// <summary>A value with its length in front. It is not decoded: another release may have written it.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public ReadOnlySpan<byte> Value(ValueForm form)
+    public ReadOnlySpan<byte> Value() => IsGood && _reader.TryReadBytes(out var value) ? value : default;
+
+    /// <summary>A key, a set element or a priority with its length in front.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public ReadOnlySpan<byte> Key(ValueForm form)
     {
         if (!IsGood || !_reader.TryReadBytes(out var value))
             return default;

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;
@@ -48,10 +49,25 @@ internal ref struct CommandWriter : IDisposable
                 list.writeItem(ref writer, item);
         });
 
+    /// <summary>Encodes a command with a list whose items contain values.</summary>
+    /// <param name="variant">Which it is.</param>
+    /// <param name="items">What the caller gave.</param>
+    /// <param name="codec">The codec of the values.</param>
+    /// <param name="writeItem">Writes one of the items.</param>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public static byte[] EncodeMany<T, TValue>(
+        uint variant, IReadOnlyList<T> items, ValueCodec<TValue>? codec, FieldWriter<(T, ValueCodec<TValue>?)> writeItem) =>
+        Encode(variant, (items, codec, writeItem), static (ref writer, list) =>
+        {
+            writer.Number(list.items.Count);
+            foreach (var item in list.items)
+                list.writeItem(ref writer, (item, list.codec));
+        });
+
     /// <summary>Gives memory back.</summary>
     public void Dispose() => _writer.Dispose();
 
-    /// <summary>A value.</summary>
+    /// <summary>A key, a priority or a value in postcard.</summary>
     [SkipLocalsInit]
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Value<T>(T value)
@@ -70,13 +86,24 @@ internal ref struct CommandWriter : IDisposable
         }
     }
 
-    /// <summary>A value or none, which a null reference is too: what a failed look-up leaves, for instance.</summary>
-    public void Option<T>(Optional<T> value)
+    /// <summary>A value in the format of its collection; without a codec, in postcard.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    public void Value<T>(T value, ValueCodec<T>? codec)
     {
-        var hasValue = value.HasValue && (typeof(T).IsValueType || value.Value is not null);
-        _writer.WriteOption(hasValue);
-        if (hasValue)
-            Value(value.Value!); // a nullable number may be null, and has a form for that
+        if (codec is null || codec.Format.IsPostcard)
+            Value(value); // needs no array
+        else
+            _writer.WriteBytes(codec.Encode(value));
+    }
+
+    /// <summary>A value that is encoded already.</summary>
+    public void Bytes(byte[] value) => _writer.WriteBytes(value);
+
+    /// <summary>Ends a compare-exchange with <see cref="ValueComparison.CompleteMark"/>, where replicas look for it.</summary>
+    public void MarkComplete(ValueCodec? codec)
+    {
+        if (codec?.ComparedForm is not null)
+            _writer.WriteRaw([ValueComparison.CompleteMark]);
     }
 
     /// <summary>A part of an item, as it is.</summary>

@@ -30,7 +30,7 @@ internal sealed class KeptItems(Replica replica) : IKeptState
             while (reader.Position < piece.Length)
             {
                 if (replica.Core.ReadItem(ref reader, out var rank) is not { } item || !items.TryAdd([(rank, item)]))
-                    throw new InvalidDataException($"Item {items.Count} on the disk is none of this collection: have its types changed?");
+                    throw new InvalidDataException($"Item {items.Count} on the disk is not an item of this collection. Has the type of its keys changed?");
             }
         }
 

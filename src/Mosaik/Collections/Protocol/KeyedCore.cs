@@ -18,7 +18,7 @@ internal abstract class KeyedCore(ValueForm keys) : CollectionCore
     {
         for (var left = command.Count(); left > 0 && command.IsGood; left--)
         {
-            var key = command.Value(keys);
+            var key = command.Key(keys);
             if (command.Applies && Items.TryFind(new KeyProbe(key), out var path, out _))
                 Items.Remove(path);
             else

@@ -1,9 +1,10 @@
 using System.Runtime.CompilerServices;
+using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>A map: one value for each key, the last written one.</summary>
-internal sealed class MapCore(ValueForm keys, ValueForm values) : KeyedCore(keys)
+internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : KeyedCore(keys)
 {
     /// <summary>The commands.</summary>
     internal enum Command : uint
@@ -35,8 +36,8 @@ internal sealed class MapCore(ValueForm keys, ValueForm values) : KeyedCore(keys
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {
         var start = reader.Position;
-        var key = reader.Value(Keys);
-        var value = reader.Value(values);
+        var key = reader.Key(Keys);
+        var value = reader.Value();
         rank = KeyProbe.RankOf(key);
         return reader.IsGood ? reader.Item(start, 2, key, value) : null;
     }
@@ -56,10 +57,10 @@ internal sealed class MapCore(ValueForm keys, ValueForm values) : KeyedCore(keys
         var command = new CommandReader(exchange, isCheck: true);
         if (command.Number() != (uint)Command.CompareExchange)
             return default;
-        _ = command.Value(Keys);
+        _ = command.Key(Keys);
         var start = command.Position;
         if (command.Option())
-            _ = command.Value(values);
+            _ = command.Value();
         return start..command.Position;
     }
 
@@ -93,8 +94,8 @@ internal sealed class MapCore(ValueForm keys, ValueForm values) : KeyedCore(keys
     private void Set(ref CommandReader command)
     {
         var start = command.Position;
-        var key = command.Value(Keys);
-        var value = command.Value(values);
+        var key = command.Key(Keys);
+        var value = command.Value();
         if (command.Applies)
             Set(new KeyProbe(key), command.Item(start, 2, key, value));
     }
@@ -110,16 +111,16 @@ internal sealed class MapCore(ValueForm keys, ValueForm values) : KeyedCore(keys
 
     private void CompareExchange(ref CommandReader command)
     {
-        var key = command.Value(Keys);
+        var key = command.Key(Keys);
         var expectsValue = command.Option();
-        var expected = expectsValue ? command.Value(values) : default;
+        var expected = expectsValue ? command.Value() : default;
         var hasReplacement = command.Option();
-        var replacement = hasReplacement ? command.Value(values) : default;
+        var replacement = hasReplacement ? command.Value() : default;
         if (!command.Applies)
             return;
         var probe = new KeyProbe(key);
         var isThere = Items.TryFind(in probe, out var path, out var item);
-        var isExpected = isThere == expectsValue && (item is null || item.Part(1).SequenceEqual(expected));
+        var isExpected = isThere == expectsValue && (item is null || ValueComparison.Matches(item.Part(1), expected, comparedValues, command.HasCompleteMark));
         if (!isExpected)
         {
             command.Miss();

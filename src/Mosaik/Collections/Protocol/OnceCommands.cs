@@ -1,3 +1,4 @@
+using Mosaik.Collections.Protocol.Values;
 using static Mosaik.Collections.Protocol.OnceCore.Command;
 
 namespace Mosaik.Collections.Protocol;
@@ -5,5 +6,6 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>The command of a value that is written once.</summary>
 internal static class OnceCommands<T>
 {
-    public static byte[] Put(T value) => CommandWriter.Encode((uint)Write, value, static (ref w, v) => w.Value(v));
+    public static byte[] Put(T value, ValueCodec<T>? codec = null) =>
+        CommandWriter.Encode((uint)Write, (value, codec), static (ref w, a) => w.Value(a.value, a.codec));
 }

@@ -1,7 +1,7 @@
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>One value, the first that was written.</summary>
-internal sealed class OnceCore(ValueForm values) : CollectionCore
+internal sealed class OnceCore : CollectionCore
 {
     /// <summary>The commands.</summary>
     internal enum Command : uint
@@ -21,7 +21,7 @@ internal sealed class OnceCore(ValueForm values) : CollectionCore
     {
         rank = 0; // it has no neighbors
         var start = reader.Position;
-        var value = reader.Value(values);
+        var value = reader.Value();
         return reader.IsGood ? reader.Item(start, 1, value) : null;
     }
 

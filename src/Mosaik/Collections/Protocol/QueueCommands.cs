@@ -1,3 +1,4 @@
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 using static Mosaik.Collections.Protocol.QueueCore.Command;
 
@@ -8,11 +9,11 @@ internal static class QueueCommands<TPriority, TKey, TValue>
 {
     public static byte[] ClearAll(Groups.Unit none) => CommandWriter.Encode((uint)Clear);
 
-    public static byte[] SetOne(PriorityEntry<TPriority, TKey, TValue> entry) =>
-        CommandWriter.Encode((uint)Set, entry, WriteEntry);
+    public static byte[] SetOne(PriorityEntry<TPriority, TKey, TValue> entry, ValueCodec<TValue>? codec = null) =>
+        CommandWriter.Encode((uint)Set, (entry, codec), WriteEntry);
 
-    public static byte[] SetAll(IReadOnlyList<PriorityEntry<TPriority, TKey, TValue>> entries) =>
-        CommandWriter.EncodeMany((uint)SetMany, entries, WriteEntry);
+    public static byte[] SetAll(IReadOnlyList<PriorityEntry<TPriority, TKey, TValue>> entries, ValueCodec<TValue>? codec = null) =>
+        CommandWriter.EncodeMany((uint)SetMany, entries, codec, WriteEntry);
 
     public static byte[] Move((TKey Key, TPriority Priority) arguments) =>
         CommandWriter.Encode((uint)UpdatePriority, arguments, static (ref w, a) =>
@@ -21,19 +22,21 @@ internal static class QueueCommands<TPriority, TKey, TValue>
             w.Value(a.Priority);
         });
 
-    public static byte[] Change((TKey Key, TValue Value) arguments) =>
-        CommandWriter.Encode((uint)UpdateValue, arguments, static (ref w, a) =>
+    public static byte[] Change((TKey Key, TValue Value) arguments, ValueCodec<TValue>? codec = null) =>
+        CommandWriter.Encode((uint)UpdateValue, (arguments.Key, arguments.Value, codec), static (ref w, a) =>
         {
             w.Value(a.Key);
-            w.Value(a.Value);
+            w.Value(a.Value, a.codec);
         });
 
-    public static byte[] Exchange((TKey Key, TValue Expected, Optional<TValue> Replacement) arguments) =>
-        CommandWriter.Encode((uint)CompareExchangeValue, arguments, static (ref w, a) =>
+    /// <summary>A compare-exchange of encoded values; a null replacement removes the entry.</summary>
+    public static byte[] Exchange(TKey key, byte[] expected, byte[]? replacement, ValueCodec<TValue>? codec = null) =>
+        CommandWriter.Encode((uint)CompareExchangeValue, (key, expected, replacement, codec), static (ref w, a) =>
         {
-            w.Value(a.Key);
-            w.Value(a.Expected);
-            w.Option(a.Replacement);
+            w.Value(a.key);
+            w.Bytes(a.expected);
+            w.OptionalBytes(a.replacement);
+            w.MarkComplete(a.codec);
         });
 
     public static byte[] RemoveOne(TKey key) => RemoveAll([key]);
@@ -56,10 +59,10 @@ internal static class QueueCommands<TPriority, TKey, TValue>
             writer.Value(bound.Value);
     }
 
-    private static void WriteEntry(ref CommandWriter writer, PriorityEntry<TPriority, TKey, TValue> entry)
+    private static void WriteEntry(ref CommandWriter writer, (PriorityEntry<TPriority, TKey, TValue> Entry, ValueCodec<TValue>? Codec) item)
     {
-        writer.Value(entry.Priority);
-        writer.Value(entry.Key);
-        writer.Value(entry.Value);
+        writer.Value(item.Entry.Priority);
+        writer.Value(item.Entry.Key);
+        writer.Value(item.Entry.Value, item.Codec);
     }
 }

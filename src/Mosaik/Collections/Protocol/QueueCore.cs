@@ -1,4 +1,5 @@
 using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections.Protocol;
 
@@ -6,7 +7,7 @@ namespace Mosaik.Collections.Protocol;
 /// Entries with a key, a value and a priority, in the order of their keys and in that of their priorities. Above its
 /// capacity a queue loses its lowest entry.
 /// </summary>
-internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueForm values, ulong capacity) : CollectionCore
+internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueForm? comparedValues, ulong capacity) : CollectionCore
 {
     private readonly TreeEditor<StoredItem> _byPriority = new();
 
@@ -76,9 +77,9 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {
         var start = reader.Position;
-        var priority = reader.Value(priorities.Values);
-        var key = reader.Value(keys);
-        var value = reader.Value(values);
+        var priority = reader.Key(priorities.Values);
+        var key = reader.Key(keys);
+        var value = reader.Value();
         rank = 0;
         if (!reader.IsGood)
             return null;
@@ -131,9 +132,9 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
         var command = new CommandReader(exchange, isCheck: true);
         if (command.Number() != (uint)Command.CompareExchangeValue)
             return default;
-        _ = command.Value(keys);
+        _ = command.Key(keys);
         var start = command.Position;
-        _ = command.Value(values);
+        _ = command.Value();
         return start..command.Position;
     }
 
@@ -153,14 +154,14 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
                     Set(ref command);
                 return true;
             case Command.UpdatePriority:
-                var moved = command.Value(keys);
-                var priority = command.Value(priorities.Values);
+                var moved = command.Key(keys);
+                var priority = command.Key(priorities.Values);
                 if (command.Applies && Find(moved) is { } before)
                     Set(Item(ref command, CommandReader.Nowhere, priority, moved, before.Part(2)));
                 return true;
             case Command.UpdateValue:
-                var changed = command.Value(keys);
-                var value = command.Value(values);
+                var changed = command.Key(keys);
+                var value = command.Value();
                 if (command.Applies && Find(changed) is { } old)
                     Set(Item(ref command, CommandReader.Nowhere, old.Part(0), changed, value));
                 return true;
@@ -170,7 +171,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
             case Command.Remove:
                 for (var left = command.Count(); left > 0 && command.IsGood; left--)
                 {
-                    var key = command.Value(keys);
+                    var key = command.Key(keys);
                     if (command.Applies && Find(key) is { } gone)
                         Remove(gone);
                     else
@@ -252,11 +253,12 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
 
     private void CompareExchange(ref CommandReader command)
     {
-        var key = command.Value(keys);
-        var expected = command.Value(values);
+        var key = command.Key(keys);
+        var expected = command.Value();
         var hasReplacement = command.Option();
-        var replacement = hasReplacement ? command.Value(values) : default;
-        if (!command.Applies || Find(key) is not { } item || !item.Part(2).SequenceEqual(expected))
+        var replacement = hasReplacement ? command.Value() : default;
+        if (!command.Applies || Find(key) is not { } item
+            || !ValueComparison.Matches(item.Part(2), expected, comparedValues, command.HasCompleteMark))
         {
             command.Miss();
             return;
@@ -290,7 +292,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
             return isEnd ? _byPriority.Count : 0;
         if (bound > (uint)Bound.Unbounded)
             command.Fail();
-        var priority = command.Value(priorities.Values);
+        var priority = command.Key(priorities.Values);
         if (!command.IsGood)
             return 0;
         var order = priorities.PlaceOf(priority, out var rank);

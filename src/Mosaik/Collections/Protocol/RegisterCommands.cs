@@ -1,4 +1,4 @@
-using Mosaik.Postcard;
+using Mosaik.Collections.Protocol.Values;
 using static Mosaik.Collections.Protocol.RegisterCore.Command;
 
 namespace Mosaik.Collections.Protocol;
@@ -8,12 +8,15 @@ internal static class RegisterCommands<T>
 {
     public static byte[] Empty(Groups.Unit none) => CommandWriter.Encode((uint)Clear);
 
-    public static byte[] Put(T value) => CommandWriter.Encode((uint)Write, value, static (ref w, v) => w.Value(v));
+    public static byte[] Put(T value, ValueCodec<T>? codec = null) =>
+        CommandWriter.Encode((uint)Write, (value, codec), static (ref w, a) => w.Value(a.value, a.codec));
 
-    public static byte[] Exchange((Optional<T> Expected, Optional<T> Replacement) arguments) =>
-        CommandWriter.Encode((uint)CompareExchange, arguments, static (ref w, a) =>
+    /// <summary>A compare-exchange of encoded values; null = no value.</summary>
+    public static byte[] Exchange(byte[]? expected, byte[]? replacement, ValueCodec<T>? codec = null) =>
+        CommandWriter.Encode((uint)CompareExchange, (expected, replacement, codec), static (ref w, a) =>
         {
-            w.Option(a.Expected);
-            w.Option(a.Replacement);
+            w.OptionalBytes(a.expected);
+            w.OptionalBytes(a.replacement);
+            w.MarkComplete(a.codec);
         });
 }

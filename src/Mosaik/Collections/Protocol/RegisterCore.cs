@@ -1,7 +1,9 @@
+using Mosaik.Collections.Protocol.Values;
+
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>One value or none; the last written one.</summary>
-internal sealed class RegisterCore(ValueForm values) : CollectionCore
+internal sealed class RegisterCore(ValueForm? comparedValues) : CollectionCore
 {
     /// <summary>The commands.</summary>
     internal enum Command : uint
@@ -27,7 +29,7 @@ internal sealed class RegisterCore(ValueForm values) : CollectionCore
     {
         rank = 0; // it has no neighbors
         var start = reader.Position;
-        var value = reader.Value(values);
+        var value = reader.Value();
         return reader.IsGood ? reader.Item(start, 1, value) : null;
     }
 
@@ -47,7 +49,7 @@ internal sealed class RegisterCore(ValueForm values) : CollectionCore
             return default;
         var start = command.Position;
         if (command.Option())
-            _ = command.Value(values);
+            _ = command.Value();
         return start..command.Position;
     }
 
@@ -61,9 +63,10 @@ internal sealed class RegisterCore(ValueForm values) : CollectionCore
                 return true;
             case Command.CompareExchange:
                 var expectsValue = command.Option();
-                var expected = expectsValue ? command.Value(values) : default;
+                var expected = expectsValue ? command.Value() : default;
                 var replacement = command.Option() ? ReadItem(ref command, out _) : null;
-                var isExpected = expectsValue == Items.Count > 0 && (!expectsValue || Items[0].Part(0).SequenceEqual(expected));
+                var isExpected = expectsValue == Items.Count > 0
+                    && (!expectsValue || ValueComparison.Matches(Items[0].Part(0), expected, comparedValues, command.HasCompleteMark));
                 if (isExpected)
                     Write(replacement, ref command);
                 else

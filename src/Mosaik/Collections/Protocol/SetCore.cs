@@ -29,7 +29,7 @@ internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {
         var start = reader.Position;
-        var element = reader.Value(Keys);
+        var element = reader.Key(Keys);
         rank = KeyProbe.RankOf(element);
         return reader.IsGood ? reader.Item(start, 1, element) : null;
     }
@@ -65,7 +65,7 @@ internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
     private void Add(ref CommandReader command)
     {
         var start = command.Position;
-        var element = command.Value(Keys);
+        var element = command.Key(Keys);
         if (!command.Applies)
             return;
         var probe = new KeyProbe(element);

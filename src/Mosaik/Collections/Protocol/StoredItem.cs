@@ -3,8 +3,8 @@ using Mosaik.Postcard;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// An element, or an entry with its key, as it was in its command: canonical encodings, each with its length in front.
-/// The same bytes travel in snapshots.
+/// An element, or an entry with its key, as it was in its command: a canonical key and the value as it was written, each with its
+/// length in front. The same bytes travel in snapshots.
 /// </summary>
 /// <remarks>Immutable but for what was decoded from it, which is kept where that costs more than a look.</remarks>
 internal abstract class StoredItem

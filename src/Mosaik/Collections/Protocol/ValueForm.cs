@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>How the keys, values or priorities of a collection become bytes, seen without their type.</summary>
+/// <summary>How the keys or priorities of a collection become bytes, seen without their type.</summary>
 /// <param name="bits">Of a whole number; <see cref="ByteArray"/>; 0 = any other type.</param>
 internal abstract class ValueForm(int bits)
 {
@@ -40,13 +40,19 @@ internal abstract class ValueForm(int bits)
     }
 
     /// <summary>
-    /// Received bytes as every member keeps them: numbers in their shortest form, nothing behind the value. Members
+    /// A received key as every member keeps it: numbers in their shortest form, nothing behind the value. Members
     /// compare and order encodings, so one value must have one.
     /// </summary>
     /// <param name="bytes">What a command or a snapshot has.</param>
     /// <param name="canonical">The same bytes if they are canonical already, else new ones.</param>
     /// <returns>False when it is no value of the type.</returns>
     public abstract bool TryCanonicalize(ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> canonical);
+
+    /// <summary>
+    /// A value with its known members in canonical form, followed by its other bytes. A value that is canonical already, or that this
+    /// release cannot decode, is returned unchanged. So the result does not depend on the release for any value that .NET has written.
+    /// </summary>
+    public abstract ReadOnlySpan<byte> Normalize(ReadOnlySpan<byte> value);
 
     /// <summary>What Rust members hash of a value; null when that is not known.</summary>
     public abstract HashedBytes? InRust { get; }
@@ -104,6 +110,13 @@ internal sealed class ValueForm<T>() : ValueForm(BitsOf())
             return false;
         }
     }
+
+    /// <inheritdoc/>
+    public override ReadOnlySpan<byte> Normalize(ReadOnlySpan<byte> value) =>
+        Converter.TryDecode(value, out _) is { IsSuccess: true, Offset: var known }
+        && TryCanonicalize(value[..known], out var canonical) && !canonical.SequenceEqual(value[..known])
+            ? (byte[])[.. canonical, .. value[known..]]
+            : value;
 
     /// <summary>The value of canonical bytes.</summary>
     public T Decode(ReadOnlySpan<byte> bytes) => Converter.Decode(bytes);

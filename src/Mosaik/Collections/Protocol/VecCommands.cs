@@ -1,3 +1,4 @@
+using Mosaik.Collections.Protocol.Values;
 using static Mosaik.Collections.Protocol.VecCore.Command;
 
 namespace Mosaik.Collections.Protocol;
@@ -7,21 +8,22 @@ internal static class VecCommands<T>
 {
     public static byte[] ClearAll(Groups.Unit none) => CommandWriter.Encode((uint)Clear);
 
-    public static byte[] Back(T element) => CommandWriter.Encode((uint)PushBack, element, Write);
+    public static byte[] Back(T element, ValueCodec<T>? codec = null) => CommandWriter.Encode((uint)PushBack, (element, codec), Write);
 
-    public static byte[] Front(T element) => CommandWriter.Encode((uint)PushFront, element, Write);
+    public static byte[] Front(T element, ValueCodec<T>? codec = null) => CommandWriter.Encode((uint)PushFront, (element, codec), Write);
 
-    public static byte[] AllBack(IReadOnlyList<T> elements) => CommandWriter.EncodeMany((uint)PushBackMany, elements, Write);
+    public static byte[] AllBack(IReadOnlyList<T> elements, ValueCodec<T>? codec = null) =>
+        CommandWriter.EncodeMany((uint)PushBackMany, elements, codec, Write);
 
     public static byte[] RemoveBack(Groups.Unit none) => CommandWriter.Encode((uint)PopBack);
 
     public static byte[] RemoveFront(Groups.Unit none) => CommandWriter.Encode((uint)PopFront);
 
-    public static byte[] Put((long Index, T Element) place) =>
-        CommandWriter.Encode((uint)Insert, place, static (ref w, p) =>
+    public static byte[] Put((long Index, T Element) place, ValueCodec<T>? codec = null) =>
+        CommandWriter.Encode((uint)Insert, (place.Index, place.Element, codec), static (ref w, p) =>
         {
             w.Number(p.Index);
-            w.Value(p.Element);
+            w.Value(p.Element, p.codec);
         });
 
     public static byte[] RemoveOne(long index) => CommandWriter.Encode((uint)RemoveAt, index, WriteNumber);
@@ -35,7 +37,7 @@ internal static class VecCommands<T>
             w.Number(p.Other);
         });
 
-    private static void Write(ref CommandWriter writer, T element) => writer.Value(element);
+    private static void Write(ref CommandWriter writer, (T Element, ValueCodec<T>? Codec) item) => writer.Value(item.Element, item.Codec);
 
     private static void WriteNumber(ref CommandWriter writer, long number) => writer.Number(number);
 }

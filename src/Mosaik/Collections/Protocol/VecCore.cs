@@ -2,7 +2,7 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>A sequence. What does not fit its length has no effect.</summary>
 /// <remarks>The rank of an element is the XXH3 of its encoding: by it elements are looked for.</remarks>
-internal sealed class VecCore(ValueForm elements) : CollectionCore
+internal sealed class VecCore : CollectionCore
 {
     /// <summary>The commands.</summary>
     internal enum Command : uint
@@ -48,7 +48,7 @@ internal sealed class VecCore(ValueForm elements) : CollectionCore
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {
         var start = reader.Position;
-        var element = reader.Value(elements);
+        var element = reader.Value();
         rank = KeyProbe.RankOf(element);
         return reader.IsGood ? reader.Item(start, 1, element) : null;
     }

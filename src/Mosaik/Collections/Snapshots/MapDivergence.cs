@@ -1,4 +1,5 @@
 using Mosaik.Collections.Protocol.Merging;
+using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections;
 
@@ -8,8 +9,8 @@ namespace Mosaik.Collections;
 public sealed class MapDivergence<TKey, TValue> : CollectionDivergence
     where TKey : notnull
 {
-    internal MapDivergence(MergeReport report, long missed)
-        : base(report, missed) => Contested = MapSnapshot<TKey, TValue>.ChangesOf(report.Contested);
+    internal MapDivergence(MergeReport report, long missed, ValueCodec<TValue> values)
+        : base(report, missed) => Contested = MapSnapshot<TKey, TValue>.ChangesOf(report.Contested, values);
 
     /// <summary>The keys that both parts have changed: old is what this part had, new is what has taken its place.</summary>
     public IReadOnlyList<EntryChange<TKey, TValue>> Contested { get; }

@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
@@ -18,8 +19,9 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
     where TKey : notnull
 {
     private readonly CollectionState _state;
+    private readonly ValueCodec<TValue> _values;
 
-    internal MapSnapshot(CollectionState state) => _state = state;
+    internal MapSnapshot(CollectionState state, ValueCodec<TValue> values) => (_state, _values) = (state, values);
 
     /// <summary>Which state it is.</summary>
     public Revision Revision => new(_state.Revision);
@@ -43,7 +45,7 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
         get
         {
             foreach (var item in _state.Items)
-                yield return ValueOf(item);
+                yield return ValueOf(item, _values);
         }
     }
 
@@ -59,7 +61,7 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
     public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
     {
         var isThere = Stored.TryFind(_state.Items, key, out var item);
-        value = isThere ? ValueOf(item!) : default; // it was found
+        value = isThere ? ValueOf(item!, _values) : default; // it was found
         return isThere;
     }
 
@@ -67,7 +69,7 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
     public IEnumerator<KeyValuePair<TKey, TValue>> GetEnumerator()
     {
         foreach (var item in _state.Items)
-            yield return KeyValuePair.Create(KeyOf(item), ValueOf(item));
+            yield return KeyValuePair.Create(KeyOf(item), ValueOf(item, _values));
     }
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
@@ -76,16 +78,16 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
     internal bool TryGetValue(ReadOnlySpan<char> key, [MaybeNullWhen(false)] out TValue value)
     {
         var isThere = Stored.TryFind(_state.Items, key, out var item);
-        value = isThere ? ValueOf(item!) : default; // it was found
+        value = isThere ? ValueOf(item!, _values) : default; // it was found
         return isThere;
     }
 
     /// <summary>What differs from an earlier state, or from nothing.</summary>
     internal IReadOnlyList<EntryChange<TKey, TValue>> ChangesSince(MapSnapshot<TKey, TValue>? before) =>
-        ChangesOf(TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys));
+        ChangesOf(TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _values);
 
     /// <summary>Differences with their types.</summary>
-    internal static IReadOnlyList<EntryChange<TKey, TValue>> ChangesOf(IEnumerable<TreeChange<StoredItem>> differences)
+    internal static IReadOnlyList<EntryChange<TKey, TValue>> ChangesOf(IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> values)
     {
         var changes = new List<EntryChange<TKey, TValue>>();
         foreach (var (old, now) in differences)
@@ -94,8 +96,8 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
                 continue; // written again
             changes.Add(new EntryChange<TKey, TValue>(
                 KeyOf(now ?? old!), // one of them is there
-                old is null ? default(Optional<TValue>) : ValueOf(old),
-                now is null ? default(Optional<TValue>) : ValueOf(now)));
+                old is null ? default(Optional<TValue>) : ValueOf(old, values),
+                now is null ? default(Optional<TValue>) : ValueOf(now, values)));
         }
 
         return changes;
@@ -103,5 +105,6 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
 
     private static TKey KeyOf(StoredItem item) => Stored.Key<TKey>(item, 0);
 
-    private static TValue ValueOf(StoredItem item) => Stored.Value<TValue>(item, 1);
+    private static TValue ValueOf(StoredItem item, ValueCodec<TValue> values) =>
+        Stored.TryGetValue(item, 1, values, out var value) ? value : throw values.Undecodable(item.Part(1), KeyOf(item));
 }

@@ -1,4 +1,5 @@
 using Mosaik.Collections.Protocol.Merging;
+using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections;
 
@@ -10,8 +11,8 @@ public sealed class PriorityQueueDivergence<TPriority, TKey, TValue> : Collectio
     where TPriority : notnull
     where TKey : notnull
 {
-    internal PriorityQueueDivergence(MergeReport report, long missed)
-        : base(report, missed) => Contested = PriorityQueueSnapshot<TPriority, TKey, TValue>.ChangesOf(report.Contested);
+    internal PriorityQueueDivergence(MergeReport report, long missed, ValueCodec<TValue> values)
+        : base(report, missed) => Contested = PriorityQueueSnapshot<TPriority, TKey, TValue>.ChangesOf(report.Contested, values);
 
     /// <summary>The entries that both parts have changed: old is what this part had, new is what has taken its place.</summary>
     public IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> Contested { get; }

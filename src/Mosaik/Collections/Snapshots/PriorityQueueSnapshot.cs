@@ -2,6 +2,7 @@ using System.Collections;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
@@ -19,8 +20,9 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     where TKey : notnull
 {
     private readonly CollectionState _state;
+    private readonly ValueCodec<TValue> _values;
 
-    internal PriorityQueueSnapshot(CollectionState state) => _state = state;
+    internal PriorityQueueSnapshot(CollectionState state, ValueCodec<TValue> values) => (_state, _values) = (state, values);
 
     /// <summary>Which state it is.</summary>
     public Revision Revision => new(_state.Revision);
@@ -40,7 +42,7 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     public bool TryGet(TKey key, out PriorityEntry<TPriority, TKey, TValue> entry)
     {
         var isThere = Stored.TryFind(_state.Items, key, out var item);
-        entry = isThere ? EntryOf(item!) : default; // it was found
+        entry = isThere ? EntryOf(item!, _values) : default; // it was found
         return isThere;
     }
 
@@ -63,25 +65,29 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     public IEnumerable<PriorityEntry<TPriority, TKey, TValue>> Descending()
     {
         foreach (var item in _state.ByPriority.Reversed())
-            yield return EntryOf(item);
+            yield return EntryOf(item, _values);
     }
 
     /// <inheritdoc/>
     public IEnumerator<PriorityEntry<TPriority, TKey, TValue>> GetEnumerator()
     {
         foreach (var item in _state.ByPriority)
-            yield return EntryOf(item);
+            yield return EntryOf(item, _values);
     }
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
+    /// <summary>The priority of an item, which can be read even if its value cannot.</summary>
+    internal static TPriority PriorityOf(StoredItem item) => ValueForm<TPriority>.Instance.Decode(item.Part(0));
+
     /// <summary>What differs from an earlier state, or from nothing.</summary>
     internal IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> ChangesSince(
         PriorityQueueSnapshot<TPriority, TKey, TValue>? before) =>
-        ChangesOf(TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys));
+        ChangesOf(TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _values);
 
     /// <summary>Differences with their types.</summary>
-    internal static IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> ChangesOf(IEnumerable<TreeChange<StoredItem>> differences)
+    internal static IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> ChangesOf(
+        IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> values)
     {
         var changes = new List<PriorityChange<TPriority, TKey, TValue>>();
         foreach (var (old, now) in differences)
@@ -90,19 +96,21 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
                 continue; // written again
             changes.Add(new PriorityChange<TPriority, TKey, TValue>(
                 Stored.Key<TKey>(now ?? old!, 1), // one of them is there
-                old is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : EntryOf(old),
-                now is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : EntryOf(now)));
+                old is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : EntryOf(old, values),
+                now is null ? default(Optional<PriorityEntry<TPriority, TKey, TValue>>) : EntryOf(now, values)));
         }
 
         return changes;
     }
 
-    private static PriorityEntry<TPriority, TKey, TValue> EntryOf(StoredItem item) => new(
-        ValueForm<TPriority>.Instance.Decode(item.Part(0)), Stored.Key<TKey>(item, 1), Stored.Value<TValue>(item, 2));
+    private static PriorityEntry<TPriority, TKey, TValue> EntryOf(StoredItem item, ValueCodec<TValue> values) =>
+        Stored.TryGetValue(item, 2, values, out var value)
+            ? new(PriorityOf(item), Stored.Key<TKey>(item, 1), value)
+            : throw values.Undecodable(item.Part(2), Stored.Key<TKey>(item, 1));
 
     private bool TryPeek(int position, out PriorityEntry<TPriority, TKey, TValue> entry)
     {
-        entry = Count > 0 ? EntryOf(_state.ByPriority[position]) : default;
+        entry = Count > 0 ? EntryOf(_state.ByPriority[position], _values) : default;
         return Count > 0;
     }
 }

@@ -1,6 +1,6 @@
 using Mosaik.Collections.Driver;
-using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Merging;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
@@ -9,11 +9,11 @@ namespace Mosaik.Collections;
 /// <typeparam name="T">The value.</typeparam>
 public sealed class ValueDivergence<T> : CollectionDivergence
 {
-    internal ValueDivergence(MergeReport report, long missed)
+    internal ValueDivergence(MergeReport report, long missed, ValueCodec<T> values)
         : base(report, missed)
     {
         if (report.Contested is [.., var last])
-            (IsContested, Old, New) = (true, ValueOf(last.Before), ValueOf(last.After));
+            (IsContested, Old, New) = (true, Stored.SingleValue(last.Before, values), Stored.SingleValue(last.After, values));
     }
 
     /// <summary>Whether both parts have changed the value.</summary>
@@ -24,6 +24,4 @@ public sealed class ValueDivergence<T> : CollectionDivergence
 
     /// <summary>If so, what has taken its place.</summary>
     public Optional<T> New { get; }
-
-    private static Optional<T> ValueOf(StoredItem? item) => item is null ? default : new Optional<T>(Stored.Value<T>(item, 0));
 }

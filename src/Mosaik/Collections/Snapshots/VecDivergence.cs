@@ -1,4 +1,5 @@
 using Mosaik.Collections.Protocol.Merging;
+using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections;
 
@@ -6,8 +7,8 @@ namespace Mosaik.Collections;
 /// <typeparam name="T">The elements.</typeparam>
 public sealed class VecDivergence<T> : CollectionDivergence
 {
-    internal VecDivergence(MergeReport report, long missed)
-        : base(report, missed) => Contested = report.Rearranged is { } state ? new VecSnapshot<T>(state) : null;
+    internal VecDivergence(MergeReport report, long missed, ValueCodec<T> values)
+        : base(report, missed) => Contested = report.Rearranged is { } state ? new VecSnapshot<T>(state, values) : null;
 
     /// <summary>
     /// The sequence as this part had it, if it has also removed, inserted or swapped elements, which is undone; null if it has only appended.

@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections;
 
@@ -12,8 +13,9 @@ namespace Mosaik.Collections;
 public sealed class VecSnapshot<T> : IReadOnlyList<T>
 {
     private readonly CollectionState _state;
+    private readonly ValueCodec<T> _values;
 
-    internal VecSnapshot(CollectionState state) => _state = state;
+    internal VecSnapshot(CollectionState state, ValueCodec<T> values) => (_state, _values) = (state, values);
 
     /// <summary>Which state it is.</summary>
     public Revision Revision => new(_state.Revision);
@@ -22,7 +24,7 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
     public int Count => _state.Items.Count;
 
     /// <inheritdoc/>
-    public T this[int index] => ElementOf(_state.Items[index]);
+    public T this[int index] => ElementOf(_state.Items[index], index);
 
     /// <summary>The element at a position.</summary>
     /// <param name="index">The position.</param>
@@ -40,15 +42,26 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
     /// <returns>The position.</returns>
     public int IndexOf(T element)
     {
-        var bytes = ValueForm<T>.Instance.Converter.Encode(in element);
-        return _state.Items.IndexOf(KeyProbe.RankOf(bytes), item => item.Part(0).SequenceEqual(bytes));
+        var bytes = _values.Encode(element);
+        if (_values.HasOneEncoding)
+            return _state.Items.IndexOf(KeyProbe.RankOf(bytes), item => item.Part(0).SequenceEqual(bytes));
+        var index = 0;
+        foreach (var item in _state.Items)
+        {
+            if (_values.IsEquivalent(item.Part(0), bytes))
+                return index;
+            index++;
+        }
+
+        return -1;
     }
 
     /// <inheritdoc/>
     public IEnumerator<T> GetEnumerator()
     {
+        var index = 0;
         foreach (var item in _state.Items)
-            yield return ElementOf(item);
+            yield return ElementOf(item, index++);
     }
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
@@ -57,5 +70,6 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
     internal int? FirstChangeSince(VecSnapshot<T>? before) => TreeDifference.FirstBetween(
         before?._state.Items ?? default, _state.Items, static (a, b) => a.Bytes.SequenceEqual(b.Bytes));
 
-    private static T ElementOf(StoredItem item) => Stored.Value<T>(item, 0);
+    private T ElementOf(StoredItem item, int index) =>
+        Stored.TryGetValue(item, 0, _values, out var element) ? element : throw _values.Undecodable(item.Part(0), index);
 }

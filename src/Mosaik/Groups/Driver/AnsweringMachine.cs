@@ -1,12 +1,13 @@
 using System.Runtime.InteropServices;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
 /// <summary>A machine with replies: keeps those somebody on this node waits for until their call is complete.</summary>
 internal sealed class AnsweringMachine<TCommand, TQuery, TResult, TReply>(
-    IStateMachine<TCommand, TQuery, TResult, TReply> machine, Func<IStateMachine<TCommand, TQuery, TResult, TReply>>? factory)
-    : GroupMachine<TCommand, TQuery, TResult>(machine, factory)
+    IStateMachine<TCommand, TQuery, TResult, TReply> machine, Func<IStateMachine<TCommand, TQuery, TResult, TReply>>? factory, DatumFormat format)
+    : GroupMachine<TCommand, TQuery, TResult>(machine, factory, format)
 {
     // Of consecutive commands; those before the last answered one are not needed any more.
     private readonly List<TReply> _kept = [];

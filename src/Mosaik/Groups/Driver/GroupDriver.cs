@@ -97,6 +97,9 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>Completes when the group has ended on this node; faults with the cause if it failed.</summary>
     public Task Completion => _ending.Completion;
 
+    /// <inheritdoc cref="GroupEnding.Failure"/>
+    public Exception? Failure => _ending.Failure;
+
     /// <summary>The type of the user's machine.</summary>
     public Type? MachineType => _context.ApplyWatch.Machine;
 

@@ -14,6 +14,9 @@ internal sealed class GroupEnding(TaskScheduler scheduler)
     /// <summary>Completes when the group has ended on this node; faults with the cause if it failed.</summary>
     public Task Completion => _ended.WaitAsync().AsTask();
 
+    /// <summary>Why the group has failed; null while it runs, and after it was left.</summary>
+    public Exception? Failure => _ended.Error;
+
     /// <summary>Whether the loop stops before its next turn.</summary>
     public bool IsDue => Volatile.Read(ref _isDue);
 

@@ -26,15 +26,19 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     private TCommand[] _batch = [];
 
     public GroupMachine(
-        IStateMachine<TCommand, TQuery, TResult> machine, Func<IStateMachine<TCommand, TQuery, TResult>>? factory)
+        IStateMachine<TCommand, TQuery, TResult> machine, Func<IStateMachine<TCommand, TQuery, TResult>>? factory, DatumFormat format)
     {
         Machine = machine;
         _use = MachineUse.Of(machine);
         _factory = factory;
-        Commands = machine.CommandCodec ?? new PostcardDatumCodec<TCommand>();
-        Queries = machine.QueryCodec ?? new PostcardDatumCodec<TQuery>();
-        Results = machine.ResultCodec ?? new PostcardDatumCodec<TResult>();
+        Format = MachineFormat.Of(machine, format);
+        Commands = machine.CommandCodec ?? MachineFormat.CodecOf<TCommand>(Format);
+        Queries = machine.QueryCodec ?? MachineFormat.CodecOf<TQuery>(Format);
+        Results = machine.ResultCodec ?? MachineFormat.CodecOf<TResult>(Format);
     }
+
+    /// <summary>The format of the types for which the machine has no codec.</summary>
+    public DatumFormat Format { get; }
 
     public IDatumCodec<TCommand> Commands { get; }
 

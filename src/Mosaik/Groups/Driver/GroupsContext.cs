@@ -32,6 +32,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>How long a voter that leaves waits for a standby to replace it.</summary>
     public TimeSpan VoteHandoverTime { get; init; }
 
+    /// <inheritdoc cref="NetworkOptions.Format"/>
+    public DatumFormat DefaultFormat { get; init; } = DatumFormat.Postcard;
+
     /// <summary>Where bonds get their links. Set before a group can be joined.</summary>
     public SharedConnections Connections { get; set; } = null!; // see the summary
 

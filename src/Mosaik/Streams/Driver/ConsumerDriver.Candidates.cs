@@ -20,6 +20,7 @@ internal sealed partial class ConsumerDriver<T>
     private readonly ReevaluationCore<PeerId> _due = new();
     private readonly ConcurrentQueue<IncomingSubscription<T>> _unsuitable = [];
     private readonly Dictionary<PeerId, Task> _leaving = [];
+    private readonly HashSet<PeerId> _mismatched = [];
     private readonly Signal _signal;
     private int _reevaluateAll;
     private TimeSpan _tellAt;
@@ -78,6 +79,7 @@ internal sealed partial class ConsumerDriver<T>
         using var stopping = Context.Stopping.UnsafeRegister(
             static self => ((ConsumerDriver<T>)self!).BeginStop(), this);
         using (var producers = Context.Discovery.FollowStream(StreamId, _signal, _alias))
+        using (var mismatched = Options.Mismatch is { } other ? Context.Discovery.FollowStream(other.Id, _signal, null) : null)
         using (var rtts = Context.Discovery.FollowPeers(_signal))
         {
             try
@@ -87,6 +89,8 @@ internal sealed partial class ConsumerDriver<T>
                 {
                     while (producers.TryTake(out var delta))
                         Apply(delta!, rtts); // there is one when TryTake returns true
+                    while (mismatched is not null && mismatched.TryTake(out var delta))
+                        ReportMismatch(delta!, Options.Mismatch!); // as above; it is followed only if there is one
                     JudgeDue(rtts);
                     if (producers.IsEnded)
                         break;
@@ -157,6 +161,17 @@ internal sealed partial class ConsumerDriver<T>
                 Judge(delta.PeerId, delta.ContentChanged, delta.Restarted, rtts);
                 break;
         }
+    }
+
+    /// <summary>Reports once, for as long as it lists the stream, a producer whose datums this consumer does not get because of their format.</summary>
+    private void ReportMismatch(StreamPeerDelta delta, FormatMismatch mismatch)
+    {
+        if (delta.Kind == StreamPeerDeltaKind.Removed)
+            _mismatched.Remove(delta.PeerId);
+        if (delta.Kind == StreamPeerDeltaKind.OwnEntryChanged || delta.Entry is not { } entry || entry.Lists(StreamId) || !_mismatched.Add(delta.PeerId))
+            return;
+        StreamsLog.OtherFormat(Context.Logger, Name, delta.PeerId, mismatch.Theirs, mismatch.Ours);
+        TellLoss(delta.PeerId, DatumLossCause.Undecodable, $"The producer uses the format {mismatch.Theirs}, and this consumer uses {mismatch.Ours}.");
     }
 
     /// <summary>The catalog has the others only: this node is a candidate while it lists the stream, if that is wanted.</summary>

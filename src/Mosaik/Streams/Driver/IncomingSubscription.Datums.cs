@@ -189,6 +189,7 @@ internal sealed partial class IncomingSubscription<T>
         failure is not null ? $"the codec failed with {failure.GetType().Name}: {failure.Message}"
         : _consumer.Codec is PostcardDatumCodec<T> postcard
             ? $"{postcard.Explain(payload)} Producer and consumer probably have different versions of the type: give them the same."
+        : _consumer.Codec is JsonDatumCodec<T> json && json.Decode(payload, out _) is { } error ? error.Message
         : $"{_consumer.Codec.GetType().Name} did not accept it.";
 
     private void OnTooLarge(uint size)

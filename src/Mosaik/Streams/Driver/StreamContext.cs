@@ -19,6 +19,9 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
 
     public required StreamMetrics Metrics { get; init; }
 
+    /// <inheritdoc cref="NetworkOptions.Format"/>
+    public DatumFormat DefaultFormat { get; init; } = DatumFormat.Postcard;
+
     /// <summary>Where the producers' encoded datums come from.</summary>
     public FramePool Frames { get; } = new();
 

@@ -87,6 +87,11 @@ internal static partial class StreamsLog
     [LoggerMessage(3025, LogLevel.Warning, "A stream has an empty text as its name, which makes it a stream of its own. Is a setting missing?")]
     public static partial void EmptyName(ILogger logger);
 
+    [LoggerMessage(3040, LogLevel.Warning,
+        "Stream {Stream}: producer {Peer:N} uses the format {Theirs}, and this node uses {Ours}, so this node does not receive its messages. "
+        + "Set the same Format on both nodes.")]
+    public static partial void OtherFormat(ILogger logger, string stream, PeerId peer, string theirs, string ours);
+
     [LoggerMessage(3200, LogLevel.Error, "Stream {Stream}: this node receives nothing from {Peer:N}, whose release has an incompatible type. {Conflict}")]
     public static partial void ProducerIncompatible(ILogger logger, string stream, PeerId peer, string conflict);
 

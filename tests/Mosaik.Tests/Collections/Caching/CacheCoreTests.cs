@@ -1,5 +1,4 @@
 using System.Buffers;
-using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Caching;
 using Mosaik.Primitives;
 using Mosaik.Testing;
@@ -216,7 +215,7 @@ public sealed class CacheCoreTests
             var bytes = samples[random.NextBelow(samples.Count)].ToArray();
             for (var changes = 1 + random.NextBelow(3); changes > 0; changes--)
                 bytes[random.NextBelow(bytes.Length)] = (byte)random.NextBelow(256);
-            if (!CacheWire.TryDecode(bytes, ValueForm<long>.Instance, out var message, out _))
+            if (!CacheWire.TryDecode(bytes, CoreNet.Values, out var message, out _))
                 continue;
             var now = net.Now + TimeSpan.FromMilliseconds(i);
             if (++taken % 50 == 0)

@@ -1,6 +1,7 @@
 using System.Buffers;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Caching;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Collections.Caching;
@@ -37,6 +38,8 @@ internal sealed class CoreNet(CacheSettings settings)
     public int Forgotten { get; private set; }
 
     public CacheCore this[int place] => Cores[place];
+
+    public static ValueCodec Values { get; } = ValueCodec.Create<long>(DatumFormat.Postcard, "test");
 
     public static byte[] Key(int key) => ValueForm<int>.Instance.Encode(key);
 
@@ -121,7 +124,7 @@ internal sealed class CoreNet(CacheSettings settings)
     {
         if (!Cores.TryGetValue(to, out var core))
             return;
-        Assert.True(CacheWire.TryDecode(bytes.WrittenSpan, ValueForm<long>.Instance, out var message, out _));
+        Assert.True(CacheWire.TryDecode(bytes.WrittenSpan, Values, out var message, out _));
         core.Receive(Ids[from], message, Now);
         Received?.Invoke(core, message);
         Flush(to);

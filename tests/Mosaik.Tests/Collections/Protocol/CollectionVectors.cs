@@ -13,15 +13,15 @@ internal static class CollectionVectors
     /// <summary>The rules of a collection named as in the data: <c>Map&lt;string, ulong&gt;</c>.</summary>
     public static CollectionCore CoreOf(string type, ulong capacity = ulong.MaxValue) => type switch
     {
-        "Map<string, ulong>" => new MapCore(ValueForm<string>.Instance, ValueForm<ulong>.Instance),
-        "Vec<ulong>" => new VecCore(ValueForm<ulong>.Instance),
-        "Vec<string>" => new VecCore(ValueForm<string>.Instance),
+        "Map<string, ulong>" => new MapCore(ValueForm<string>.Instance, null),
+        "Vec<ulong>" => new VecCore(),
+        "Vec<string>" => new VecCore(),
         "Set<ulong>" => new SetCore(ValueForm<ulong>.Instance),
         "Set<string>" => new SetCore(ValueForm<string>.Instance),
-        "Register<string> and Cell<string>" or "Cell<string>" => new RegisterCore(ValueForm<string>.Instance),
-        "Once<string>" => new OnceCore(ValueForm<string>.Instance),
+        "Register<string> and Cell<string>" or "Cell<string>" => new RegisterCore(null),
+        "Once<string>" => new OnceCore(),
         "PriorityQueue<ulong, string, ulong>" =>
-            new QueueCore(PriorityForm<ulong>.Instance, ValueForm<string>.Instance, ValueForm<ulong>.Instance, capacity),
+            new QueueCore(PriorityForm<ulong>.Instance, ValueForm<string>.Instance, null, capacity),
         _ => throw new ArgumentOutOfRangeException(nameof(type), type, null),
     };
 

@@ -40,10 +40,10 @@ public sealed class CommandTests
         [("Set", "RemoveMany([\"a\", \"b\"])")] = SetCommands<string>.RemoveAll(["a", "b"]),
         [("Set", "AddMany([\"a\", \"b\"])")] = SetCommands<string>.AddAll(["a", "b"]),
         [("Register", "Write(\"v1\")")] = RegisterCommands<string>.Put("v1"),
-        [("Register", "CompareExchange(\"v1\", \"v2\")")] = RegisterCommands<string>.Exchange(("v1", "v2")),
-        [("Register", "CompareExchange(none, \"x\")")] = RegisterCommands<string>.Exchange((default, "x")),
-        [("Register", "CompareExchange(\"x\", none)")] = RegisterCommands<string>.Exchange(("x", default)),
-        [("Register", "CompareExchange(none, none)")] = RegisterCommands<string>.Exchange((default, default)),
+        [("Register", "CompareExchange(\"v1\", \"v2\")")] = Exchanges.OfRegister<string>("v1", "v2"),
+        [("Register", "CompareExchange(none, \"x\")")] = Exchanges.OfRegister<string>(default, "x"),
+        [("Register", "CompareExchange(\"x\", none)")] = Exchanges.OfRegister<string>("x", default),
+        [("Register", "CompareExchange(none, none)")] = Exchanges.OfRegister<string>(default, default),
         [("Register", "Clear()")] = RegisterCommands<string>.Empty(default),
         [("Once", "Write(\"genesis\")")] = OnceCommands<string>.Put("genesis"),
         [("PriorityQueue", "Clear()")] = QueueCommands<ulong, string, ulong>.ClearAll(default),
@@ -52,9 +52,9 @@ public sealed class CommandTests
             QueueCommands<ulong, string, ulong>.SetAll([new(100, "a", 1), new(200, "b", 2)]),
         [("PriorityQueue", "UpdatePriority(\"k\", 150)")] = QueueCommands<ulong, string, ulong>.Move(("k", 150)),
         [("PriorityQueue", "UpdateValue(\"k\", 8)")] = QueueCommands<ulong, string, ulong>.Change(("k", 8)),
-        [("PriorityQueue", "CompareExchangeValue(\"k\", 7, 9)")] = QueueCommands<ulong, string, ulong>.Exchange(("k", 7, 9)),
+        [("PriorityQueue", "CompareExchangeValue(\"k\", 7, 9)")] = Exchanges.OfQueue("k", 7, 9),
         [("PriorityQueue", "CompareExchangeValue(\"k\", 9, none)")] =
-            QueueCommands<ulong, string, ulong>.Exchange(("k", 9, default)),
+            Exchanges.OfQueue("k", 9, default),
         [("PriorityQueue", "Remove(\"k\")")] = QueueCommands<ulong, string, ulong>.RemoveOne("k"),
         [("PriorityQueue", "RemoveMany([\"a\", \"b\"])")] = QueueCommands<ulong, string, ulong>.RemoveAll(["a", "b"]),
         [("PriorityQueue", "RemoveRange(Below(25))  [..25]")] = Range(PriorityRange.Below(25UL)),
@@ -69,7 +69,7 @@ public sealed class CommandTests
 
     public static TheoryData<string, string> Recorded => new()
     {
-        { "CompareExchange(\"v1\", \"v2\")", Hex(RegisterCommands<string>.Exchange(("v1", "v2"))) },
+        { "CompareExchange(\"v1\", \"v2\")", Hex(Exchanges.OfRegister<string>("v1", "v2")) },
         { "Insert(\"zoe\", 300)", Hex(MapCommands<string, ulong>.SetOne(new("zoe", 300))) },
         { "Remove(\"alice\")", Hex(MapCommands<string, ulong>.RemoveOne("alice")) },
         { "CompareExchange(\"bob\", 1, 2)", Hex(Exchange("bob", 1, 2)) },
@@ -152,7 +152,7 @@ public sealed class CommandTests
     }
 
     private static byte[] Exchange(string key, Optional<ulong> expected, Optional<ulong> replacement) =>
-        MapCommands<string, ulong>.Exchange((key, expected, replacement));
+        Exchanges.OfMap(key, expected, replacement);
 
     private static byte[] Range(PriorityRange<ulong> range) => QueueCommands<ulong, string, ulong>.RemoveBetween(range);
 

@@ -107,8 +107,8 @@ public sealed class ScenarioTests
                 register.Apply(RegisterCommands<ulong>.Put(stored.Value));
             }
 
-            map.Apply(MapCommands<string, ulong>.Exchange(("k", expected, replacement)));
-            register.Apply(RegisterCommands<ulong>.Exchange((expected, replacement)));
+            map.Apply(Exchanges.OfMap("k", expected, replacement));
+            register.Apply(Exchanges.OfRegister<ulong>(expected, replacement));
             Assert.Equal(result, Texts<ulong>(map, 1));
             Assert.Equal(result, Texts<ulong>(register, 0));
         }
@@ -134,7 +134,7 @@ public sealed class ScenarioTests
                 [.. op[1].EnumerateArray().Select(e => new PriorityEntry<ulong, string, ulong>(e[0].GetUInt64(), e[1].GetString()!, e[2].GetUInt64()))]),
             "UpdatePriority" => QueueCommands<ulong, string, ulong>.Move((op[1].GetString()!, op[2].GetUInt64())),
             "UpdateValue" => QueueCommands<ulong, string, ulong>.Change((op[1].GetString()!, op[2].GetUInt64())),
-            "CompareExchangeValue" => QueueCommands<ulong, string, ulong>.Exchange((op[1].GetString()!, op[2].GetUInt64(), Number(op[3]))),
+            "CompareExchangeValue" => Exchanges.OfQueue(op[1].GetString()!, op[2].GetUInt64(), Number(op[3])),
             "RemoveMany" => QueueCommands<ulong, string, ulong>.RemoveAll([.. op[1].EnumerateArray().Select(e => e.GetString()!)]),
             "RemoveRange" => QueueCommands<ulong, string, ulong>.RemoveBetween(
                 new PriorityRange<ulong>(Number(op[1]), true, Number(op[2]), op[3].GetBoolean())),

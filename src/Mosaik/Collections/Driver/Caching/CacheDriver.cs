@@ -1,7 +1,7 @@
 using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
-using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Caching;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Groups.Driver;
 using Mosaik.Networking.Driver;
@@ -31,7 +31,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private volatile bool _isClosed;
 
     public CacheDriver(
-        string name, string channel, CacheOptions options, ValueForm values, NetworkStreams streams, GroupsContext context, ILogger logger)
+        string name, string channel, CacheOptions options, ValueCodec values, NetworkStreams streams, GroupsContext context, ILogger logger)
     {
         (Name, Channel, Options, Values, _context, _logger) = (name, channel, options, values, context, logger);
         var settings = options.ToSettings();
@@ -64,7 +64,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     public CacheOptions Options { get; }
 
-    public ValueForm Values { get; }
+    public ValueCodec Values { get; }
 
     public int MaxEntryBytes { get; }
 

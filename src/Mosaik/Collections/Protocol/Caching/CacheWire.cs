@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol.Caching;
@@ -83,7 +84,7 @@ internal static class CacheWire
     /// <param name="values">The type of the cache's values. A record whose value is none of these is read as one without.</param>
     /// <param name="message">The message.</param>
     /// <param name="refused">How many such records it had.</param>
-    public static bool TryDecode(ReadOnlySpan<byte> bytes, ValueForm values, [NotNullWhen(true)] out CacheMessage? message, out int refused)
+    public static bool TryDecode(ReadOnlySpan<byte> bytes, ValueCodec values, [NotNullWhen(true)] out CacheMessage? message, out int refused)
     {
         var input = new Input(bytes, values);
         message = new CacheMessage
@@ -170,7 +171,7 @@ internal static class CacheWire
     }
 
     /// <summary>After the first fault it gives defaults, and lists end.</summary>
-    private ref struct Input(ReadOnlySpan<byte> bytes, ValueForm values)
+    private ref struct Input(ReadOnlySpan<byte> bytes, ValueCodec values)
     {
         private PostcardReader _reader = new(bytes);
         private long _clock;
@@ -201,7 +202,7 @@ internal static class CacheWire
             if (!Flag() || !Check(_reader.TryReadBytes(CacheSettings.MaxValueBytes, out var value)))
                 return bare;
             var (lifetime, sliding, idle) = (Time(), Time(), Time());
-            if (values.IsCanonical(value) || values.TryCanonicalize(value, out _))
+            if (values.CanDecode(value))
                 return bare with { Value = value.ToArray(), Lifetime = lifetime, Sliding = sliding, Idle = idle };
             Refused++;
             return bare;

@@ -20,7 +20,7 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
     private Speech<T>? _behindGap;
     private volatile bool _isDisposed;
 
-    public Listener(NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options)
+    public Listener(NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch)
     {
         (_context, _codec, _name, _openedAt) = (context, codec, stream.Describe(), context.Now);
         _undecodableLog = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
@@ -31,6 +31,7 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
             Tickets = options.Tickets,
             Codec = CodecOf(context.LocalId),
             Reading = this,
+            Mismatch = mismatch,
 
             // Whoever is out of reach may say something that this node needs, for as long as it is in the catalog.
             Backoff = static () => new ExponentialBackoff { Cap = TimeSpan.FromSeconds(1.5), MaxElapsed = Timeout.InfiniteTimeSpan },

@@ -1,0 +1,16 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Hosting.Settings;
+
+/// <summary>A serialization format in the configuration.</summary>
+internal static class FormatText
+{
+    /// <summary>Reads <c>Json</c> or <c>Postcard</c>.</summary>
+    /// <exception cref="FormatException">It is neither.</exception>
+    public static DatumFormat? Parse(string text) => SettingText.Read(text).ToUpperInvariant() switch
+    {
+        "JSON" => DatumFormat.Json(),
+        "POSTCARD" => DatumFormat.Postcard,
+        _ => throw new FormatException("write Json or Postcard"),
+    };
+}

@@ -1,0 +1,67 @@
+using System.Runtime.CompilerServices;
+using Mosaik.Collections.Protocol.Values;
+using Mosaik.Groups;
+using Mosaik.Postcard;
+
+namespace Mosaik.Collections;
+
+/// <content>Compare-exchange, which maps, registers and priority queues share.</content>
+public abstract partial class CollectionReader
+{
+    /// <summary>Whether a write did what it was for.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private protected static async ValueTask<bool> OutcomeOf(ValueTask<ReplyAt<bool>> exchange) => await exchange.ConfigureAwait(false);
+
+    /// <summary>The revision after a compare-exchange, which is known even if its outcome is not.</summary>
+    private protected static async ValueTask<Revision> RevisionOf(ValueTask<ReplyAt<bool>> exchange)
+    {
+        try
+        {
+            return new Revision((await exchange.ConfigureAwait(false)).Index.Value);
+        }
+        catch (CollectionOfflineException e) when (e.InnerException is GroupOfflineException { Reason: OfflineReason.ReplyLost, Assigned: { } range })
+        {
+            return new Revision(range.Start.Value);
+        }
+    }
+
+    /// <summary>Submits the first attempt of a compare-exchange, and only then becomes asynchronous.</summary>
+    /// <param name="arguments">What the caller gave, for exceptions.</param>
+    /// <param name="expected">The expected value.</param>
+    /// <param name="replacement">The new value.</param>
+    /// <param name="read">Returns the stored bytes on this node; null = no value.</param>
+    /// <param name="encode">Encodes the command for the expected and the new bytes.</param>
+    /// <param name="cancellationToken">Stops the wait and further attempts.</param>
+    private protected ValueTask<ReplyAt<bool>> ExchangeAsync<TArguments, TValue>(
+        TArguments arguments,
+        Optional<TValue> expected,
+        Optional<TValue> replacement,
+        Func<byte[]?> read,
+        Func<byte[]?, byte[]?, byte[]> encode,
+        CancellationToken cancellationToken)
+    {
+        ValueExchange<TValue>? exchange = null;
+        return RepeatAsync(Attempt(_ =>
+        {
+            exchange = new ValueExchange<TValue>(ValuesOf<TValue>(), expected, replacement);
+            exchange.TryTarget(read());
+            return encode(exchange.Expected, exchange.Replacement);
+        }));
+
+        ValueTask<ReplyAt<bool>> Attempt(Func<TArguments, byte[]> prepare) => AskAsync(Encode(prepare, arguments), arguments, cancellationToken);
+
+        // After a miss, this node has applied everything before the attempt. If it holds the expected value in other bytes, the miss was
+        // caused by a stale replica or by a write to members that this release cannot see.
+        async ValueTask<ReplyAt<bool>> RepeatAsync(ValueTask<ReplyAt<bool>> first)
+        {
+            var outcome = await first.ConfigureAwait(false);
+            while (!outcome.Reply && exchange!.TryTarget(read())) // set by the first attempt
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                outcome = await Attempt(_ => encode(exchange.Expected, exchange.Replacement)).ConfigureAwait(false);
+            }
+
+            return outcome;
+        }
+    }
+}

@@ -1,0 +1,23 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Collections;
+
+/// <summary>
+/// A stored value cannot be decoded by this release of the application. The collection keeps the value's bytes and continues to work: other
+/// values can be read, and this value can be overwritten or removed.
+/// </summary>
+public sealed class CollectionDecodingException : MosaikException
+{
+    internal CollectionDecodingException(StoreId store, object? key, Type type, DatumFormat format, Exception cause)
+        : base(
+            $"The value{(key is null ? "" : $" at '{key}'")} in the collection {store:N} cannot be decoded as {type.Name} ({format.Name}): "
+            + $"{cause.Message} Another release probably wrote it. Read it with that release, or overwrite or remove it.",
+            cause) =>
+        (StoreId, Key) = (store, key);
+
+    /// <summary>The collection's name.</summary>
+    public StoreId StoreId { get; }
+
+    /// <summary>The key of the value, or its index in a sequence; null if the collection holds a single value.</summary>
+    public object? Key { get; }
+}

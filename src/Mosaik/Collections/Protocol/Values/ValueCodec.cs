@@ -1,0 +1,102 @@
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Primitives;
+
+namespace Mosaik.Collections.Protocol.Values;
+
+/// <summary>How the values of one collection or cache become bytes, seen without their type. Replicas store those bytes unchanged.</summary>
+/// <param name="format">The format.</param>
+internal abstract class ValueCodec(DatumFormat format)
+{
+    /// <summary>The format.</summary>
+    public DatumFormat Format => format;
+
+    /// <summary>The type of the values.</summary>
+    public abstract Type Type { get; }
+
+    /// <summary>
+    /// The postcard form of a type that may have several encodings of one value, or appended members; otherwise null. Replicas need it to
+    /// compare values as Rust nodes and older versions of this library do. See <see cref="ValueComparison"/>.
+    /// </summary>
+    public virtual ValueForm? ComparedForm => null;
+
+    /// <summary>Creates the codec of a collection or cache.</summary>
+    /// <exception cref="NotSupportedException">The format cannot serialize the type.</exception>
+    public static ValueCodec<T> Create<T>(DatumFormat format, StoreId store) => format.GetCodec<T>() switch
+    {
+        _ when format.IsPostcard => new PostcardValues<T>(store),
+        JsonDatumCodec<T> json => new JsonValues<T>(format, json, store),
+        null => throw new NotSupportedException($"The format \"{format.Name}\" returned no codec for {typeof(T).Name}."),
+        var codec => new CustomValues<T>(format, codec, store),
+    };
+
+    /// <summary>Whether this release can decode a value.</summary>
+    public abstract bool CanDecode(ReadOnlySpan<byte> bytes);
+}
+
+/// <summary>The same with its type.</summary>
+/// <param name="format">The format.</param>
+/// <param name="store">The collection, for error messages.</param>
+/// <typeparam name="T">The type of the values.</typeparam>
+internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : ValueCodec(format)
+{
+    /// <inheritdoc/>
+    public sealed override Type Type => typeof(T);
+
+    /// <summary>Whether every value has exactly one encoding in every release, so that equal bytes and equal values are the same thing.</summary>
+    public virtual bool HasOneEncoding => false;
+
+    /// <summary>Encodes a value, and throws if the bytes cannot be decoded again: no replica could read them.</summary>
+    public virtual byte[] Encode(T value)
+    {
+        if (value is null && !typeof(T).IsValueType)
+            throw new InvalidDataException("A value must not be null.");
+        var bytes = Write(value);
+        if (TryDecode(bytes, out _))
+            return bytes;
+        var cause = WhyUndecodable(bytes);
+        throw new InvalidDataException($"The value cannot be read back from its {Format.Name} encoding: {cause.Message}", cause);
+    }
+
+    /// <summary>Decodes a value into a new object.</summary>
+    public abstract bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value);
+
+    /// <summary>Decodes a value into a new object.</summary>
+    /// <exception cref="CollectionDecodingException">This release cannot decode it.</exception>
+    public T Decode(ReadOnlySpan<byte> bytes) => TryDecode(bytes, out var value) ? value : throw Undecodable(bytes, null);
+
+    /// <summary>Decodes the value of a key into a new object.</summary>
+    /// <exception cref="CollectionDecodingException">This release cannot decode it.</exception>
+    public T Decode<TKey>(ReadOnlySpan<byte> bytes, TKey key) => TryDecode(bytes, out var value) ? value : throw Undecodable(bytes, key);
+
+    /// <inheritdoc/>
+    public override bool CanDecode(ReadOnlySpan<byte> bytes) => TryDecode(bytes, out _);
+
+    /// <summary>The error for bytes that <see cref="TryDecode"/> has rejected.</summary>
+    /// <param name="bytes">The stored value.</param>
+    /// <param name="key">Its key or index; null for a single value.</param>
+    public CollectionDecodingException Undecodable(ReadOnlySpan<byte> bytes, object? key) =>
+        new(store, key, typeof(T), Format, WhyUndecodable(bytes));
+
+    /// <summary>Whether a stored value is, as far as this release can see, the value that it has encoded.</summary>
+    /// <param name="stored">Bytes that any release may have written.</param>
+    /// <param name="encoded">A result of <see cref="Encode"/>.</param>
+    public bool IsEquivalent(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => stored.SequenceEqual(encoded)
+        || (!HasOneEncoding && TryDecode(stored, out var value) && IsEquivalent(value, encoded));
+
+    /// <summary>Adds to a replacement the members of the stored value that this release does not know.</summary>
+    /// <param name="stored">The value that is being replaced.</param>
+    /// <param name="replacement">A result of <see cref="Encode"/>.</param>
+    public virtual byte[] KeepUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement) => replacement;
+
+    /// <summary>Whether two values have the same runtime type. Members that were added to one union case do not belong to another.</summary>
+    protected static bool AreSameCase(T one, T other) => one is not null && one.GetType() == other?.GetType();
+
+    /// <summary>Encodes a value without checking the result.</summary>
+    protected abstract byte[] Write(T value);
+
+    /// <summary>Whether a decoded value is the one with the given encoding.</summary>
+    protected abstract bool IsEquivalent(T value, ReadOnlySpan<byte> encoded);
+
+    /// <summary>Why <see cref="TryDecode"/> rejects some bytes.</summary>
+    protected abstract Exception WhyUndecodable(ReadOnlySpan<byte> bytes);
+}

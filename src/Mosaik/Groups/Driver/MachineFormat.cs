@@ -1,0 +1,28 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver;
+
+/// <summary>Applies the format of a group to the types of its state machine.</summary>
+internal static class MachineFormat
+{
+    /// <summary>
+    /// The format that a state machine really uses. It is postcard if the machine has its own codec for every type except <see cref="Unit"/>,
+    /// so that a node's format does not change the id of such a group.
+    /// </summary>
+    public static DatumFormat Of<TCommand, TQuery, TResult>(IStateMachine<TCommand, TQuery, TResult> machine, DatumFormat format) =>
+        !format.IsPostcard && (Needs(machine.CommandCodec) || Needs(machine.QueryCodec) || Needs(machine.ResultCodec)) ? format : DatumFormat.Postcard;
+
+    /// <summary>The codec of a type for which the state machine has none.</summary>
+    public static IDatumCodec<T> CodecOf<T>(DatumFormat format) =>
+        format.IsPostcard || typeof(T) == typeof(Unit) ? new PostcardDatumCodec<T>() : new ReadBackCodec<T>(format.GetCodec<T>());
+
+    /// <summary>The state sync as it enters the group's id. With any format except postcard, no CLR type name is part of that id.</summary>
+    public static IStateSync IdentityOf(IStateSync sync, DatumFormat format) => (format.WireName, sync) switch
+    {
+        ({ } name, LogReplaySync replay) => replay with { MachineName = name },
+        ({ } name, SnapshotSync snapshots) => snapshots with { MachineName = name },
+        _ => sync,
+    };
+
+    private static bool Needs<T>(IDatumCodec<T>? own) => own is null && typeof(T) != typeof(Unit);
+}

@@ -1,0 +1,45 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+
+namespace Mosaik.Primitives;
+
+/// <summary>JSON through System.Text.Json.</summary>
+internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("json")
+{
+    /// <summary>The format for callers that pass no options.</summary>
+    public static JsonFormat Default { get; } = new(new JsonSerializerOptions { IncludeFields = true });
+
+    private JsonSerializerOptions Options => options;
+
+    /// <inheritdoc/>
+    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Guarded by IsReflectionEnabledByDefault, which trimming turns off.")]
+    [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Guarded by IsReflectionEnabledByDefault, which Native AOT turns off.")]
+    public override IDatumCodec<T> GetCodec<T>()
+    {
+        try
+        {
+            // JsonSerializer does the same with the options of its first call.
+            if (JsonSerializer.IsReflectionEnabledByDefault)
+                options.MakeReadOnly(populateMissingResolver: true);
+            else if (options.TypeInfoResolver is not null)
+                options.MakeReadOnly();
+            if (options.TypeInfoResolver is not null && options.TryGetTypeInfo(typeof(T), out var type))
+                return new JsonDatumCodec<T>((JsonTypeInfo<T>)type);
+        }
+        catch (Exception error) when (error is InvalidOperationException or ArgumentException)
+        {
+            throw new NotSupportedException($"{typeof(T)} cannot be serialized as JSON: {error.Message}", error);
+        }
+
+        throw new NotSupportedException(
+            $"The JSON format has no metadata for {typeof(T)}. Add [JsonSerializable(typeof({typeof(T).Name}))] to a JsonSerializerContext, "
+            + "and pass that context to DatumFormat.Json.");
+    }
+
+    /// <inheritdoc/>
+    public override bool Equals(object? obj) => obj is JsonFormat other && ReferenceEquals(other.Options, options);
+
+    /// <inheritdoc/>
+    public override int GetHashCode() => options.GetHashCode();
+}

@@ -1,0 +1,7 @@
+using System.Text.Json.Serialization;
+
+namespace Mosaik.Native;
+
+/// <summary>JSON metadata that needs no reflection.</summary>
+[JsonSerializable(typeof(OrderLine))]
+internal sealed partial class NativeJson : JsonSerializerContext;
