@@ -55,7 +55,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     /// <summary>A map that has nothing yet is not read: it would warn of that in the log.</summary>
     private bool HasKeys => Map.Revision != default && Entries.Count > 0;
 
-    /// <summary>If the map fails, for example with its disk, the keys that it had last stay in use, so that users stay logged in.</summary>
+    /// <summary>If the map fails or is suspended, for example with its disk, the keys that it had last stay in use, so that users stay logged in.</summary>
     private MapSnapshot<string, string> Entries
     {
         get
@@ -64,7 +64,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
             {
                 return Map.Snapshot();
             }
-            catch (CollectionClosedException) when (_lastEntries is { Count: > 0 } last)
+            catch (MosaikException error) when (error is CollectionClosedException or CollectionOfflineException && _lastEntries is { Count: > 0 } last)
             {
                 return last;
             }

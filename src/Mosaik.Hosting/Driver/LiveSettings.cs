@@ -37,7 +37,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
             if (_map is null || _hasCaughtUp)
                 return !_hasCaughtUp;
             var isOnline = _map.When.Online().IsMet;
-            var isBehind = _map.Revision != default && !_map.Completion.IsCompleted && !AreEqual(SettingsOf(_map.Snapshot()), _applied);
+            var isBehind = _map.Revision != default && IsBehind(_map);
             _hasCaughtUp = isOnline && !isBehind;
             return isBehind;
         }
@@ -65,6 +65,18 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
 
     /// <summary>As <c>GetDebugView</c> names it.</summary>
     public override string ToString() => $"Mosaik map \"{name}\"";
+
+    private bool IsBehind(Map<string, string> map)
+    {
+        try
+        {
+            return !AreEqual(SettingsOf(map.Snapshot()), _applied);
+        }
+        catch (MosaikException error) when (error is CollectionClosedException or CollectionOfflineException)
+        {
+            return false; // the map has failed or is suspended, which its own readiness reports
+        }
+    }
 
     private static Dictionary<string, string?> SettingsOf(IEnumerable<KeyValuePair<string, string>> entries)
     {

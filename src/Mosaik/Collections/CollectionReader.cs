@@ -153,6 +153,13 @@ public abstract partial class CollectionReader : IAsyncDisposable
             var updated = When.Updated(); // before the look, so that nothing falls between
             Instance.ThrowIfFailed();
             var after = Instance.State;
+            if (Instance.ReadObstacle is not null)
+            {
+                // A watch outlives a suspension, and shows nothing of the state during it.
+                await GroupCondition.On(Instance.Group.When.Status, static s => s.Suspension is null).WaitAsync(cancellationToken).ConfigureAwait(false);
+                continue;
+            }
+
             if (before is null || !after.HasItemsOf(before))
             {
                 yield return (before, after);

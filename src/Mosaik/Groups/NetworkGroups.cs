@@ -205,12 +205,15 @@ public sealed class NetworkGroups
 
     /// <summary>
     /// The definitions that compete with this one: those of a collection's name, those of a hosted group's key and signature, and for any
-    /// other group those that differ only in the safety mode.
+    /// other group those that differ only in the safety mode, the format or the name of the state machine's class.
     /// </summary>
-    private static UniqueId FamilyOf(GroupKey key, GroupId baseId, UniqueId signature, GroupOptions options) =>
+    private static UniqueId FamilyOf(GroupKey key, GroupId namelessId, UniqueId signature, GroupOptions options) =>
         options.Collection is not null ? key.Secret.Hashed().Derive("collection")
         : options.IsHosted ? key.Secret.Hashed().Derive("hosted").Derive(signature)
-        : baseId.Derive("group");
+        : namelessId.Derive("group");
+
+    private static string LabelOf<TCommand, TQuery, TResult>(GroupMachine<TCommand, TQuery, TResult> adapter, GroupOptions options) =>
+        options.Label ?? (adapter.Format.IsPostcard ? adapter.MachineType.Name : $"{adapter.MachineType.Name} ({adapter.Format})");
 
     /// <summary>One handle more to a group, which is joined if it was not.</summary>
     private GroupInstance<TCommand, TQuery, TResult> Enter<TCommand, TQuery, TResult>(
@@ -242,10 +245,10 @@ public sealed class NetworkGroups
         var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
         if (options.AgreesOnTime)
             signature = signature.Derive(AgreedClock.Signature);
-        var syncSignature = TransferStore.SignatureOf(machine, MachineFormat.IdentityOf(sync, adapter.Format));
-        var baseId = GroupIdentity.IdOf(key, options.Consensus, signature, syncSignature, options.Tickets, Safety.Available);
-        var label = options.Label ?? machine.GetType().Name;
-        var definition = new GroupDefinition(baseId, FamilyOf(key, baseId, machine.Signature, options), options.Safety, GroupFile.DescriptionOf(label))
+        GroupId BaseIdWith(string? machineName) => GroupIdentity.IdOf(
+            key, options.Consensus, signature, TransferStore.SignatureOf(machine, MachineFormat.Renamed(sync, machineName)), options.Tickets, Safety.Available);
+        var family = FamilyOf(key, BaseIdWith(""), machine.Signature, options);
+        var definition = new GroupDefinition(BaseIdWith(adapter.Format.WireName), family, options.Safety, GroupFile.DescriptionOf(LabelOf(adapter, options)))
         {
             AllowsEmptyStart = options.AllowEmptyStart,
         };
@@ -338,7 +341,7 @@ public sealed class NetworkGroups
         var context = new GroupContext(Context, key, listing.Definition, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
         {
             RequiresExtendedPeers = machine.RequiresExtendedPeers,
-            Label = options.Label ?? machine.GetType().Name,
+            Label = LabelOf(adapter, options),
 
             // A group without state loses nothing when its key changes.
             Identity = options is { IsHosted: true, Name: { } hosted } && machine is not NoOp ? machine.Signature.Derive(hosted) : null,

@@ -1,6 +1,7 @@
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
@@ -54,11 +55,20 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     /// <summary>What it says about itself. Set before anybody sees the instance.</summary>
     public OfflineNotice Notice { get; set; } = null!; // see the summary
 
+    /// <summary>
+    /// The suspension that makes the state unfit for reading; null if there is none. A member that is rejoining keeps serving the items
+    /// that it has, as it does during a partition.
+    /// </summary>
+    public GroupSuspension? ReadObstacle =>
+        Group.When.Status.Current.Suspension is { } suspension && (suspension.Kind != SuspensionKind.Rejoining || State.Items.Count == 0) ? suspension : null;
+
     /// <summary>The state for a user, who is told when there is none yet.</summary>
     public CollectionState Read()
     {
         ThrowIfFailed();
         var state = State;
+        if (ReadObstacle is { } suspension)
+            throw new CollectionOfflineException<Unit>(store, default, suspension.Reason);
         if (ReferenceEquals(state, CollectionState.Empty))
             Notice.OnEmptyRead();
         return state;

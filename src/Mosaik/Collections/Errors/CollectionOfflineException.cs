@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// A write was not carried out, as far as this node knows, or no leader confirmed a current read. <see cref="CollectionOfflineException{TArguments}"/> carries its
-/// arguments.
+/// A write was not carried out as far as this node knows, no leader confirmed a current read, or the collection was read while it is
+/// suspended on this node. <see cref="CollectionOfflineException{TArguments}"/> carries the arguments of a write.
 /// </summary>
 public abstract class CollectionOfflineException : MosaikException
 {
@@ -22,6 +22,10 @@ public abstract class CollectionOfflineException : MosaikException
     private protected CollectionOfflineException(StoreId store, OfflineReason reason, string? missingVoters, Exception cause)
         : base($"The collection {store:N} could not confirm that its state is current ({reason}): {OfflineText.Of(reason, missingVoters)}.", cause) =>
         (StoreId, Outcome, Reason) = (store, OfflineOutcome.NotSubmitted, reason);
+
+    private protected CollectionOfflineException(StoreId store, string suspension)
+        : base($"The collection {store:N} cannot be read, because it is suspended on this node: {suspension}.", null) =>
+        (StoreId, Outcome, Reason) = (store, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
 
     /// <summary>The collection's name.</summary>
     public StoreId StoreId { get; }

@@ -15,6 +15,9 @@ public sealed class CollectionOfflineException<TArguments> : CollectionOfflineEx
     internal CollectionOfflineException(StoreId store, TArguments arguments, OfflineReason reason, string? missingVoters, Exception cause)
         : base(store, reason, missingVoters, cause) => Arguments = arguments;
 
+    internal CollectionOfflineException(StoreId store, TArguments arguments, string suspension)
+        : base(store, suspension) => Arguments = arguments;
+
     /// <summary>What the method was given, to call it again.</summary>
     public TArguments Arguments { get; }
 }

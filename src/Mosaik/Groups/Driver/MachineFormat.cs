@@ -16,8 +16,8 @@ internal static class MachineFormat
     public static IDatumCodec<T> CodecOf<T>(DatumFormat format) =>
         format.IsPostcard || typeof(T) == typeof(Unit) ? new PostcardDatumCodec<T>() : new ReadBackCodec<T>(format.GetCodec<T>());
 
-    /// <summary>The state sync as it enters the group's id. With any format except postcard, no CLR type name is part of that id.</summary>
-    public static IStateSync IdentityOf(IStateSync sync, DatumFormat format) => (format.WireName, sync) switch
+    /// <summary>The state sync with another name in place of the state machine's class name; null keeps that name.</summary>
+    public static IStateSync Renamed(IStateSync sync, string? machineName) => (machineName, sync) switch
     {
         ({ } name, LogReplaySync replay) => replay with { MachineName = name },
         ({ } name, SnapshotSync snapshots) => snapshots with { MachineName = name },

@@ -1,5 +1,6 @@
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Primitives;
 using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
 
 namespace Mosaik.Tests.Groups.Keeping;
@@ -89,6 +90,33 @@ public sealed class DefinitionTests : IDisposable
     });
 
     [Fact]
+    public void Another_format_suspends_a_collection_and_a_group() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(2);
+        await (await DeployAsync(hosts[..1], replicas: null))[0].SetAsync("apples", 12);
+        var lines = (await _stored.JoinAsync(hosts[..1], new GroupOptions()))[0];
+        await lines.When.Online();
+        await lines.ExecuteAsync("one");
+        await StopAsync(hosts[..1]);
+        await _stored.StartAsync(hosts[0]);
+
+        // The first host finds the other format on its disk, and the second one hears of it.
+        var maps = Array.ConvertAll(hosts, static host => host.Node.Collections.Map<string, int>("stock", new() { Format = DatumFormat.Json() }));
+        var groups = await _stored.JoinAsync(hosts, new GroupOptions { Format = DatumFormat.Json() });
+        await World.DelayAsync(20);
+        Assert.All(groups, static group => Assert.Contains("as \"Lines\", but this node opens it as \"Lines (json)\"", group.MissingVoters, StringComparison.Ordinal));
+        foreach (var map in maps)
+            await IsSuspendedAsync(map, "format::json");
+
+        var watching = maps[1].WatchAsync().FirstAsync().AsTask();
+        await maps[0].DisposeAsync();
+        await World.DelayAsync(5);
+        Assert.False(watching.IsCompleted);
+        await hosts[0].Node.Collections.Map<string, int>("stock", new() { Format = DatumFormat.Json(), AllowEmptyStart = true }).SetAsync("pears", 1);
+        await World.UntilAsync(() => watching.IsCompletedSuccessfully, 60, "the watch continues after the suspension");
+    });
+
+    [Fact]
     public void One_process_may_use_a_name_twice() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(2);
@@ -166,5 +194,7 @@ public sealed class DefinitionTests : IDisposable
         var offline = await Assert.ThrowsAnyAsync<CollectionOfflineException>(async () => await map.SetAsync("plums", 1));
         Assert.Contains(reason, offline.Message, StringComparison.Ordinal);
         Assert.False(map.When.Online().IsMet);
+        Assert.Contains(reason, Assert.ThrowsAny<CollectionOfflineException>(() => map.Count).Message, StringComparison.Ordinal);
+        Assert.ThrowsAny<CollectionOfflineException>(() => map.TryGetValue("apples", out _));
     }
 }
