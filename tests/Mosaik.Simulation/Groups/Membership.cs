@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft.Leaving;
 
 namespace Mosaik.Simulation.Groups;
 
@@ -167,7 +168,9 @@ internal sealed class Membership
                 _world.Fail("RE-4", $"{this} has ended with a handle that is not the last");
         }
 
-        await _world.ExpectAsync(Handle.DisposeAsync().AsTask(), LongestLeaveSeconds, "RE-4", $"{this} leaves");
+        var leaving = Handle.DisposeAsync().AsTask();
+        await _world.ExpectAsync(Task.WhenAny(leaving, WhenHandedOverAsync()), LongestHandoverSeconds, "RE-4", $"{this} hands over its calls and its vote");
+        await _world.ExpectAsync(leaving, LongestLeaveSeconds, "RE-4", $"{this} leaves");
         if (Node.Network?.Discovery.Me.Entry.Groups.Contains(Handle.Id) == true && Node.MemberOf(Group) == this)
             _world.Fail("one-bond", $"{this} has left and goes on listing the group");
         await CheckLateCallAsync(Handle, isClosed: true);
@@ -214,9 +217,16 @@ internal sealed class Membership
         + $"committed {Handle.Committed} log {Handle.LogPosition} notes {Journal.State.Count} bonds "
         + string.Join(',', Handle.Bonds.Select(b => _world.NameOf(b.PeerId)));
 
+    /// <summary>Draining the calls and changing the voter set take a few round trips. During a fault, half the shutdown timeout is the limit.</summary>
+    private double LongestHandoverSeconds =>
+        _world.Nodes.All(static node => node.IsCalm) ? 1 : (new NetworkOptions().ShutdownTimeout.TotalSeconds / 2) + 0.1;
+
     /// <summary>A goodbye there and the end back; who stands still or is cut off is waited for half a second.</summary>
     private double LongestLeaveSeconds =>
         _world.Nodes.All(static node => node.IsCalm) ? 0.45 : 1.1;
+
+    private async Task WhenHandedOverAsync() =>
+        await Handle.When.Status.WaitAsync(static status => status.Core.Departure == DeparturePhase.Final, CancellationToken.None);
 
     /// <summary>A handle that was closed takes no calls; one of a group that has ended ends them at once.</summary>
     private async Task CheckLateCallAsync(Group<Note, Question, Answer, Note> handle, bool isClosed)

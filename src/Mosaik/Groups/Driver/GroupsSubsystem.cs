@@ -1,4 +1,5 @@
 using Mosaik.Groups.Driver.Bonds.Heartbeats;
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
@@ -22,6 +23,7 @@ internal sealed class GroupsSubsystem : ISubsystem
     private readonly GroupsAcceptor _acceptor;
     private readonly CancellationTokenSource _stop = new();
     private Task _watch = Task.CompletedTask;
+    private Task _closedGroups = Task.CompletedTask;
 
     public GroupsSubsystem(LocalNode local, GroupsContext context)
     {
@@ -54,6 +56,8 @@ internal sealed class GroupsSubsystem : ISubsystem
         _context.Discovery.Driver.Contacts.Changed = Groups.WakeAll;
         _context.Discovery.Driver.Clocks.Differs = new LeaderClockWatch(_context, Groups).OnDifferenceAsync;
         _watch = _context.Scheduler.Start(WatchAsync);
+        if (_context.Data is { } data && new ClosedGroups(_context, data) is var closed && closed.AnnounceAtStart())
+            _closedGroups = _context.Scheduler.Start(() => closed.ConfirmAsync(_stop.Token));
         return ValueTask.CompletedTask;
     }
 
@@ -77,6 +81,7 @@ internal sealed class GroupsSubsystem : ISubsystem
         await Groups.StopAsync(isGraceful: false).ConfigureAwait(false);
         _stop.Cancel();
         await _watch.ConfigureAwait(false);
+        await _closedGroups.ConfigureAwait(false);
         if (_context.Traces is { } traces)
             await traces.DisposeAsync().ConfigureAwait(false);
         _stop.Dispose();

@@ -89,6 +89,28 @@ public sealed class DefinitionTests : IDisposable
         await World.UntilAsync(() => fresh.When.Online().IsMet && fresh.Count == 1, 60, "the other node joins the new map");
     });
 
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void A_collection_that_is_closed_on_a_peer_is_not_bootstrapped_again(bool restarts) => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(2);
+        var first = (await DeployAsync(hosts[..1], replicas: 1))[0];
+        await first.SetAsync("apples", 12);
+        await first.DisposeAsync();
+        if (restarts)
+        {
+            await StopAsync(hosts[..1]);
+            await _stored.StartAsync(hosts[0]);
+        }
+
+        var fresh = (await DeployAsync(hosts[1..], replicas: 1))[0];
+        await World.DelayAsync(20);
+        Assert.False(fresh.When.Online().IsMet);
+        Assert.Contains("does not have it open", fresh.MissingVoters, StringComparison.Ordinal);
+        Assert.True(hosts[1].Node.CheckReadiness().IsReady);
+        await HasAsync([fresh, hosts[0].Node.Collections.Map<string, int>("stock")], "apples", 12);
+    });
+
     [Fact]
     public void Another_format_suspends_a_collection_and_a_group() => _stored.Run(async () =>
     {

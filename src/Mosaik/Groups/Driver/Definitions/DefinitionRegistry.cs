@@ -10,13 +10,17 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// <remarks>The list of ids and the announced definitions change in one step, so a peer never sees one without the other.</remarks>
 internal sealed class DefinitionRegistry(NetworkDiscovery discovery)
 {
+    /// <summary>The number of closed groups that the peer entry announces.</summary>
+    public const int MaxClosedGroups = 16;
+
     private const int MaxFormerIds = 4096;
 
     private readonly Lock _lock = new();
     private readonly Dictionary<GroupId, GroupListing> _byId = [];
     private readonly Dictionary<GroupId, GroupListing> _byDefinition = [];
     private readonly Dictionary<UniqueId, List<GroupListing>> _byFamily = [];
-    private readonly SortedDictionary<GroupId, (UniqueId, GroupSighting)> _announced = [];
+    private readonly SortedDictionary<GroupId, (UniqueId Family, GroupSighting Group)> _announced = [];
+    private readonly SortedDictionary<GroupId, (UniqueId Family, GroupSighting Group)> _closed = [];
     private readonly SortedDictionary<GroupId, GroupListing> _anchors = [];
     private readonly HashSet<GroupId> _formerIds = [];
     private readonly Queue<GroupId> _formerOrder = [];
@@ -42,6 +46,23 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery)
             return _byId.GetValueOrDefault(id)?.Driver;
     }
 
+    /// <summary>Whether a group of a family is open.</summary>
+    public bool IsOpen(UniqueId family)
+    {
+        lock (_lock)
+            return _byFamily.ContainsKey(family);
+    }
+
+    /// <summary>Announces a group that is on the disk, unless a group of its family is open or the limit has been reached.</summary>
+    public void AnnounceClosed(UniqueId family, GroupSighting group)
+    {
+        lock (_lock)
+        {
+            if (!_isStopped && !_byFamily.ContainsKey(family) && TryKeepClosed(family, group))
+                Publish(null, null);
+        }
+    }
+
     /// <summary>Lists a group under its configured id.</summary>
     /// <exception cref="EntryLimitException">The peer entry has no room for it.</exception>
     /// <exception cref="MosaikConfigurationException">Another definition of this node has joined that id.</exception>
@@ -56,6 +77,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery)
             }
 
             var listing = new GroupListing(this, definition);
+            foreach (var id in _closed.Where(closed => closed.Value.Family == definition.Family).Select(static closed => closed.Key).ToList())
+                _closed.Remove(id);
             Write(listing, definition.Id, first);
             _byId[definition.Id] = _byDefinition[definition.Id] = listing;
             if (!_byFamily.TryGetValue(definition.Family, out var family))
@@ -73,6 +96,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery)
         {
             if (!Holds(listing))
                 return;
+            if (_announced.GetValueOrDefault(listing.Definition.Id) is (var key, { Safety: Safety.MajorityProfile } last) && last.Has(SightingFacts.Stored))
+                TryKeepClosed(key, last with { Facts = SightingFacts.Bootstrapped | SightingFacts.Stored | SightingFacts.Suspended | SightingFacts.Closed });
             Write(listing, null, null);
             _byId.Remove(listing.Id);
             _byDefinition.Remove(listing.Definition.Id);
@@ -138,6 +163,14 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery)
 
     private bool Holds(GroupListing listing) => _byDefinition.GetValueOrDefault(listing.Definition.Id) == listing;
 
+    private bool TryKeepClosed(UniqueId family, GroupSighting group)
+    {
+        if (_closed.Count == MaxClosedGroups && !_closed.ContainsKey(group.Id))
+            return false;
+        _closed[group.Id] = (family, group);
+        return true;
+    }
+
     private void Write(GroupListing listing, GroupId? id, GroupSighting? group)
     {
         var key = listing.Definition.Id;
@@ -163,7 +196,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery)
 
     private void Publish(GroupId? before, GroupId? after)
     {
-        var ticket = _announced.Count == 0 ? null : new Ticket(Descriptions.GroupDefinitions, DefinitionCodec.Encode(_announced.Values));
+        var records = DefinitionCodec.Encode(_announced.Values.Concat(_closed.Values));
+        var ticket = records.Length == 0 ? null : new Ticket(Descriptions.GroupDefinitions, records);
         try
         {
             discovery.ReplaceGroup(before, after, ticket);

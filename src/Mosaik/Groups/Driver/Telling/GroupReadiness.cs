@@ -1,5 +1,6 @@
 using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Readiness;
 using Mosaik.Primitives;
 
@@ -55,6 +56,8 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             Failure = driver.Account.Failure,
             MissingVoters = AttendanceText.Of(status.Core),
             HasUnreachedMembers = catalog.PeersOf(group.Id).Any(peer => IsAbsent(peer.Id)),
+            IsClosedOnPeer = !status.IsOnline
+                && context.Definitions.Peers.Find(driver.Context.Definition, infers: false).Exists(s => s.Id == group.Id && s.Has(SightingFacts.Closed)),
             AbsentVotersAreRunning = absent.Count > 0 && absent.TrueForAll(voter => catalog.GetSigned(voter) is not null),
         };
 

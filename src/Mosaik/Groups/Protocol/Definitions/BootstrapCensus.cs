@@ -41,6 +41,8 @@ internal sealed record BootstrapCensus
         var members = Peers.Where(s => s.Id == Group.Id && s.Has(SightingFacts.Voter)).ToList();
         if (members.Find(static s => s.Has(SightingFacts.Bootstrapped | SightingFacts.Stored)) is { } holder)
             return new(BootstrapPermit.Refuse, $"{holder.Peer:N} has its data on disk, and this node waits for a leader that has it");
+        if (Peers.FirstOrDefault(s => s.Id == Group.Id && s.Has(SightingFacts.Stored | SightingFacts.Suspended)) is { } keeper)
+            return new(BootstrapPermit.Refuse, $"{keeper.Peer:N} has its data on disk but does not have it open; open it there, or remove that replica");
         if (Group.Id != Definition.Id && Group.Seed is null)
             return new(BootstrapPermit.Refuse, "it exists on other nodes, and this node waits for a leader that has its data");
         var isSeeded = Group.Seed is not null || members.Exists(static s => s.Seed is not null);

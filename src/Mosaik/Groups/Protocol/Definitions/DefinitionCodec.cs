@@ -17,7 +17,7 @@ internal static class DefinitionCodec
 
     private const int FamilyBytes = 6;
     private const int IdBytes = 4;
-    private const int AnnouncedFacts = 63;
+    private const int AnnouncedFacts = 63 | (int)SightingFacts.Closed;
     private const int HasSeed = 64;
     private const int IsStrict = 128;
     private const uint MaxVoters = 1 << 20;
@@ -76,7 +76,7 @@ internal static class DefinitionCodec
     {
         var isStrict = group.Safety is null or Safety.StrictProfile;
         writer.WriteRaw(family.AsSpan()[..FamilyBytes]);
-        writer.WriteByte((byte)(((int)group.Facts & AnnouncedFacts) | (group.Seed is null ? 0 : HasSeed) | (isStrict ? IsStrict : 0)));
+        writer.WriteUInt32((uint)(((int)group.Facts & AnnouncedFacts) | (group.Seed is null ? 0 : HasSeed) | (isStrict ? IsStrict : 0)));
         writer.WriteRaw(group.Id.AsSpan()[..(group.Has(SightingFacts.Suspended) ? UniqueId.Length : IdBytes)]);
         writer.WriteCount(group.Safety?.RosterSize ?? 0);
         writer.WriteCount((group.Safety as Safety.MajorityProfile)?.Members ?? 0);
@@ -93,7 +93,7 @@ internal static class DefinitionCodec
     private static GroupSighting? Read(ReadOnlySpan<byte> bytes, Dictionary<uint, GroupId> listed)
     {
         var reader = new PostcardReader(bytes);
-        if (!reader.TryReadByte(out var flags))
+        if (!reader.TryReadUInt32(out var flags))
             return null;
         var facts = (SightingFacts)(flags & AnnouncedFacts);
         var isListed = !facts.HasFlag(SightingFacts.Suspended);

@@ -21,7 +21,7 @@ internal sealed record GroupSighting(GroupId Id, Safety? Safety, SightingFacts F
     public bool Has(SightingFacts facts) => (Facts & facts) == facts;
 }
 
-/// <summary>What the holder of a group has of it. The values below 256 are announced to peers.</summary>
+/// <summary>What the holder of a group has of it. The values up to <see cref="Closed"/> are announced to peers.</summary>
 [Flags]
 internal enum SightingFacts
 {
@@ -46,9 +46,12 @@ internal enum SightingFacts
     /// <summary>The holder keeps the group's data but does not take part, so its peer entry does not list the group.</summary>
     Suspended = 32,
 
+    /// <summary>The application on the holder does not have the group open. It is combined with <see cref="Suspended"/>.</summary>
+    Closed = 256,
+
     /// <summary>The peer lists the group without announcing a definition, as earlier releases and Rust nodes do.</summary>
-    Inferred = 256,
+    Inferred = 512,
 
     /// <summary>The directory has replaced that of the same group without a quorum.</summary>
-    Converted = 512,
+    Converted = 1024,
 }

@@ -26,6 +26,9 @@ internal sealed record GroupFacts(RaftStatus Core, TimeSpan Age)
     /// <summary>Whether the absent voters are known, and the catalog has all of them.</summary>
     public bool AbsentVotersAreRunning { get; init; }
 
+    /// <summary>Whether a peer has the group's data on its disk and does not have the group open.</summary>
+    public bool IsClosedOnPeer { get; init; }
+
     /// <summary>Whether the group has been ready on this node.</summary>
     public bool WasReady { get; init; }
 
