@@ -22,6 +22,9 @@ internal sealed partial class EntryMerge(CollectionCore rules, PeerId self, Merg
     // Keys for which the last marker has announced versions that this member is ahead of.
     private readonly HashSet<ulong> _behind = [];
 
+    // Keys that users have changed since the merge began. Such a write is later than every change that any member merges.
+    private readonly HashSet<ulong> _rewritten = [];
+
     // For commands that come without versions: the values that the history which has ended has overwritten, and those that users have since.
     private HashSet<UInt128> _superseded = [];
     private readonly HashSet<UInt128> _overwritten = [];
@@ -86,6 +89,8 @@ internal sealed partial class EntryMerge(CollectionCore rules, PeerId self, Merg
             }
 
             _versions.OnChanged(name, key, write, isOfMerge);
+            if (!isOfMerge)
+                _rewritten.Add(name);
             if (isWanted)
             {
                 OnProgress();
@@ -124,7 +129,7 @@ internal sealed partial class EntryMerge(CollectionCore rules, PeerId self, Merg
         {
             var isNew = !_versions.HasSeen(name, writes);
             var isAhead = Array.Exists(_versions[name], own => !own.IsIn(writes) && !Scope.Known.Has(own));
-            if (isAhead && !isNew)
+            if (isAhead && (!isNew || _rewritten.Contains(name)))
                 _behind.Add(name);
             else if (isNew && !isAhead && _versions.KeyOf(name) is { } key)
                 Rules.Put(key, Rules.Find(_items, key)); // that member has had the own value, and knows what has come of it
