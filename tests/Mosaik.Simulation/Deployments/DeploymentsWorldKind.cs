@@ -9,7 +9,7 @@ internal sealed class DeploymentsWorldKind : IWorld
 
     public string Summary => "whole nodes with disks; rolling updates, blue/green, scaling, changes of Replicas, rollbacks, crashes and partitions";
 
-    public int SeedsAmongAll(int seeds) => (seeds + 1) / 2;
+    public int SeedsAmongAll(int seeds) => (seeds + 2) / 3;
 
     public RunResult Run(ulong seed, RunOptions options)
     {

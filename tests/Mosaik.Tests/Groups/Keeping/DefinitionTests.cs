@@ -108,6 +108,10 @@ public sealed class DefinitionTests : IDisposable
         Assert.False(fresh.When.Online().IsMet);
         Assert.Contains("does not have it open", fresh.MissingVoters, StringComparison.Ordinal);
         Assert.True(hosts[1].Node.CheckReadiness().IsReady);
+
+        await StopAsync(hosts[..1]);
+        await World.DelayAsync(20);
+        await _stored.StartAsync(hosts[0]);
         await HasAsync([fresh, hosts[0].Node.Collections.Map<string, int>("stock")], "apples", 12);
     });
 

@@ -12,6 +12,7 @@ namespace Mosaik.Groups.Driver.Definitions;
 internal sealed class DefinitionDriver(GroupContext context, GroupListing listing)
 {
     private readonly DefinitionResolver _resolver = new(listing.Definition, listing);
+    private readonly HolderMemory _holders = new(listing.Definition);
     private List<GroupSighting> _peers = [];
     private (long Peers, int Siblings, LocalProgress Progress)? _seen;
     private (bool IsListed, SightingFacts Facts, Resolution Group)? _announced;
@@ -116,6 +117,8 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
             return;
         _seen = seen;
         _peers = peers.Find(listing.Definition, infers: progress == LocalProgress.None || Conflict is not null);
+        if (progress == LocalProgress.None && context.Options.Safety is Safety.MajorityProfile)
+            _peers = _holders.Complete(_peers);
         var before = Resolution;
         if (_resolver.Resolve(Survey?.Groups ?? [], _peers, progress) is var after && after.Conflict != before.Conflict)
             Conflict = after.Conflict is { } other ? new GroupSuspension(SuspensionKind.DefinitionConflict, ConflictText.Of(listing.Definition, other)) : null;

@@ -42,7 +42,11 @@ internal sealed record BootstrapCensus
         if (members.Find(static s => s.Has(SightingFacts.Bootstrapped | SightingFacts.Stored)) is { } holder)
             return new(BootstrapPermit.Refuse, $"{holder.Peer:N} has its data on disk, and this node waits for a leader that has it");
         if (Peers.FirstOrDefault(s => s.Id == Group.Id && s.Has(SightingFacts.Stored | SightingFacts.Suspended)) is { } keeper)
-            return new(BootstrapPermit.Refuse, $"{keeper.Peer:N} has its data on disk but does not have it open; open it there, or remove that replica");
+        {
+            return new(BootstrapPermit.Refuse,
+                $"{keeper.Peer:N} has its data on disk but is stopped or does not have it open; open it there, or set AllowEmptyStart to start it empty");
+        }
+
         if (Group.Id != Definition.Id && Group.Seed is null)
             return new(BootstrapPermit.Refuse, "it exists on other nodes, and this node waits for a leader that has its data");
         var isSeeded = Group.Seed is not null || members.Exists(static s => s.Seed is not null);
