@@ -5,8 +5,8 @@ using Mosaik.Bench.Contracts.Consensus;
 namespace Mosaik.Bench.Workloads.Groups;
 
 /// <summary>
-/// Our side of R6: what a process needs at most whose machine has a large state and gets many commands. Afterwards another
-/// node gets the state.
+/// Mosaik's side of R6. One process applies many commands to a state machine with a large state, and a second process then fetches that
+/// state. The result is the higher peak memory of the two, because every replica must be sized for both roles.
 /// </summary>
 internal sealed class GroupMemorySide(string variant) : IWorkloadSide
 {
@@ -21,7 +21,7 @@ internal sealed class GroupMemorySide(string variant) : IWorkloadSide
 
     public bool IsEncrypted => true;
 
-    /// <summary>What the process may need: the state, and half of it, or 256 MB, for everything else.</summary>
+    /// <summary>The memory that each process may use: the state, plus half of it or 256 MB, whichever is more.</summary>
     public static double LimitOf(string variant)
     {
         var state = Parse(variant).Megabytes * 1.048576;
@@ -48,13 +48,15 @@ internal sealed class GroupMemorySide(string variant) : IWorkloadSide
         }
 
         var late = await _late!.MeasureAsync(StateMember.Feed(0)); // likewise
-        return new Sample(resources.PeakResidentBytes / MegaByte, "MB", IsHigherBetter: false, done, seconds)
+        var (source, receiver) = (resources.PeakResidentBytes / MegaByte, late.Resources.PeakResidentBytes / MegaByte);
+        return new Sample(Math.Max(source, receiver), "MB", IsHigherBetter: false, done, seconds)
         {
             Resources = resources,
             Figures = new Dictionary<string, double>(StringComparer.Ordinal)
             {
                 ["commandsPerSecond"] = done / seconds,
-                ["peakMBOfLate"] = late.Resources.PeakResidentBytes / MegaByte,
+                ["peakMBOfSource"] = source,
+                ["peakMBOfLate"] = receiver,
                 ["secondsOfLate"] = late.Seconds,
             },
         };

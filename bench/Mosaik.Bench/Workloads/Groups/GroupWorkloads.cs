@@ -97,7 +97,7 @@ internal static class GroupWorkloads
     };
 
     private static Workload R6() => new(
-        "R6", "groups, peak memory of a process with a large state and many commands", "memory",
+        "R6", "groups, peak memory of the processes that send and receive a large state", "memory",
         ["state=1024,commands=10000000", "state=64,commands=1000000"], 2, [Placement.Free])
     {
         QuickVariants = ["state=64,commands=1000000"],
