@@ -27,6 +27,9 @@ public sealed class ShopSampleTests : IAsyncDisposable
     {
         await Task.WhenAll(StartAsync(1), StartAsync(2), StartAsync(3));
         await NewsPassAsync(from: 1, to: 2, apples: 10);
+        Assert.Equal("""{"apple":10}""", (await AskAsync(HttpMethod.Get, 3, "stock")).Text);
+        Assert.Contains("<title>Shop", (await AskAsync(HttpMethod.Get, 3, "")).Text, StringComparison.Ordinal);
+        Assert.Equal(HttpStatusCode.NotFound, (await AskAsync(HttpMethod.Get, 3, "mosaik")).Status); // the dashboard is mapped only in development
 
         var price = await AskAsync(HttpMethod.Get, 1, "prices/apple");
         Assert.Equal(price, await AskAsync(HttpMethod.Get, 1, "prices/apple"));

@@ -2,13 +2,13 @@
 //
 //   dotnet run
 //   dotnet run -- ADDRESS
-//   dotnet run -- --data DIR ADDRESS    keeps identity and map in a directory, one for each node
+//   dotnet run -- --data DIR ADDRESS    persists the identity and the map; use a separate directory for each node
 using System.Runtime.InteropServices;
 using System.Text.Json.Serialization;
 using Mosaik;
 using Mosaik.Primitives;
 
-// Ctrl+C, SIGTERM of a service manager, a window that is closed: the node says goodbye before the program ends.
+// On Ctrl+C, SIGTERM or a closed console window, the node leaves the network gracefully before the program exits.
 using var stop = new CancellationTokenSource();
 using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Leave);
 using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Leave);
@@ -26,7 +26,7 @@ try
         await network.SyncWithAsync(EndpointAddress.Parse(member), stop.Token);
 
     await using var visits = network.Collections.Map<PeerId, Visit>("visits");
-    await visits.When.Online().WaitAsync(stop.Token); // the first node waits some seconds for others
+    await visits.When.Online().WaitAsync(stop.Token); // the first node waits a few seconds for other nodes
     await visits.SetAsync(network.Local.Id, new Visit(Environment.MachineName, DateTimeOffset.UtcNow), stop.Token);
     await foreach (var update in visits.WatchAsync(stop.Token))
         Console.WriteLine($"{update.Snapshot.Count} visits, last from {update.Snapshot.Values.MaxBy(visit => visit.At)}");
@@ -41,7 +41,7 @@ void Leave(PosixSignalContext signal)
     signal.Cancel = true;
     stop.Cancel();
     if (OperatingSystem.IsWindows() && signal.Signal != PosixSignal.SIGINT)
-        Thread.Sleep(TimeSpan.FromSeconds(4)); // Windows ends the process when this returns
+        Thread.Sleep(TimeSpan.FromSeconds(4)); // Windows terminates the process when this returns
 }
 
 internal sealed record Visit(string Machine, DateTimeOffset At);
