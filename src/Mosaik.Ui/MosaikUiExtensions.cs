@@ -4,29 +4,29 @@ using Microsoft.Extensions.DependencyInjection;
 using Mosaik;
 using Mosaik.Ui;
 
-// Where every web application already looks.
+// Web applications import this namespace by default.
 #pragma warning disable IDE0130
 namespace Microsoft.AspNetCore.Builder;
 #pragma warning restore IDE0130
 
-/// <summary>Adds the page of <c>mosaik ui</c> to a web application.</summary>
+/// <summary>Adds the dashboard of <c>mosaik ui</c> to a web application.</summary>
 public static class MosaikUiExtensions
 {
-    /// <summary>Maps a page that shows the network of the application's node, and says what is wrong with it.</summary>
+    /// <summary>Maps a dashboard that shows the health of the application's network and suggests fixes for its problems.</summary>
     /// <remarks>
-    /// <para>It shows names, addresses and figures, never content, and changes nothing. With <c>RequireAuthorization</c> or a fallback policy it
-    /// is for those whom that lets in, with <c>AllowAnonymous</c> for everybody. With none of them it answers only requests from this machine
-    /// that name it <c>localhost</c> and have come through no proxy.</para>
-    /// <para>The node watches the network from the first request until ten minutes after the last.</para>
+    /// <para>The dashboard is read-only. It shows names, addresses and statistics, but never application data. With <c>RequireAuthorization</c>
+    /// or a fallback policy, authorized users can open it. With <c>AllowAnonymous</c>, everyone can. With neither, it serves only requests that
+    /// come from this host, are addressed to <c>localhost</c>, and have no proxy headers.</para>
+    /// <para>The node monitors the network from the first request until ten minutes after the last request.</para>
     /// </remarks>
     /// <example>
     /// <code>app.MapMosaikUi("/mosaik").RequireAuthorization("operators");</code>
     /// </example>
-    /// <param name="endpoints">The application; it has a <see cref="Network"/> among its services.</param>
-    /// <param name="pattern">The path of the page. Below it are <c>events</c> and <c>state.json</c>.</param>
-    /// <param name="key">Of <c>AddKeyedMosaik</c>; null = the only node.</param>
-    /// <returns>For what is to hold for all three.</returns>
-    /// <exception cref="InvalidOperationException">The application has no such node.</exception>
+    /// <param name="endpoints">The application. Its services must include a <see cref="Network"/>.</param>
+    /// <param name="pattern">The path of the dashboard. The endpoints <c>events</c> and <c>state.json</c> are mapped below this path.</param>
+    /// <param name="key">The key that was passed to <c>AddKeyedMosaik</c>, or null for the node that <c>AddMosaik</c> registered.</param>
+    /// <returns>A builder whose conventions, such as authorization, apply to all three endpoints.</returns>
+    /// <exception cref="InvalidOperationException">No node is registered with <paramref name="key"/>.</exception>
     public static IEndpointConventionBuilder MapMosaikUi(
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/mosaik", string? key = null)
     {
@@ -35,7 +35,9 @@ public static class MosaikUiExtensions
         if (endpoints.ServiceProvider.GetService<IServiceProviderIsKeyedService>()?.IsKeyedService(typeof(Network), key) == false)
         {
             throw new InvalidOperationException(
-                key is null ? "There is no node to show: call AddMosaik, or give the key of AddKeyedMosaik." : $"No node has the key \"{key}\".");
+                key is null
+                    ? "MapMosaikUi found no Mosaik node. Call AddMosaik first, or pass the key that you gave to AddKeyedMosaik."
+                    : $"MapMosaikUi found no Mosaik node with the key \"{key}\". Register the node with AddKeyedMosaik first.");
         }
 
         var (group, page) = (endpoints.MapGroup(pattern), new PageEndpoints(key));

@@ -82,7 +82,7 @@ async function realNetwork(browser, faults) {
   const writing = setInterval(() => prices.stdin.writableLength < 1e6 && prices.stdin.write(line.repeat(5)), 50).unref();
   const [url] = await once(createInterface(start('ops-laptop', 'ops', 'ui').stdout), 'line');
   const page = await open(browser, url, faults);
-  await page.waitForFunction(() => /^6 nodes answer/.test(document.getElementById('sum').textContent) && /3 of 3/.test(document.getElementById('groups').textContent), null, { timeout: Patience });
+  await page.waitForFunction(() => /^6 nodes are up/.test(document.getElementById('sum').textContent) && /3 of 3/.test(document.getElementById('groups').textContent), null, { timeout: Patience });
   await run('map', 'set', 'carts', 'apple', '1', '--safety', 'majority:3');
   await says(page, Well, 'at the start', Infinity);
   await examine(page, 'well', null, 0);
@@ -118,6 +118,13 @@ async function realNetwork(browser, faults) {
   await examine(page, 'voters', 'Restart orders-2 and orders-3', 4);
   await Promise.all([startVoter('orders-2', 'fra'), startVoter('orders-3', 'ams')]);
   await says(page, Well, 'they run again');
+
+  await page.setViewportSize({ width: 400, height: 900 });
+  check(await page.evaluate(() => {
+    document.querySelector('#streams .name').textContent = 'broadcast/signalr/1/NotificationsHub';
+    return document.documentElement.scrollWidth <= innerWidth;
+  }), 'a long stream name fits into 400 pixels');
+  await page.setViewportSize({ width: 1400, height: 900 });
 
   await page.click('#groups .name');
   await page.click('#log .ref >> text=orders-2');
