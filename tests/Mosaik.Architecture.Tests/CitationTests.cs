@@ -37,6 +37,23 @@ public sealed partial class CitationTests
         SourceText.AssertNone(broken);
     }
 
+    /// <summary><c>eng/site</c> generates the site's table of contents from these index pages.</summary>
+    [Fact]
+    public void Every_page_of_the_manual_is_in_an_index()
+    {
+        var pages = SourceText.Files.Where(static file => file.StartsWith("docs/", StringComparison.Ordinal) && file.EndsWith(".md", StringComparison.Ordinal)).ToList();
+        var listed =
+            from index in pages
+            where index.EndsWith("/README.md", StringComparison.Ordinal)
+            from link in MarkdownPage.Read(index).Links
+            let page = Resolve(index, link.Target)
+            where page.StartsWith(index[..^"README.md".Length], StringComparison.Ordinal)
+            select page;
+        SourceText.AssertNone(
+            from page in pages.Except([.. listed, "docs/README.md"], StringComparer.Ordinal)
+            select $"{page}: link to it from a table in docs/README.md, or from the README.md of its directory");
+    }
+
     [Fact]
     public void Nothing_else_is_cited()
     {

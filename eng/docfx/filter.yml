@@ -1,0 +1,4 @@
+# DocFX already omits what IntelliSense hides. This also omits the output of source generators and the members that every object inherits.
+apiRules:
+- exclude:
+    uidRegex: ^(PolyType|System\.(Object|ValueType|Enum|Exception))\.
