@@ -80,7 +80,7 @@ public sealed partial class WordingTests
                select $"\"{match.Value}\": write {rule.Instead}";
     }
 
-    [GeneratedRegex(@"^(?:[A-Z]+|docs/(?!protocol/).+|(?:src|samples)/[^/]+/README)\.md$")]
+    [GeneratedRegex(@"^(?:[A-Z]+|docs/.+|(?:bench|tests|(?:src|samples)/[^/]+)/README)\.md$")]
     private static partial Regex UserFacing();
 
     [GeneratedRegex("""`[^`]*`|"[^"]*"|\]\([^)]*\)|<a id[^>]*>""")]

@@ -7,7 +7,7 @@ using Mosaik.Streams.Protocol;
 namespace Mosaik.Tests.Streams;
 
 /// <summary>
-/// Who has room, who waits and who lags (docs/protocol/streams.md#pace), without threads, links or time of its own.
+/// Who has room, who waits and who lags (docs/protocol/streams.md#backpressure), without threads, links or time of its own.
 /// </summary>
 public sealed class FanOutCoreTests
 {

@@ -6,7 +6,7 @@ using Mosaik.Streams.Protocol;
 namespace Mosaik.Tests.Streams;
 
 /// <summary>
-/// When a consumer comes back after each end (docs/protocol/streams.md#coming-back), at the middle of the spread.
+/// When a consumer comes back after each end (docs/protocol/streams.md#reconnecting), at the middle of the spread.
 /// </summary>
 public sealed class ReconnectCoreTests
 {

@@ -5,7 +5,7 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection.Multipath;
 
 /// <summary>
-/// The ends tell each other where they may be reached (docs/protocol/paths.md#through-routers). A server keeps its client up to date
+/// The ends tell each other where they may be reached (docs/protocol/paths.md#hole-punching). A server keeps its client up to date
 /// with ADD_ADDRESS and REMOVE_ADDRESS; a client names its own in rounds of REACH_OUT, each of which asks the server to probe them.
 /// </summary>
 /// <param name="isClient">Our role.</param>

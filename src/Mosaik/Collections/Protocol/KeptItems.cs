@@ -8,7 +8,7 @@ using Mosaik.Groups.Protocol.Sync;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// A collection on a disk (docs/protocol/storage.md#states): what it has come from, then its items in the order of the tree, with the bytes
+/// A collection on a disk (docs/protocol/storage.md#snapshots): what it has come from, then its items in the order of the tree, with the bytes
 /// that they have in snapshots.
 /// </summary>
 internal sealed class KeptItems(Replica replica) : IKeptState

@@ -8,7 +8,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol;
 
 /// <summary>
-/// The answer of a node (docs/protocol/figures.md#the-answer). Bytes after the known fields are ignored, so that later versions can add
+/// The answer of a node (docs/protocol/figures.md#the-response). Bytes after the known fields are ignored, so that later versions can add
 /// to them.
 /// </summary>
 /// <remarks>

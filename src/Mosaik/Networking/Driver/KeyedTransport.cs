@@ -9,7 +9,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// Hands out only connections whose other end has proved the key of the network (docs/protocol/links.md#the-key-of-a-network). It lies below
+/// Hands out only connections whose other end has proved the key of the network (docs/protocol/links.md#the-network-key). It lies below
 /// all protocols, so that none of them can forget to ask.
 /// </summary>
 /// <param name="below">Makes the connections; it belongs to the node.</param>

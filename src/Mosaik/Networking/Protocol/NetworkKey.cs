@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Networking.Protocol;
 
 /// <summary>
-/// The key of a network, and the two messages by which the ends of a connection prove it (docs/protocol/links.md#the-key-of-a-network). While
+/// The key of a network, and the two messages by which the ends of a connection prove it (docs/protocol/links.md#the-network-key). While
 /// the key is being changed there are two.
 /// </summary>
 internal sealed class NetworkKey

@@ -7,7 +7,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Protocol.Bonds;
 
 /// <summary>
-/// Who is dialled when, and which of two connections between the same nodes is kept (docs/protocol/groups.md#dialling).
+/// Who is dialled when, and which of two connections between the same nodes is kept (docs/protocol/groups.md#connecting).
 /// </summary>
 /// <remarks>
 /// <para>Both sides may dial. Per peer at most one dial is in flight. The node with the larger id waits 100–250 ms

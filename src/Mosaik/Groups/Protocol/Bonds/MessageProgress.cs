@@ -1,7 +1,7 @@
 namespace Mosaik.Groups.Protocol.Bonds;
 
 /// <summary>
-/// When the parts of one message are worth telling of (docs/protocol/groups.md#slow-lines): not those of a message that is through at
+/// When the parts of one message are worth telling of (docs/protocol/groups.md#slow-links): not those of a message that is through at
 /// once, and then a few times per heartbeat.
 /// </summary>
 internal sealed class MessageProgress(ConsensusOptions options)

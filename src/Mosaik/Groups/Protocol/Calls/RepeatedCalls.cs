@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Protocol.Calls;
 
 /// <summary>
 /// Sees calls through a time without a leader: each is submitted again if, and only if, it is known not to be in the log
-/// (docs/protocol/groups.md#writes-that-outlive-their-leader). It needs nothing of the commands or of other members.
+/// (docs/protocol/groups.md#writes-during-a-failover). It needs nothing of the commands or of other members.
 /// </summary>
 /// <remarks>
 /// <para>A command that was applied is never sent again, not even one that sets a value: somebody may have set another one in between,

@@ -1,6 +1,6 @@
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>Puts deadlines off while that which they wait behind moves (docs/protocol/groups.md#slow-lines).</summary>
+/// <summary>Puts deadlines off while that which they wait behind moves (docs/protocol/groups.md#slow-links).</summary>
 internal sealed class Grace
 {
     /// <summary>What is lost must not wait for as long as other things move.</summary>

@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// What the bonds say besides their messages (docs/protocol/groups.md#slow-lines, #no-room).
+// What the bonds say besides their messages (docs/protocol/groups.md#slow-links, #no-room).
 internal sealed partial class RaftCore
 {
     private bool _isShutOut;

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// A group in which nothing happens sends nothing (docs/protocol/groups.md#resting). A follower that stops resting tells its leader, and
+// A group in which nothing happens sends nothing (docs/protocol/groups.md#idle-groups). A follower that stops resting tells its leader, and
 // a leader all its followers: so nobody waits for one that rests, and nobody rests on one that has gone.
 internal sealed partial class RaftCore
 {

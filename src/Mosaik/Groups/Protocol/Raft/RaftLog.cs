@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
 /// The log of a member, and the machine that stands on its committed part: append, commit, take back
-/// (docs/protocol/groups.md#taking-entries-back). Nobody else changes the log store.
+/// (docs/protocol/groups.md#rolling-back-entries). Nobody else changes the log store.
 /// </summary>
 internal sealed partial class RaftLog
 {

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>What is asked for (docs/protocol/figures.md#the-question). Nodes of earlier versions read the network alone, and tell their figures.</summary>
+/// <summary>What is asked for (docs/protocol/figures.md#the-request). Nodes of earlier versions read the network alone, and tell their figures.</summary>
 /// <param name="Depth">How much.</param>
 /// <param name="ProbeFor">For how long the node is to find out whom it reaches.</param>
 /// <param name="EventsAfter">The last of its events that is known.</param>

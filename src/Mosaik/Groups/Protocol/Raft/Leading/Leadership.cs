@@ -247,7 +247,7 @@ internal sealed class Leadership
         _replicator.Send(previous, [entry]);
     }
 
-    // So that the others need not miss this leader first (docs/protocol/groups.md#handing-over).
+    // So that the others need not miss this leader first (docs/protocol/groups.md#leadership-transfer).
     private void NameSuccessor()
     {
         if (!_isLeaving || _successor is not null || _log.Committed.Index != _log.Last.Index)

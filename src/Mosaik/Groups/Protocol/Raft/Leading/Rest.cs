@@ -4,7 +4,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
 /// A leader that has nothing to say, to members that have everything: the pulses of their connections stand in for heartbeats and answers
-/// (docs/protocol/groups.md#resting).
+/// (docs/protocol/groups.md#idle-groups).
 /// </summary>
 internal sealed class Rest(RaftSettings settings, Turn turn, BondTable bonds, RaftLog log, Committee committee, Replicator replicator)
 {

@@ -4,7 +4,7 @@ namespace Mosaik.Groups.Protocol.Raft.Remembering;
 
 /// <summary>
 /// Available: when a member may lead that has just started. The later term wins, so the one with the oldest disk would take back what the
-/// others have, if it were up first and accepted a write (docs/protocol/groups.md#reunion).
+/// others have, if it were up first and accepted a write (docs/protocol/groups.md#restarting-in-available).
 /// </summary>
 internal sealed class Reunion(RaftSettings settings, Turn turn, BondTable bonds)
 {

@@ -7,7 +7,7 @@ namespace Mosaik.Groups.Protocol.Raft.Remembering;
 /// <summary>
 /// Majority: voters with disks tell each other how far they have come, and remind each other of it on every new bond. One whose folder was
 /// put back from a copy has its old name without all that it promised under it; alone it cannot know
-/// (docs/protocol/groups.md#old-copies).
+/// (docs/protocol/groups.md#stale-copies).
 /// </summary>
 internal sealed class Witness(RaftSettings settings, Turn turn, BondTable bonds, RaftLog log)
 {

@@ -1,7 +1,7 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Majority: how any number of equal voters found one group, and never two (docs/protocol/groups.md#founding). Of at most 2F − 1 voters any
+/// Majority: how any number of equal voters found one group, and never two (docs/protocol/groups.md#bootstrapping). Of at most 2F − 1 voters any
 /// two sets of F share one: so F of them elect and commit, until the founding is known to be committed and its roster takes over.
 /// </summary>
 internal sealed class FoundingRule(RaftSettings settings, RosterLog rosters)

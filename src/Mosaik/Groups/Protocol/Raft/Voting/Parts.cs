@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
 /// Available: where parts of a divided network meet that have both committed something, the history of the larger one goes on
-/// (docs/protocol/groups.md#parts-that-meet).
+/// (docs/protocol/groups.md#when-a-partition-heals).
 /// </summary>
 /// <remarks>
 /// Left to the terms, the part that had to elect a leader would win, which is that of the flaky node. Both sides judge by the same two
