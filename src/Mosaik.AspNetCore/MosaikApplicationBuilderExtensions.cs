@@ -9,22 +9,23 @@ using Mosaik.AspNetCore;
 namespace Microsoft.AspNetCore.Builder;
 #pragma warning restore IDE0130
 
-/// <summary>Adds to a web application what the replicas of a Mosaik network need.</summary>
+/// <summary>Provides the middleware and health endpoints for a web application that runs a Mosaik node.</summary>
 public static class MosaikApplicationBuilderExtensions
 {
     /// <summary>
-    /// Answers 503 where a request fails because this replica cannot serve it now: a group or collection has no leader, or has ended here.
-    /// Later, or at another replica, it can succeed.
+    /// Adds middleware that responds with 503 Service Unavailable when a request fails because a group or collection
+    /// has no leader or has stopped on this replica. The request can succeed later or on another replica.
     /// </summary>
     /// <remarks>
-    /// The answer is a problem (RFC 9457) with the member <c>safeToRepeat</c>. It has <c>Retry-After</c> unless a write may have been carried
-    /// out and the method is not idempotent, as <c>POST</c> is not. Other exceptions pass: call this after <c>UseExceptionHandler</c>.
+    /// The response is a problem details document (RFC 9457) with a <c>safeToRepeat</c> property. It includes
+    /// <c>Retry-After</c>, unless a write may have taken effect and the HTTP method is not idempotent (for example
+    /// <c>POST</c>). Other exceptions propagate, so call this method after <c>UseExceptionHandler</c>.
     /// </remarks>
     /// <example>
     /// <code>app.UseMosaikExceptionHandler();</code>
     /// </example>
     /// <param name="app">The application.</param>
-    /// <returns>The same.</returns>
+    /// <returns>The same builder, for chaining.</returns>
     public static IApplicationBuilder UseMosaikExceptionHandler(this IApplicationBuilder app)
     {
         ArgumentNullException.ThrowIfNull(app);
@@ -32,15 +33,22 @@ public static class MosaikApplicationBuilderExtensions
         return app.Use(next => new UnavailableMiddleware(next, logger).InvokeAsync);
     }
 
-    /// <summary>Maps the endpoints for the probes of an orchestrator: all health checks with the tag <c>live</c>, and all with <c>ready</c>.</summary>
+    /// <summary>
+    /// Maps liveness and readiness endpoints, which run the health checks tagged <c>live</c> and <c>ready</c>
+    /// respectively.
+    /// </summary>
     /// <remarks>
-    /// A replica that waits for a leader answers 503 with the reason. Unlike with <c>MapHealthChecks</c> that is not logged as an error:
-    /// every start has such seconds.
+    /// A replica that is waiting for a leader responds with 503 and the reason. Unlike <c>MapHealthChecks</c>, this
+    /// method does not log that as an error, because it happens briefly during every start.
     /// </remarks>
     /// <param name="endpoints">The application.</param>
-    /// <param name="live">The path that says whether the process is to be restarted.</param>
-    /// <param name="ready">The path that says whether it is to get requests.</param>
-    /// <returns>For what is to hold for both, such as <c>RequireHost</c>.</returns>
+    /// <param name="live">
+    /// The path of the liveness probe, which reports whether the process should be restarted.
+    /// </param>
+    /// <param name="ready">
+    /// The path of the readiness probe, which reports whether the process should receive requests.
+    /// </param>
+    /// <returns>A builder for conventions that apply to both endpoints, such as <c>RequireHost</c>.</returns>
     public static IEndpointConventionBuilder MapMosaikHealthChecks(this IEndpointRouteBuilder endpoints, string live = "/live", string ready = "/ready")
     {
         ArgumentNullException.ThrowIfNull(endpoints);

@@ -15,31 +15,43 @@ using Mosaik.Primitives;
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130
 
-/// <summary>The caches of .NET on several servers. Each method needs <c>services.AddMosaik("name")</c>, before or after.</summary>
+/// <summary>
+/// Registers caches that work across servers. Each method requires a call to <c>services.AddMosaik("name")</c>, in any
+/// order.
+/// </summary>
 public static class MosaikCachingExtensions
 {
     /// <summary>
-    /// Adds an <see cref="IDistributedCache"/> in the memory of all servers, for sessions and as the second level of other caches. A write
-    /// returns when the servers that answer have it; a read is a lookup in this process, and asks the others where that finds nothing.
+    /// Registers an <see cref="IDistributedCache"/> that is replicated in the memory of all servers, for session state
+    /// or as the L2 cache of other caches. A write completes when all responsive servers have the value. A read is an
+    /// in-process lookup that queries the other servers on a miss.
     /// </summary>
-    /// <remarks>The health check <c>mosaik-cache</c>, with the tag <c>ready</c>, fails until a new server has copied what the others have.</remarks>
+    /// <remarks>
+    /// The health check <c>mosaik-cache</c>, tagged <c>ready</c>, fails until a new server has copied the existing
+    /// entries.
+    /// </remarks>
     /// <example>
     /// <code>
     /// builder.Services.AddMosaik("shop");
     /// builder.Services.AddMosaikCache().AddSession();
     /// </code>
     /// </example>
-    /// <param name="services">The services.</param>
-    /// <param name="configure">Changes the options, such as the bound in bytes; null = nothing.</param>
-    /// <param name="name">The name of the <see cref="Cache{TKey, TValue}"/> of strings and bytes; services of one network that differ in it share nothing.</param>
-    /// <returns>The same services.</returns>
+    /// <param name="services">The service collection.</param>
+    /// <param name="configure">Changes the cache options, such as the size limit. Null keeps the defaults.</param>
+    /// <param name="name">
+    /// The name of the underlying <see cref="Cache{TKey, TValue}"/>. Applications in one network share entries only if
+    /// they use the same name.
+    /// </param>
+    /// <returns>The same service collection, for chaining.</returns>
     public static IServiceCollection AddMosaikCache(
         this IServiceCollection services, Func<CacheOptions, CacheOptions>? configure = null, string name = "distributed")
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(name);
         if (services.Any(static s => s.ServiceType == typeof(MosaikDistributedCache)))
-            throw new InvalidOperationException("AddMosaikCache was called twice. A host has one IDistributedCache.");
+            throw new InvalidOperationException(
+                "AddMosaikCache was called twice. An application can have only one IDistributedCache, so remove one "
+                + "of the calls.");
         services.AddSingleton(provider => new MosaikDistributedCache(
             provider.RequireNode(nameof(AddMosaikCache)).Collections.Cache<string, byte[]>(
                 name, (configure?.Invoke(new CacheOptions()) ?? new CacheOptions()) with { Format = DatumFormat.Postcard }),
@@ -52,17 +64,24 @@ public static class MosaikCachingExtensions
         return services;
     }
 
-    /// <summary>What one server sets or removes, by key or by tag, all others forget. Only keys and tags travel.</summary>
-    /// <remarks>A value whose key or tag is removed while it is being made is returned to its caller, and not kept.</remarks>
+    /// <summary>
+    /// Enables <c>HybridCache</c> invalidation across servers. When one server sets or removes an entry, by key or by
+    /// tag, all other servers invalidate their copy. Only keys and tags are sent.
+    /// </summary>
+    /// <remarks>
+    /// If a key or tag is removed while the value factory runs, the value is returned to the caller but is not cached.
+    /// </remarks>
     /// <example>
     /// <code>
     /// builder.Services.AddMosaik("shop");
     /// builder.Services.AddHybridCache().AddMosaik();
     /// </code>
     /// </example>
-    /// <param name="cache">What <c>AddHybridCache</c> returns.</param>
-    /// <param name="name">Services of one network that differ in it do not hear each other.</param>
-    /// <returns>The same builder.</returns>
+    /// <param name="cache">The builder that <c>AddHybridCache</c> returns.</param>
+    /// <param name="name">
+    /// The channel name. Applications in one network exchange invalidations only if they use the same name.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
     public static IHybridCacheBuilder AddMosaik(this IHybridCacheBuilder cache, string name = "default")
     {
         const string Method = "AddHybridCache().AddMosaik";
@@ -76,8 +95,11 @@ public static class MosaikCachingExtensions
         return cache;
     }
 
-    /// <summary>Adds output caching in which <see cref="IOutputCacheStore.EvictByTagAsync"/> evicts on all servers. Each keeps its own responses.</summary>
-    /// <remarks>A response is not kept if one of its tags was evicted since its request began.</remarks>
+    /// <summary>
+    /// Registers output caching in which <see cref="IOutputCacheStore.EvictByTagAsync"/> evicts on all servers. Each
+    /// server stores its own responses.
+    /// </summary>
+    /// <remarks>A response is not cached if one of its tags was evicted after its request started.</remarks>
     /// <example>
     /// <code>
     /// builder.Services.AddMosaik("shop");
@@ -85,10 +107,14 @@ public static class MosaikCachingExtensions
     /// app.UseOutputCache();
     /// </code>
     /// </example>
-    /// <param name="services">The services.</param>
-    /// <param name="configure">Policies and limits, as for <c>AddOutputCache</c>; null = none.</param>
-    /// <param name="name">Services of one network that differ in it do not hear each other.</param>
-    /// <returns>The same services.</returns>
+    /// <param name="services">The service collection.</param>
+    /// <param name="configure">
+    /// Configures policies and limits, as in <c>AddOutputCache</c>. Null keeps the defaults.
+    /// </param>
+    /// <param name="name">
+    /// The channel name. Applications in one network exchange evictions only if they use the same name.
+    /// </param>
+    /// <returns>The same service collection, for chaining.</returns>
     public static IServiceCollection AddMosaikOutputCache(
         this IServiceCollection services, Action<OutputCacheOptions>? configure = null, string name = "default")
     {

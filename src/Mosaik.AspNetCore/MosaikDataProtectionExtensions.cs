@@ -10,18 +10,25 @@ using Mosaik.Hosting.Driver;
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130
 
-/// <summary>Cookies, sessions and antiforgery tokens that every server reads.</summary>
+/// <summary>
+/// Shares Data Protection keys, so that every server can read the same cookies, sessions and antiforgery tokens.
+/// </summary>
 public static class MosaikDataProtectionExtensions
 {
     /// <summary>
-    /// Keeps the keys of Data Protection in a map on the disks of all servers. It needs <c>services.AddMosaik("name")</c>, before or after,
-    /// and <c>Mosaik:DataDirectory</c>: otherwise a restart of all servers would log everybody out.
+    /// Stores the Data Protection keys in a replicated map that is persisted on all servers. This requires a call to
+    /// <c>services.AddMosaik("name")</c>, in any order, and the setting <c>Mosaik:DataDirectory</c>. Without
+    /// persistence, a restart of all servers would sign out all users.
     /// </summary>
     /// <remarks>
-    /// <para>Keys are secrets, so the host does not start without <c>Mosaik:Key</c>, a secret or tickets of the map, or one of the methods
-    /// <c>ProtectKeysWith…</c>.</para>
-    /// <para>Servers that start together agree on one first key. A key that is added or revoked counts on all servers at once. The health
-    /// check <c>mosaik-keys</c>, with the tag <c>ready</c>, reports the readiness of the map.</para>
+    /// <para>
+    /// The keys are secrets, so the host fails to start unless they are protected by <c>Mosaik:Key</c>, by a secret or
+    /// tickets on the map, or by one of the <c>ProtectKeysWith…</c> methods.
+    /// </para>
+    /// <para>
+    /// Servers that start together agree on a single initial key. Adding or revoking a key takes effect on all servers
+    /// immediately. The health check <c>mosaik-keys</c>, tagged <c>ready</c>, reports the readiness of the map.
+    /// </para>
     /// </remarks>
     /// <example>
     /// <code>
@@ -29,10 +36,12 @@ public static class MosaikDataProtectionExtensions
     /// builder.Services.AddDataProtection().SetApplicationName("shop").PersistKeysToMosaik();
     /// </code>
     /// </example>
-    /// <param name="protection">What <c>AddDataProtection</c> returns.</param>
+    /// <param name="protection">The builder that <c>AddDataProtection</c> returns.</param>
     /// <param name="name">The name of the map.</param>
-    /// <param name="configure">Changes the options that the settings <c>Mosaik:Collections:NAME</c> gave; null = nothing.</param>
-    /// <returns>The same builder.</returns>
+    /// <param name="configure">
+    /// Changes the options read from <c>Mosaik:Collections:NAME</c>. Null leaves them unchanged.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
     public static IDataProtectionBuilder PersistKeysToMosaik(
         this IDataProtectionBuilder protection, string name = "data-protection", Func<CollectionOptions, CollectionOptions>? configure = null)
     {

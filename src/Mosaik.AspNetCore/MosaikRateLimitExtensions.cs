@@ -13,21 +13,25 @@ using Mosaik.Primitives;
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130
 
-/// <summary>Rate limits over all servers.</summary>
+/// <summary>Registers rate limits that are shared by all servers.</summary>
 public static class MosaikRateLimitExtensions
 {
     private const string GroupName = "rate-limits";
 
     /// <summary>
-    /// Adds the group <c>rate-limits</c>, which counts for <see cref="MosaikRateLimitPartition"/> and <see cref="MosaikRateLimits"/>. A request
-    /// that one of their limiters refuses is answered with <c>Retry-After</c>.
+    /// Adds the group <c>rate-limits</c>, which holds the counters for <see cref="MosaikRateLimitPartition"/> and
+    /// <see cref="MosaikRateLimits"/>. The response to a request that one of these limiters rejects includes
+    /// <c>Retry-After</c>.
     /// </summary>
-    /// <param name="mosaik">The node.</param>
-    /// <param name="answerTimeout">How long a request waits for the other servers before its own decides alone; null = half a second.</param>
-    /// <param name="configure">
-    /// Changes the options of the group, which is <see cref="Safety.Available"/> and not stored whatever the node's default is; null = nothing.
+    /// <param name="mosaik">The builder that <c>AddMosaik</c> returns.</param>
+    /// <param name="answerTimeout">
+    /// How long a request waits for the other servers before this server decides locally. Null means 500 ms.
     /// </param>
-    /// <returns>The same builder.</returns>
+    /// <param name="configure">
+    /// Changes the options of the group, which uses <see cref="Safety.Available"/> and is not persisted, regardless of
+    /// the node's defaults. Null leaves the options unchanged.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
     public static MosaikBuilder AddRateLimits(this MosaikBuilder mosaik, TimeSpan? answerTimeout = null, Func<GroupOptions, GroupOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(mosaik);

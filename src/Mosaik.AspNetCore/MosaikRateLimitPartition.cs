@@ -5,7 +5,10 @@ using Mosaik.AspNetCore.RateLimits.Protocol;
 
 namespace Mosaik.AspNetCore;
 
-/// <summary>As <see cref="RateLimitPartition"/>, for limits that count the requests to all servers together. Needs <c>AddRateLimits()</c>.</summary>
+/// <summary>
+/// Creates rate limit partitions, like <see cref="RateLimitPartition"/>, whose limits apply to the total of the
+/// requests to all servers. This requires <c>AddRateLimits()</c>.
+/// </summary>
 /// <example>
 /// <code>
 /// builder.Services.AddMosaik("shop").AddRateLimits();
@@ -17,11 +20,17 @@ namespace Mosaik.AspNetCore;
 public static class MosaikRateLimitPartition
 {
     /// <inheritdoc cref="MosaikRateLimits.CreateTokenBucketLimiter" path="/summary"/>
-    /// <param name="context">The request.</param>
-    /// <param name="partitionKey">Whose permits they are: a user, an address.</param>
-    /// <param name="factory">Gives the limit of a key; the same on all servers.</param>
-    /// <param name="name">Tells policies apart that have the same numbers and keys; without names they share their permits.</param>
-    /// <returns>What a policy returns.</returns>
+    /// <param name="context">The context of the current request.</param>
+    /// <param name="partitionKey">
+    /// The key that the permits are counted for, such as a user name or an IP address.
+    /// </param>
+    /// <param name="factory">
+    /// Returns the limiter options for a key. It must return the same options on all servers.
+    /// </param>
+    /// <param name="name">
+    /// Distinguishes policies that have the same options and keys. Without different names, they share their permits.
+    /// </param>
+    /// <returns>The partition to return from a rate limiting policy.</returns>
     /// <exception cref="InvalidOperationException"><c>AddRateLimits()</c> was not called.</exception>
     public static RateLimitPartition<string> GetTokenBucketLimiter(
         HttpContext context, string partitionKey, Func<string, TokenBucketRateLimiterOptions> factory, string name = "") =>
@@ -46,7 +55,8 @@ public static class MosaikRateLimitPartition
         ArgumentNullException.ThrowIfNull(partitionKey);
         ArgumentNullException.ThrowIfNull(factory);
         var limits = context.RequestServices.GetService<MosaikRateLimits>()
-            ?? throw new InvalidOperationException("Rate limits of all servers need builder.Services.AddMosaik(\"name\").AddRateLimits().");
+            ?? throw new InvalidOperationException(
+                "Shared rate limits are not registered. Call builder.Services.AddMosaik(\"name\").AddRateLimits().");
         return RateLimitPartition.Get(partitionKey, key => limits.Create(key, ruleOf(factory(key)), name, factory));
     }
 }

@@ -12,13 +12,13 @@ using Mosaik.Primitives;
 namespace Mosaik.AspNetCore;
 
 /// <summary>
-/// Makes limiters that count for all servers together; a service after <c>AddRateLimits()</c>. For requests to a web application there is
-/// <see cref="MosaikRateLimitPartition"/>.
+/// Creates rate limiters whose permits are shared by all servers. <c>AddRateLimits()</c> registers this service. To
+/// limit HTTP requests, use <see cref="MosaikRateLimitPartition"/>.
 /// </summary>
 /// <remarks>
-/// Limiters share their permits if they have the same name, key, kind and numbers. They grant only through
-/// <see cref="RateLimiter.AcquireAsync"/>: <see cref="RateLimiter.AttemptAcquire"/> cannot wait for the other servers, and says no.
-/// <c>QueueLimit</c> counts for each server; <c>AutoReplenishment</c> has no meaning.
+/// Limiters share their permits if they have the same name, key, algorithm and limits. Only
+/// <see cref="RateLimiter.AcquireAsync"/> grants permits: <see cref="RateLimiter.AttemptAcquire"/> cannot wait for the
+/// other servers, so it fails. <c>QueueLimit</c> applies per server, and <c>AutoReplenishment</c> is ignored.
 /// </remarks>
 public sealed partial class MosaikRateLimits
 {
@@ -32,20 +32,29 @@ public sealed partial class MosaikRateLimits
 
     internal MosaikRateLimits(Arbiter arbiter, ILogger logger) => (_arbiter, _logger) = (arbiter, logger);
 
-    /// <summary>A bucket into which tokens come back evenly, <c>TokensPerPeriod</c> in each <c>ReplenishmentPeriod</c>.</summary>
-    /// <param name="key">Whose permits they are: a user, an address.</param>
-    /// <param name="options">The limit; the same on all servers.</param>
-    /// <param name="name">Tells limits apart that have the same numbers.</param>
-    /// <exception cref="ArgumentException">A value of the options cannot work.</exception>
+    /// <summary>
+    /// Creates a shared token bucket limiter. Tokens are replenished evenly, at <c>TokensPerPeriod</c> per
+    /// <c>ReplenishmentPeriod</c>.
+    /// </summary>
+    /// <param name="key">The key that the permits are counted for, such as a user name or an IP address.</param>
+    /// <param name="options">The limiter options, which must be the same on all servers.</param>
+    /// <param name="name">Distinguishes limits that have the same options.</param>
+    /// <exception cref="ArgumentException">An option has an invalid value.</exception>
     public RateLimiter CreateTokenBucketLimiter(string key, TokenBucketRateLimiterOptions options, string name = "") =>
         Create(key, RuleOf(options), name);
 
-    /// <summary>A window that begins with the first request; all permits come back at its end.</summary>
+    /// <summary>
+    /// Creates a shared fixed window limiter. A window starts with the first request, and all permits are replenished
+    /// when it ends.
+    /// </summary>
     /// <inheritdoc cref="CreateTokenBucketLimiter"/>
     public RateLimiter CreateFixedWindowLimiter(string key, FixedWindowRateLimiterOptions options, string name = "") =>
         Create(key, RuleOf(options), name);
 
-    /// <summary>A window of segments, 64 at most: permits come back a window after the beginning of the segment in which they were taken.</summary>
+    /// <summary>
+    /// Creates a shared sliding window limiter with at most 64 segments. A permit is replenished one window after the
+    /// start of the segment in which it was acquired.
+    /// </summary>
     /// <inheritdoc cref="CreateTokenBucketLimiter"/>
     public RateLimiter CreateSlidingWindowLimiter(string key, SlidingWindowRateLimiterOptions options, string name = "") =>
         Create(key, RuleOf(options), name);
@@ -87,17 +96,17 @@ public sealed partial class MosaikRateLimits
     private static long Period(TimeSpan value, [CallerArgumentExpression(nameof(value))] string name = "") =>
         value.Ticks is >= TimeSpan.TicksPerMillisecond and <= Limit.MaxPeriod
             ? value.Ticks
-            : throw new ArgumentException($"{name} is {value}; it must be from a millisecond to ten years.", name);
+            : throw new ArgumentException($"{name} is {value}; it must be between 1 millisecond and 10 years.", name);
 
     private static int Queue(int limit, QueueProcessingOrder order) =>
         limit < 0 ? throw new ArgumentException($"options.QueueLimit is {limit}; it must not be negative.", nameof(limit))
         : limit > 0 && order != QueueProcessingOrder.OldestFirst
-            ? throw new ArgumentException("options.QueueProcessingOrder must be OldestFirst for a limit that servers share.", nameof(order))
+            ? throw new ArgumentException("options.QueueProcessingOrder must be OldestFirst for a shared rate limit.", nameof(order))
         : limit;
 
     [LoggerMessage(7552, LogLevel.Warning,
-        "Two rate limits of {Permits} permits have the same numbers and no name, so a key that occurs in both has the permits only once. "
-        + "Give each a name, as in GetFixedWindowLimiter(context, key, factory, name: \"login\"); the same name, if they shall share.")]
+        "Two unnamed rate limits with {Permits} permits have identical options, so they share their permits for each partition key. "
+        + "Name each limit, as in GetFixedWindowLimiter(context, key, factory, name: \"login\"). Use the same name if they should share permits.")]
     private static partial void Alike(ILogger logger, int permits);
 
     /// <summary>ASP.NET Core keeps policies apart by their names, which it does not tell a partition.</summary>

@@ -7,12 +7,12 @@ using Mosaik.AspNetCore.SignalR;
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130
 
-/// <summary>SignalR on several servers.</summary>
+/// <summary>Registers Mosaik as the SignalR backplane.</summary>
 public static class MosaikSignalRBuilderExtensions
 {
     /// <summary>
-    /// Makes the host's node the backplane of all hubs: what one server sends reaches the clients of all. It needs
-    /// <c>services.AddMosaik("name")</c>, before or after.
+    /// Uses the application's Mosaik node as the backplane for all hubs, so that messages from one server reach the
+    /// clients of all servers. This requires a call to <c>services.AddMosaik("name")</c>, in any order.
     /// </summary>
     /// <example>
     /// <code>
@@ -20,9 +20,9 @@ public static class MosaikSignalRBuilderExtensions
     /// builder.Services.AddSignalR().AddMosaik();
     /// </code>
     /// </example>
-    /// <param name="signalR">What <c>AddSignalR</c> returns.</param>
-    /// <param name="configure">Changes the options; null = nothing.</param>
-    /// <returns>The same builder.</returns>
+    /// <param name="signalR">The builder that <c>AddSignalR</c> returns.</param>
+    /// <param name="configure">Changes the backplane options. Null keeps the defaults.</param>
+    /// <returns>The same builder, for chaining.</returns>
     public static ISignalRServerBuilder AddMosaik(this ISignalRServerBuilder signalR, Action<MosaikSignalROptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(signalR);

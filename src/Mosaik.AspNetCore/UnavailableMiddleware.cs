@@ -54,8 +54,8 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
     private static async Task WriteProblemAsync(HttpContext context, bool isSafe)
     {
         var detail = isSafe
-            ? "This replica cannot serve the request at the moment. Send it again."
-            : "This replica cannot tell whether the request was carried out. Look before you send it again.";
+            ? "This replica cannot serve the request at the moment. Retry the request."
+            : "This replica cannot determine whether the request took effect. Check the outcome before you retry.";
         var problem = new ProblemDetails { Status = context.Response.StatusCode, Title = Title, Detail = detail, Extensions = { [SafeToRepeat] = isSafe } };
         if (context.RequestServices.GetService<IProblemDetailsService>() is { } own
             && await own.TryWriteAsync(new ProblemDetailsContext { HttpContext = context, ProblemDetails = problem }).ConfigureAwait(false))
@@ -79,6 +79,6 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
         await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
     }
 
-    [LoggerMessage(7101, LogLevel.Information, "A request is answered with 503: {Reason}")]
+    [LoggerMessage(7101, LogLevel.Information, "Responded to a request with 503 Service Unavailable: {Reason}")]
     private static partial void LogRefused(ILogger logger, string reason);
 }

@@ -10,7 +10,8 @@ internal static class WebServices
     /// <param name="provider">The services.</param>
     /// <param name="method">Who needs it, for the error.</param>
     public static Network RequireNode(this IServiceProvider provider, string method) => provider.GetService<Network>()
-        ?? throw new InvalidOperationException($"{method} needs a node: call services.AddMosaik(\"name of the network\"), before or after it.");
+        ?? throw new InvalidOperationException(
+            $"{method} requires a Mosaik node. Call services.AddMosaik(\"network name\") before or after it.");
 
     /// <summary>Puts a singleton in front of the one that is registered. The host goes on making and disposing that one.</summary>
     /// <param name="services">The services.</param>
@@ -26,7 +27,7 @@ internal static class WebServices
         if (services.Any(static s => s.ServiceType == typeof(TDecorator)))
             throw new InvalidOperationException($"{method} was called twice.");
         var inner = services.LastOrDefault(static s => s.ServiceType == typeof(TService) && !s.IsKeyedService)
-            ?? throw new InvalidOperationException($"{method} needs a {typeof(TService).Name} that is registered without a key.");
+            ?? throw new InvalidOperationException($"{method} requires a {typeof(TService).Name} that is registered without a key.");
         var key = typeof(TDecorator);
         services.Remove(inner);
         services.Add(inner switch

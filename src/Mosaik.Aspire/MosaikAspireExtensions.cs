@@ -18,12 +18,14 @@ public static partial class MosaikAspireExtensions
     /// <summary>The UDP port of published members.</summary>
     private const string Port = "7001";
 
-    /// <summary>Adds a network, which projects join with <see cref="WithReference"/>.</summary>
-    /// <param name="builder">The application.</param>
-    /// <param name="name">Of the resource and of the network.</param>
-    /// <param name="replicas">How many replicas vote (<c>Mosaik:Replicas</c>); null = left to the settings of each project.</param>
-    /// <param name="key">The key of the network; null = the secret parameter <c>NAME-key</c>, which is generated.</param>
-    /// <returns>The network.</returns>
+    /// <summary>Adds a Mosaik network to the application. Projects join it with <see cref="WithReference"/>.</summary>
+    /// <param name="builder">The application builder.</param>
+    /// <param name="name">The name of both the resource and the network.</param>
+    /// <param name="replicas">
+    /// The number of voting replicas (<c>Mosaik:Replicas</c>). Null leaves it to each project's configuration.
+    /// </param>
+    /// <param name="key">The network key. Null generates a secret parameter named <c>NAME-key</c>.</param>
+    /// <returns>A builder for the network resource.</returns>
     public static IResourceBuilder<MosaikResource> AddMosaik(
         this IDistributedApplicationBuilder builder, [ResourceName] string name, int? replicas = null, IResourceBuilder<ParameterResource>? key = null)
     {
@@ -41,13 +43,13 @@ public static partial class MosaikAspireExtensions
     }
 
     /// <summary>
-    /// Says where members find each other once they are published, if not at their own names as with Compose: in Kubernetes that is a headless
-    /// service.
+    /// Sets the addresses at which the nodes find each other in a published deployment. By default they use their
+    /// resource names, which works with Docker Compose. In Kubernetes, specify a headless Service.
     /// </summary>
     /// <param name="network">The network.</param>
-    /// <param name="peers">As in <c>Mosaik:Peers</c>: <c>dns:shop-nodes:7001</c>.</param>
-    /// <returns>The network.</returns>
-    /// <exception cref="Mosaik.Networking.MosaikConfigurationException">One of them has another form.</exception>
+    /// <param name="peers">Addresses in the format of <c>Mosaik:Peers</c>, such as <c>dns:shop-nodes:7001</c>.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="Mosaik.Networking.MosaikConfigurationException">An address has an invalid format.</exception>
     public static IResourceBuilder<MosaikResource> WithPublishedPeers(this IResourceBuilder<MosaikResource> network, params string[] peers)
     {
         ArgumentNullException.ThrowIfNull(network);
@@ -56,12 +58,20 @@ public static partial class MosaikAspireExtensions
         return network;
     }
 
-    /// <summary>Makes all replicas of a resource nodes of a network: they get its name, its key, a port and a first contact.</summary>
-    /// <param name="builder">A project or an executable. Containers can be published, but do not reach an AppHost that runs them.</param>
+    /// <summary>
+    /// Joins all replicas of a resource to a network. Each replica receives the network name, the network key, a port
+    /// and the address of a seed node.
+    /// </summary>
+    /// <param name="builder">
+    /// A project or an executable. A container can be published, but cannot reach the network when the AppHost runs it
+    /// locally.
+    /// </param>
     /// <param name="network">The network.</param>
     /// <typeparam name="T">The kind of resource.</typeparam>
-    /// <returns>The resource.</returns>
-    /// <exception cref="InvalidOperationException">It has a network already, or it is a container that the AppHost would run.</exception>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="InvalidOperationException">
+    /// The resource already references a network, or it is a container that the AppHost would run locally.
+    /// </exception>
     public static IResourceBuilder<T> WithReference<T>(this IResourceBuilder<T> builder, IResourceBuilder<MosaikResource> network)
         where T : IResourceWithEnvironment
     {
@@ -69,7 +79,9 @@ public static partial class MosaikAspireExtensions
         ArgumentNullException.ThrowIfNull(network);
         var (member, resource) = (builder.Resource, network.Resource);
         if (builder.ApplicationBuilder.Resources.OfType<MosaikResource>().FirstOrDefault(other => other.Members.Contains(member)) is { } joined)
-            throw new InvalidOperationException($"\"{member.Name}\" is in the network \"{joined.Name}\" already. Set further ones with WithEnvironment.");
+            throw new InvalidOperationException(
+                $"\"{member.Name}\" already references the network \"{joined.Name}\". "
+                + "Configure additional networks with WithEnvironment.");
         if (builder.ApplicationBuilder.ExecutionContext.IsRunMode && member.IsContainer())
         {
             throw new InvalidOperationException(
@@ -88,7 +100,7 @@ public static partial class MosaikAspireExtensions
         return Task.CompletedTask;
     }
 
-    [LoggerMessage(7206, LogLevel.Warning, "The Mosaik network \"{Network}\" may not work where it is published: {Problem}")]
+    [LoggerMessage(7206, LogLevel.Warning, "The Mosaik network \"{Network}\" may not work in the deployment target: {Problem}")]
     private static partial void LogTarget(ILogger logger, string network, string problem);
 
     private static async Task SetAsync(EnvironmentCallbackContext context, MosaikResource network)

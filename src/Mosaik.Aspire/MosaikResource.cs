@@ -3,7 +3,10 @@ using Mosaik.Aspire.Driver;
 
 namespace Mosaik.Aspire;
 
-/// <summary>A Mosaik network of an application. Nothing is deployed for it: it consists of the resources that refer to it.</summary>
+/// <summary>
+/// Represents a Mosaik network in an Aspire application. Nothing is deployed for it: the network consists of the
+/// resources that reference it.
+/// </summary>
 public sealed class MosaikResource : Resource
 {
     internal MosaikResource(string name, ParameterResource key, int? replicas)
@@ -13,10 +16,10 @@ public sealed class MosaikResource : Resource
         Contact = new FirstContact(name, key);
     }
 
-    /// <summary>The key of the network.</summary>
+    /// <summary>The parameter that holds the network key.</summary>
     public ParameterResource Key { get; }
 
-    /// <summary>How many replicas vote; null = the settings of each project say it.</summary>
+    /// <summary>The number of voting replicas, or null if each project's configuration sets it.</summary>
     public int? Replicas { get; }
 
     internal FirstContact Contact { get; }

@@ -4,7 +4,10 @@ using Mosaik.DistributedLock.Protocol;
 
 namespace Mosaik.DistributedLock;
 
-/// <summary>A lock that is held until this is disposed. Every handle of a <see cref="MosaikLockProvider"/> is one.</summary>
+/// <summary>
+/// Represents an acquired lock, which is held until the handle is disposed. All handles from a
+/// <see cref="MosaikLockProvider"/> have this type.
+/// </summary>
 public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
 {
     private readonly LockDriver _driver;
@@ -16,12 +19,16 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
         (_driver, _claim, _caller, FencingToken) = (driver, claim, caller, claim.FencingToken);
 
     /// <summary>
-    /// Greater than that of every earlier holder. What the lock protects can refuse a smaller one than it has seen, and is then safe even
-    /// from a holder whose process stood still for longer than its lease.
+    /// A fencing token that is greater than the token of every earlier holder. If the protected resource rejects tokens
+    /// lower than the highest it has seen, it is safe even from a holder whose process was paused for longer than its
+    /// lease.
     /// </summary>
     public long FencingToken { get; }
 
-    /// <summary>Cancelled when the lock may be lost, a fifth of the lease before another can have it: stop the work.</summary>
+    /// <summary>
+    /// A token that is canceled when the lock may be lost, one fifth of the lease before another server can acquire it.
+    /// Stop the protected work when it is canceled.
+    /// </summary>
     /// <exception cref="ObjectDisposedException">The handle is disposed.</exception>
     public CancellationToken HandleLostToken
     {
@@ -38,8 +45,8 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
 #pragma warning restore VSTHRD002
 
     /// <summary>
-    /// Gives the lock back, and waits until the others know. It does not throw, and does not wait for servers that are out of reach: they
-    /// are told later.
+    /// Releases the lock and waits until the other servers have recorded the release. This method does not throw and
+    /// does not wait for unreachable servers, which are notified later.
     /// </summary>
     public async ValueTask DisposeAsync()
     {

@@ -2,27 +2,34 @@ using Mosaik.Groups;
 
 namespace Mosaik.DistributedLock;
 
-/// <summary>Settings of locks.</summary>
+/// <summary>Options for distributed locks.</summary>
 public sealed class MosaikLockOptions
 {
-    /// <summary>Servers share their locks if they are in one network and have the same name here; default <c>locks</c>.</summary>
+    /// <summary>
+    /// The name of the set of locks. Servers in one network share their locks if they use the same name. The default is
+    /// <c>locks</c>.
+    /// </summary>
     public string Name { get; set; } = "locks";
 
     /// <summary>
-    /// For how long a server keeps its locks without being heard; default 10 s, from a second to a day. It is renewed while the server
-    /// lives, so it has nothing to do with how long a lock is held. Below 5 s the death of a leader can cost the others their locks.
+    /// How long a server keeps its locks after it becomes unreachable. The default is 10 s, and the range is one second
+    /// to one day. The lease is renewed automatically, so it does not limit how long a lock can be held. Below 5 s, a
+    /// leader failure can cause other servers to lose their locks.
     /// </summary>
     public TimeSpan Lease { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Whose majority decides: <see cref="Safety.Majority(int)"/> or <see cref="Safety.Strict"/>, the same on all servers. Null (the default):
-    /// as many as <c>Mosaik:Replicas</c> says.
+    /// The quorum that grants locks: <see cref="Safety.Majority(int)"/> or <see cref="Safety.Strict"/>. It must be the
+    /// same on all servers. Null (the default) uses a majority of <c>Mosaik:Replicas</c>.
     /// </summary>
     public Safety? Safety { get; set; }
 
-    /// <summary>Whether the group that keeps the locks counts for the readiness and liveness of the node. The default is true.</summary>
+    /// <summary>Whether the lock group affects the readiness and liveness of the node. The default is true.</summary>
     public bool AffectsReadiness { get; set; } = true;
 
-    /// <summary>For <c>AddMosaikLocks</c>: the key of a node that <c>AddKeyedMosaik</c> has added; null (the default) = the node of <c>AddMosaik</c>.</summary>
+    /// <summary>
+    /// The service key of the node that <c>AddMosaikLocks</c> uses, as registered with <c>AddKeyedMosaik</c>. Null (the
+    /// default) uses the node registered with <c>AddMosaik</c>.
+    /// </summary>
     public string? NodeKey { get; set; }
 }

@@ -8,27 +8,37 @@ using Mosaik.Primitives;
 
 namespace Mosaik.DistributedLock;
 
-/// <summary>Locks that the nodes of a network keep among themselves. In a host <c>AddMosaikLocks()</c> makes it.</summary>
-/// <remarks>Thread-safe. One for each node and <see cref="MosaikLockOptions.Name"/>. Who waits for a lock gets it in the order of asking.</remarks>
+/// <summary>
+/// Provides distributed locks that are replicated among the nodes of a network. With dependency injection, register it
+/// with <c>AddMosaikLocks()</c>.
+/// </summary>
+/// <remarks>
+/// This class is thread-safe. Create one instance per node and <see cref="MosaikLockOptions.Name"/>. Waiters acquire a
+/// lock in first-in, first-out order.
+/// </remarks>
 public sealed class MosaikLockProvider : IDistributedLockProvider, IAsyncDisposable
 {
     private readonly LockDriver _driver;
     private int _isDisposed;
 
-    /// <summary>Joins the group that keeps the locks.</summary>
+    /// <summary>Creates the provider and joins the group that stores the locks.</summary>
     /// <param name="network">The node.</param>
-    /// <param name="options">Settings; null = the defaults.</param>
-    /// <param name="logger">Hears of lost locks; null = nobody.</param>
-    /// <exception cref="MosaikConfigurationException">A setting cannot work, or nobody has said how many servers there are.</exception>
+    /// <param name="options">The options, or null for the defaults.</param>
+    /// <param name="logger">The logger for events such as lost locks, or null to disable logging.</param>
+    /// <exception cref="MosaikConfigurationException">
+    /// An option is invalid, or the number of servers is not configured.
+    /// </exception>
     public MosaikLockProvider(Network network, MosaikLockOptions? options = null, ILogger<MosaikLockProvider>? logger = null)
     {
         ArgumentNullException.ThrowIfNull(network);
         options ??= new MosaikLockOptions();
         var safety = options.Safety ?? network.Groups.Context.DefaultSafety;
         if (safety == Safety.Available)
-            throw Invalid(nameof(options.Safety), "has to be a majority, or both sides of a split would give out a lock: set Mosaik:Replicas to the number of servers");
+            throw Invalid(nameof(options.Safety),
+                "must be Majority or Strict, or both sides of a network partition could grant the same lock. "
+                + "Set Mosaik:Replicas to the number of servers");
         if (options.Lease < TimeSpan.FromSeconds(1) || options.Lease > TimeSpan.FromDays(1))
-            throw Invalid(nameof(options.Lease), "must be from a second to a day");
+            throw Invalid(nameof(options.Lease), "must be between one second and one day");
         if (string.IsNullOrEmpty(options.Name))
             throw Invalid(nameof(options.Name), "must not be empty");
         _driver = new LockDriver(
@@ -39,7 +49,7 @@ public sealed class MosaikLockProvider : IDistributedLockProvider, IAsyncDisposa
             logger ?? NullLogger<MosaikLockProvider>.Instance);
     }
 
-    /// <summary>Conditions of the group that keeps the locks: they can be taken while it is online.</summary>
+    /// <summary>The awaitable conditions of the lock group. Locks can be acquired while the group is online.</summary>
     public GroupWhen When => _driver.Group.When;
 
     /// <inheritdoc/>
@@ -49,7 +59,9 @@ public sealed class MosaikLockProvider : IDistributedLockProvider, IAsyncDisposa
         return new SharedLock(_driver, name);
     }
 
-    /// <summary>Leaves the group. Locks that are still held are lost, and end with the lease.</summary>
+    /// <summary>
+    /// Leaves the lock group. Locks that are still held are lost, and become available when the lease expires.
+    /// </summary>
     public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposed, 1) == 0 ? _driver.DisposeAsync() : default;
 
     private static MosaikConfigurationException Invalid(string property, string problem) => new($"{nameof(MosaikLockOptions)}.{property}", problem);

@@ -11,16 +11,16 @@ using Mosaik.DistributedLock.Driver;
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130
 
-/// <summary>Adds locks to a host.</summary>
+/// <summary>Registers distributed locks for dependency injection.</summary>
 public static class MosaikLockServiceCollectionExtensions
 {
     /// <summary>
-    /// Adds an <see cref="IDistributedLockProvider"/> whose locks the replicas keep among themselves. It needs <c>services.AddMosaik("name")</c>,
-    /// before or after, and the setting <c>Mosaik:Replicas</c>.
+    /// Registers an <see cref="IDistributedLockProvider"/> whose locks are stored by the replicas themselves. This
+    /// requires the setting <c>Mosaik:Replicas</c> and a call to <c>services.AddMosaik("name")</c>, in any order.
     /// </summary>
-    /// <param name="services">The services.</param>
-    /// <param name="configure">Changes the options; null = nothing.</param>
-    /// <returns>The same services.</returns>
+    /// <param name="services">The service collection.</param>
+    /// <param name="configure">Changes the lock options. Null keeps the defaults.</param>
+    /// <returns>The same service collection, for chaining.</returns>
     public static IServiceCollection AddMosaikLocks(this IServiceCollection services, Action<MosaikLockOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(services);
@@ -32,8 +32,9 @@ public static class MosaikLockServiceCollectionExtensions
             var options = provider.GetRequiredService<IOptions<MosaikLockOptions>>().Value;
             var network = (options.NodeKey is { } key ? provider.GetKeyedService<Network>(key) : provider.GetService<Network>())
                 ?? throw new InvalidOperationException(options.NodeKey is null
-                    ? "AddMosaikLocks() needs a node: add services.AddMosaik(\"name of the network\")."
-                    : $"MosaikLockOptions.NodeKey names no node: add services.AddKeyedMosaik(\"{options.NodeKey}\").");
+                    ? "AddMosaikLocks() requires a Mosaik node. Call services.AddMosaik(\"network name\")."
+                    : "MosaikLockOptions.NodeKey does not match a registered node. "
+                        + $"Call services.AddKeyedMosaik(\"{options.NodeKey}\").");
             return new MosaikLockProvider(network, options, provider.GetService<ILogger<MosaikLockProvider>>());
         });
         services.AddSingleton<IDistributedLockProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());

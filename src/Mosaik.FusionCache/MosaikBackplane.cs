@@ -136,14 +136,18 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         }
     }
 
-    [LoggerMessage(7221, LogLevel.Warning, "The FusionCache {Cache} may have missed messages of {Peer:N}, and expires all its entries in {Delay}.")]
+    [LoggerMessage(7221, LogLevel.Warning,
+        "FusionCache {Cache} may have missed messages from peer {Peer:N}. To avoid stale values, it expires all its "
+        + "entries in {Delay}.")]
     private static partial void Forgets(ILogger logger, string cache, PeerId peer, TimeSpan delay);
 
-    [LoggerMessage(7222, LogLevel.Warning, "The FusionCache {Cache} cannot take a message of another server, which counts as missed.")]
+    [LoggerMessage(7222, LogLevel.Warning,
+        "FusionCache {Cache} could not process a message from another server and treats the message as missed.")]
     private static partial void Unhandled(ILogger logger, Exception error, string cache);
 
     [LoggerMessage(7223, LogLevel.Error,
-        "The FusionCache {Cache} cannot expire its entries, which may be old until they end by themselves. Is DisableTagging set?")]
+        "FusionCache {Cache} failed to expire its entries, so they may be stale until their TTL elapses. "
+        + "Check that DisableTagging is not set.")]
     private static partial void CannotForget(ILogger logger, Exception error, string cache);
 
     private sealed record Subscription(Broadcast<byte[]> Others, BackplaneSubscriptionOptions Options)

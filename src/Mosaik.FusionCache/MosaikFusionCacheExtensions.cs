@@ -10,29 +10,33 @@ using ZiggyCreatures.Caching.Fusion;
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130
 
-/// <summary>FusionCache on several servers.</summary>
+/// <summary>Registers Mosaik as the FusionCache backplane.</summary>
 public static class MosaikFusionCacheExtensions
 {
     /// <summary>
-    /// Makes the host's node the backplane of a cache: what one server changes, all know. It needs <c>services.AddMosaik("name")</c>, before or
-    /// after.
+    /// Uses the application's Mosaik node as the cache's backplane, so that all servers are notified of each change.
+    /// This requires a call to <c>services.AddMosaik("name")</c>, in any order.
     /// </summary>
-    /// <remarks>A server that may have missed messages expires all its entries within 5 s. They stay for fail-safe.</remarks>
+    /// <remarks>
+    /// A server that may have missed messages expires all its entries within 5 s. The expired entries remain available
+    /// for fail-safe.
+    /// </remarks>
     /// <example>
     /// <code>
     /// builder.Services.AddMosaik("shop");
     /// builder.Services.AddFusionCache().WithMosaikBackplane();
     /// </code>
     /// </example>
-    /// <param name="cache">What <c>AddFusionCache</c> returns.</param>
-    /// <returns>The same builder.</returns>
+    /// <param name="cache">The builder that <c>AddFusionCache</c> returns.</param>
+    /// <returns>The same builder, for chaining.</returns>
     public static IFusionCacheBuilder WithMosaikBackplane(this IFusionCacheBuilder cache)
     {
         ArgumentNullException.ThrowIfNull(cache);
         var key = new object();
         cache.Services.AddKeyedSingleton(key, static (provider, _) => new MosaikBackplane(
             provider.GetService<Network>() ?? throw new InvalidOperationException(
-                "WithMosaikBackplane needs a node: call services.AddMosaik(\"name of the network\"), before or after it."),
+                "WithMosaikBackplane requires a Mosaik node. Call services.AddMosaik(\"network name\") before or "
+                + "after it."),
             provider.GetService<TimeProvider>() ?? TimeProvider.System,
             provider.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.FusionCache") ?? NullLogger.Instance));
 

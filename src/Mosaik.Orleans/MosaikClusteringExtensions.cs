@@ -10,13 +10,19 @@ using Orleans.Messaging;
 namespace Orleans.Hosting;
 #pragma warning restore IDE0130
 
-/// <summary>Clustering without a database. It needs <c>services.AddMosaik("name")</c>, before or after, and the setting <c>Mosaik:Replicas</c>.</summary>
+/// <summary>
+/// Configures Orleans clustering without a database. This requires the setting <c>Mosaik:Replicas</c> and a call to
+/// <c>services.AddMosaik("name")</c>, in any order.
+/// </summary>
 public static class MosaikClusteringExtensions
 {
-    /// <summary>The silos keep their table of members themselves, one for each <c>ServiceId</c> and <c>ClusterId</c>.</summary>
-    /// <param name="silo">The silo.</param>
-    /// <param name="configure">Changes the options; null = nothing.</param>
-    /// <returns>The same builder.</returns>
+    /// <summary>
+    /// Configures the silos to replicate the membership table among themselves. Each combination of <c>ServiceId</c>
+    /// and <c>ClusterId</c> has its own table.
+    /// </summary>
+    /// <param name="silo">The silo builder.</param>
+    /// <param name="configure">Changes the clustering options. Null keeps the defaults.</param>
+    /// <returns>The same builder, for chaining.</returns>
     public static ISiloBuilder UseMosaikClustering(this ISiloBuilder silo, Action<MosaikClusteringOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(silo);
@@ -24,10 +30,13 @@ public static class MosaikClusteringExtensions
         return silo;
     }
 
-    /// <summary>The client finds the gateways in that table, of which it keeps a copy.</summary>
-    /// <param name="client">The client.</param>
-    /// <param name="configure">Changes the options; null = nothing.</param>
-    /// <returns>The same builder.</returns>
+    /// <summary>
+    /// Configures the client to find gateways in the silos' membership table. The client keeps a local copy of the
+    /// table.
+    /// </summary>
+    /// <param name="client">The client builder.</param>
+    /// <param name="configure">Changes the clustering options. Null keeps the defaults.</param>
+    /// <returns>The same builder, for chaining.</returns>
     public static IClientBuilder UseMosaikClustering(this IClientBuilder client, Action<MosaikClusteringOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(client);

@@ -2,21 +2,29 @@ using Mosaik.Groups;
 
 namespace Mosaik.Orleans;
 
-/// <summary>Settings of the table of members.</summary>
+/// <summary>Options for the Orleans membership table.</summary>
 public sealed class MosaikClusteringOptions
 {
     /// <summary>
-    /// Whose majority keeps the table: <see cref="Safety.Majority(int)"/> or <see cref="Safety.Strict"/>, the same on all silos and clients.
-    /// Null (the default): as many as <c>Mosaik:Replicas</c> says.
+    /// The quorum that stores the table: <see cref="Safety.Majority(int)"/> or <see cref="Safety.Strict"/>. It must be
+    /// the same on all silos and clients. Null (the default) uses a majority of <c>Mosaik:Replicas</c>.
     /// </summary>
     public Safety? Safety { get; set; }
 
-    /// <summary>How long a read or write waits for that majority before it throws <see cref="TimeoutException"/>; default 10 s.</summary>
+    /// <summary>
+    /// How long a read or write waits for a quorum before it throws <see cref="TimeoutException"/>. The default is 10
+    /// s.
+    /// </summary>
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>Whether the group that keeps the table counts for the readiness and liveness of the node. The default is true.</summary>
+    /// <summary>
+    /// Whether the group that stores the table affects the readiness and liveness of the node. The default is true.
+    /// </summary>
     public bool AffectsReadiness { get; set; } = true;
 
-    /// <summary>The key of a node that <c>AddKeyedMosaik</c> has added; null (the default) = the node of <c>AddMosaik</c>.</summary>
+    /// <summary>
+    /// The service key of a node registered with <c>AddKeyedMosaik</c>. Null (the default) uses the node registered
+    /// with <c>AddMosaik</c>.
+    /// </summary>
     public string? NodeKey { get; set; }
 }

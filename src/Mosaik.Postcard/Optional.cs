@@ -3,13 +3,13 @@ using System.Diagnostics.CodeAnalysis;
 namespace Mosaik.Postcard;
 
 /// <summary>
-/// A value or nothing, for what <c>T?</c> cannot say: an option inside an option, or optional elements of reference
-/// type in a collection. Encoded as an option.
+/// Represents an optional value where <c>T?</c> is not enough: in nested options, or for optional reference-type
+/// elements of a collection. It is encoded as a postcard option.
 /// </summary>
 /// <typeparam name="T">The type of the value.</typeparam>
 public readonly record struct Optional<T>
 {
-    /// <summary>Holds a value.</summary>
+    /// <summary>Creates an optional that has a value.</summary>
     /// <param name="value">The value.</param>
     public Optional(T value)
     {
@@ -21,12 +21,13 @@ public readonly record struct Optional<T>
     [MemberNotNullWhen(true, nameof(Value))]
     public bool HasValue { get; }
 
-    /// <summary>The value; the default of its type when there is none.</summary>
+    /// <summary>The value, or the default of its type if there is no value.</summary>
     public T? Value { get; }
 
-    /// <summary>Holds a value; a null reference is nothing.</summary>
+    /// <summary>Converts a value to an optional. A null reference becomes an empty optional.</summary>
     /// <param name="value">
-    /// The value. Where <typeparamref name="T"/> itself is a value type that may be null, null is a value, and <c>default</c> is nothing.
+    /// The value. If <typeparamref name="T"/> is a nullable value type, null is stored as a value; use <c>default</c>
+    /// for an empty optional.
     /// </param>
     public static implicit operator Optional<T>(T? value) => value is null && !typeof(T).IsValueType ? default : new(value!);
 

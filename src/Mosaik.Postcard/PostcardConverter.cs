@@ -3,7 +3,10 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Postcard;
 
-/// <summary>Writes and reads values of one type. Derive from <see cref="PostcardConverter{T}"/>.</summary>
+/// <summary>
+/// The base class of converters, which serialize values of one type. To write a converter, derive from
+/// <see cref="PostcardConverter{T}"/>.
+/// </summary>
 public abstract class PostcardConverter
 {
     private protected PostcardConverter()
@@ -14,9 +17,9 @@ public abstract class PostcardConverter
     public abstract Type Type { get; }
 
     /// <summary>
-    /// The fewest bytes a value can take. Collections are refused before memory is taken when their count times this
-    /// size exceeds the input, so a number that is too large refuses good input, and 0 limits a collection to
-    /// <see cref="PostcardReader.MaxEmptyElements"/> elements.
+    /// The minimum encoded size of a value, in bytes. A collection is rejected before any allocation if its count times
+    /// this size exceeds the input. A size that is too large therefore rejects valid input. A size of 0 limits
+    /// collections to <see cref="PostcardReader.MaxEmptyElements"/> elements.
     /// </summary>
     public abstract int MinimumSize { get; }
 

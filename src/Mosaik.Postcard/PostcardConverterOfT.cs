@@ -7,13 +7,14 @@ using PolyType.Abstractions;
 namespace Mosaik.Postcard;
 
 /// <summary>
-/// Writes and reads values of one type: a node of the converter tree, and the handle to encode and decode with.
+/// Serializes and deserializes values of one type. Use a converter directly to encode and decode values, or as part of
+/// the converter of a containing type.
 /// </summary>
 /// <remarks>
-/// A type gets its own converter by deriving from this class and either naming it with
-/// <see cref="PostcardConverterAttribute"/> or passing it to a <see cref="PostcardSerializer"/>. Converters are
-/// immutable and used by many threads at once. <see cref="TryRead"/> reports malformed input through the reader and
-/// does not throw.
+/// To customize the encoding of a type, derive from this class and either apply
+/// <see cref="PostcardConverterAttribute"/> to the type or pass the converter to a <see cref="PostcardSerializer"/>.
+/// Converters must be immutable, because many threads use them concurrently. <see cref="TryRead"/> must report
+/// malformed input through the reader instead of throwing.
 /// </remarks>
 /// <typeparam name="T">The type.</typeparam>
 public abstract class PostcardConverter<T> : PostcardConverter
@@ -24,21 +25,21 @@ public abstract class PostcardConverter<T> : PostcardConverter
     public sealed override Type Type => typeof(T);
 
     /// <summary>Writes a value.</summary>
-    /// <param name="writer">Where to.</param>
+    /// <param name="writer">The writer to write to.</param>
     /// <param name="value">The value.</param>
-    /// <exception cref="PostcardEncodeException">The value has no postcard image.</exception>
+    /// <exception cref="PostcardEncodeException">The value cannot be encoded.</exception>
     public abstract void Write(ref PostcardWriter writer, in T value);
 
     /// <summary>Reads a value.</summary>
-    /// <param name="reader">Where from; says why when reading fails.</param>
+    /// <param name="reader">The reader to read from. On failure it holds the error.</param>
     /// <param name="value">The value.</param>
     /// <returns>False when the input is malformed.</returns>
     public abstract bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T value);
 
     /// <summary>
-    /// Writes the elements of a sequence, without their count. Overridden where a loop can be faster.
+    /// Writes the elements of a sequence without their count. Override this method if a bulk write is faster.
     /// </summary>
-    /// <param name="writer">Where to.</param>
+    /// <param name="writer">The writer to write to.</param>
     /// <param name="values">The elements.</param>
     public virtual void WriteMany(ref PostcardWriter writer, scoped ReadOnlySpan<T> values)
     {
@@ -47,8 +48,8 @@ public abstract class PostcardConverter<T> : PostcardConverter
     }
 
     /// <summary>Reads the elements of a sequence, whose count is known.</summary>
-    /// <param name="reader">Where from.</param>
-    /// <param name="values">Filled completely.</param>
+    /// <param name="reader">The reader to read from.</param>
+    /// <param name="values">The span to fill with the elements.</param>
     /// <returns>False when the input is malformed.</returns>
     public virtual bool TryReadMany(ref PostcardReader reader, scoped Span<T> values)
     {
@@ -61,10 +62,10 @@ public abstract class PostcardConverter<T> : PostcardConverter
         return true;
     }
 
-    /// <summary>Encodes a value. Nothing reaches the output unless everything could be written.</summary>
-    /// <param name="output">Where the bytes go.</param>
+    /// <summary>Encodes a value. If encoding fails, nothing is written to the output.</summary>
+    /// <param name="output">The destination of the encoded bytes.</param>
     /// <param name="value">The value.</param>
-    /// <exception cref="PostcardEncodeException">The value has no postcard image.</exception>
+    /// <exception cref="PostcardEncodeException">The value cannot be encoded.</exception>
     public void Encode(IBufferWriter<byte> output, in T value)
     {
         ArgumentNullException.ThrowIfNull(output);
@@ -90,8 +91,8 @@ public abstract class PostcardConverter<T> : PostcardConverter
 
     /// <summary>Encodes a value into a new array.</summary>
     /// <param name="value">The value.</param>
-    /// <returns>Its image.</returns>
-    /// <exception cref="PostcardEncodeException">The value has no postcard image.</exception>
+    /// <returns>The encoded bytes.</returns>
+    /// <exception cref="PostcardEncodeException">The value cannot be encoded.</exception>
     [SkipLocalsInit]
     public byte[] Encode(in T value)
     {
@@ -112,20 +113,24 @@ public abstract class PostcardConverter<T> : PostcardConverter
         }
     }
 
-    /// <summary>Decodes a value. Bytes after it are ignored, except in canonical form.</summary>
+    /// <summary>
+    /// Tries to decode a value. Trailing bytes are ignored, except with <see cref="PostcardForm.Canonical"/>.
+    /// </summary>
     /// <param name="input">The bytes.</param>
     /// <param name="value">The value.</param>
-    /// <param name="form">How strictly the bytes are read.</param>
-    /// <returns>The outcome; malformed input is not an exception.</returns>
+    /// <param name="form">How strictly the input is validated.</param>
+    /// <returns>The result. Malformed input is reported there and does not throw.</returns>
     public PostcardResult TryDecode(
         ReadOnlySpan<byte> input, out T? value, PostcardForm form = PostcardForm.Lenient) =>
         DecodeCore(input, out value, form, out _);
 
-    /// <summary>Decodes a value, or throws.</summary>
+    /// <summary>Decodes a value, and throws if the input is malformed.</summary>
     /// <param name="input">The bytes.</param>
-    /// <param name="form">How strictly the bytes are read.</param>
+    /// <param name="form">How strictly the input is validated.</param>
     /// <returns>The value.</returns>
-    /// <exception cref="PostcardDecodeException">The bytes are malformed; says why and where.</exception>
+    /// <exception cref="PostcardDecodeException">
+    /// The input is malformed. The exception gives the reason and the offset.
+    /// </exception>
     public T Decode(ReadOnlySpan<byte> input, PostcardForm form = PostcardForm.Lenient)
     {
         var result = DecodeCore(input, out var value, form, out var cause);

@@ -1,14 +1,15 @@
 namespace Mosaik.Postcard;
 
 /// <summary>
-/// Postcard bytes could not be decoded. Thrown only by <c>Decode</c>; <c>TryDecode</c> returns the same facts.
+/// The exception that <c>Decode</c> throws when postcard bytes cannot be decoded. <c>TryDecode</c> returns the same
+/// information instead.
 /// </summary>
 public sealed class PostcardDecodeException : FormatException
 {
     /// <summary>Creates the exception.</summary>
     /// <param name="type">The type that was to be decoded.</param>
     /// <param name="error">The reason.</param>
-    /// <param name="offset">The offset at which the refused item starts.</param>
+    /// <param name="offset">The offset at which the invalid item starts.</param>
     public PostcardDecodeException(Type type, PostcardError error, int offset)
         : base($"Cannot decode {type}: {error} at offset {offset}.")
     {
@@ -21,7 +22,7 @@ public sealed class PostcardDecodeException : FormatException
         : base(
             cause is null
                 ? $"Cannot decode {type}: {error} at offset {offset}."
-                : $"{type} does not accept the value that ends at offset {offset}: {cause.Message}",
+                : $"{type} rejected the decoded value that ends at offset {offset}: {cause.Message}",
             cause)
     {
         TargetType = type;
@@ -32,9 +33,9 @@ public sealed class PostcardDecodeException : FormatException
     /// <summary>The type that was to be decoded.</summary>
     public Type TargetType { get; }
 
-    /// <summary>The reason.</summary>
+    /// <summary>The reason why decoding failed.</summary>
     public PostcardError Error { get; }
 
-    /// <summary>The offset at which the refused item starts.</summary>
+    /// <summary>The offset at which the invalid item starts.</summary>
     public int Offset { get; }
 }

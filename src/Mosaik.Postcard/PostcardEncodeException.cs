@@ -1,11 +1,12 @@
 namespace Mosaik.Postcard;
 
 /// <summary>
-/// A value has no postcard image: a lone surrogate, an undeclared subclass, an undefined enum value, null where a value is
-/// required, or nesting beyond the limit. Nothing was written.
+/// The exception that is thrown when a value cannot be encoded, because of an unpaired surrogate, an undeclared derived
+/// class, an undefined enum value, a null where a value is required, or excessive nesting. Nothing is written in that
+/// case.
 /// </summary>
-/// <param name="message">What was wrong with the value.</param>
-/// <param name="inner">The exception of the type's own code, if any.</param>
+/// <param name="message">A description of the problem.</param>
+/// <param name="inner">The exception that the type's own code threw, if any.</param>
 public sealed class PostcardEncodeException(string message, Exception? inner = null)
     : InvalidOperationException(message, inner)
 {
@@ -14,7 +15,7 @@ public sealed class PostcardEncodeException(string message, Exception? inner = n
     private string? _way;
     private int _length;
 
-    /// <summary>What was wrong with the value, and the members that lead to it.</summary>
+    /// <summary>A description of the problem, including the member path to the invalid value.</summary>
     public override string Message => _way is null ? base.Message : $"{base.Message} (reached through {_way})";
 
     /// <summary>Notes a member on the way to the value, from the inside to the outside.</summary>

@@ -1,12 +1,12 @@
 namespace Mosaik.Postcard;
 
-/// <summary>Why postcard bytes were refused.</summary>
+/// <summary>Specifies why postcard bytes could not be decoded.</summary>
 public enum PostcardError
 {
-    /// <summary>Nothing is wrong.</summary>
+    /// <summary>No error occurred.</summary>
     None = 0,
 
-    /// <summary>The input ends inside a value, or a length claims more than the input holds.</summary>
+    /// <summary>The input ends in the middle of a value, or a length exceeds the remaining input.</summary>
     EndOfInput = 1,
 
     /// <summary>A varint has too many bytes or bits for its width.</summary>
@@ -28,17 +28,22 @@ public enum PostcardError
     InvalidChar = 7,
 
     /// <summary>
-    /// The bytes are well formed but the type has no such value: a bad timestamp, a duration beyond the CLR type, or a
-    /// value its constructor refuses.
+    /// The bytes are well formed, but the value is invalid for the type: for example, an invalid timestamp, a duration
+    /// outside the range of the .NET type, or a value that the constructor rejects.
     /// </summary>
     InvalidValue = 8,
 
     /// <summary>Values are nested more than <see cref="PostcardReader.MaxDepth"/> levels deep.</summary>
     TooDeep = 9,
 
-    /// <summary>A collection of elements without content claims more elements than the limit.</summary>
+    /// <summary>
+    /// A collection of zero-size elements has a count above <see cref="PostcardReader.MaxEmptyElements"/>.
+    /// </summary>
     TooLarge = 10,
 
-    /// <summary>The bytes are not in canonical form, which this reader demands (docs/protocol/postcard.md#canonical-form).</summary>
+    /// <summary>
+    /// The reader requires canonical form, and the bytes are not canonical. See
+    /// docs/protocol/postcard.md#canonical-form.
+    /// </summary>
     NotCanonical = 11,
 }

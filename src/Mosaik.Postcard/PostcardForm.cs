@@ -1,14 +1,14 @@
 namespace Mosaik.Postcard;
 
-/// <summary>How strictly bytes are read.</summary>
+/// <summary>Specifies how strictly input is validated during decoding.</summary>
 public enum PostcardForm
 {
-    /// <summary>Over-long varints, unsorted sets and bytes after the value are accepted.</summary>
+    /// <summary>Accepts over-long varints, unsorted sets and trailing bytes after the value.</summary>
     Lenient = 0,
 
     /// <summary>
-    /// Only the canonical image is accepted: shortest varints, strictly ascending sets and maps, and no bytes after the
-    /// value. Signed and hashed structures are read this way.
+    /// Accepts only the canonical encoding: shortest varints, strictly ascending sets and maps, and no trailing bytes.
+    /// Signed and hashed structures are read in this form.
     /// </summary>
     Canonical = 1,
 

@@ -9,9 +9,9 @@ public ref partial struct PostcardReader
 {
     private const ulong ContinuationBits = 0x8080_8080_8080_8080;
 
-    /// <summary>Reads a u16: at most 3 bytes.</summary>
+    /// <summary>Reads an unsigned 16-bit integer, encoded as a varint of at most 3 bytes.</summary>
     /// <param name="value">The value.</param>
-    /// <returns>False when it is cut off or out of range.</returns>
+    /// <returns>False if the value is truncated or out of range.</returns>
     public bool TryReadUInt16(out ushort value)
     {
         if (TryReadShort(out var small))
@@ -25,9 +25,9 @@ public ref partial struct PostcardReader
         return read;
     }
 
-    /// <summary>Reads a u32: at most 5 bytes.</summary>
+    /// <summary>Reads an unsigned 32-bit integer, encoded as a varint of at most 5 bytes.</summary>
     /// <param name="value">The value.</param>
-    /// <returns>False when it is cut off or out of range.</returns>
+    /// <returns>False if the value is truncated or out of range.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryReadUInt32(out uint value)
     {
@@ -38,9 +38,9 @@ public ref partial struct PostcardReader
         return read;
     }
 
-    /// <summary>Reads a u64: at most 10 bytes.</summary>
+    /// <summary>Reads an unsigned 64-bit integer, encoded as a varint of at most 10 bytes.</summary>
     /// <param name="value">The value.</param>
-    /// <returns>False when it is cut off or out of range.</returns>
+    /// <returns>False if the value is truncated or out of range.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryReadUInt64(out ulong value)
     {
@@ -53,9 +53,9 @@ public ref partial struct PostcardReader
         return TryReadVarint(10, 0x01, out value);
     }
 
-    /// <summary>Reads a u128: at most 19 bytes.</summary>
+    /// <summary>Reads an unsigned 128-bit integer, encoded as a varint of at most 19 bytes.</summary>
     /// <param name="value">The value.</param>
-    /// <returns>False when it is cut off or out of range.</returns>
+    /// <returns>False if the value is truncated or out of range.</returns>
     public bool TryReadUInt128(out UInt128 value)
     {
         const int MaxBytes = 19;
@@ -78,9 +78,9 @@ public ref partial struct PostcardReader
         return Fail(available < MaxBytes ? PostcardError.EndOfInput : PostcardError.VarintRange);
     }
 
-    /// <summary>Reads an i16: zigzag in at most 3 bytes.</summary>
+    /// <summary>Reads a signed 16-bit integer, encoded as a zigzag varint of at most 3 bytes.</summary>
     /// <param name="value">The value.</param>
-    /// <returns>False when it is cut off or out of range.</returns>
+    /// <returns>False if the value is truncated or out of range.</returns>
     public bool TryReadInt16(out short value)
     {
         var read = TryReadUInt16(out var raw);
@@ -88,9 +88,9 @@ public ref partial struct PostcardReader
         return read;
     }
 
-    /// <summary>Reads an i32: zigzag in at most 5 bytes.</summary>
+    /// <summary>Reads a signed 32-bit integer, encoded as a zigzag varint of at most 5 bytes.</summary>
     /// <param name="value">The value.</param>
-    /// <returns>False when it is cut off or out of range.</returns>
+    /// <returns>False if the value is truncated or out of range.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryReadInt32(out int value)
     {
@@ -99,9 +99,9 @@ public ref partial struct PostcardReader
         return read;
     }
 
-    /// <summary>Reads an i64: zigzag in at most 10 bytes.</summary>
+    /// <summary>Reads a signed 64-bit integer, encoded as a zigzag varint of at most 10 bytes.</summary>
     /// <param name="value">The value.</param>
-    /// <returns>False when it is cut off or out of range.</returns>
+    /// <returns>False if the value is truncated or out of range.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryReadInt64(out long value)
     {
@@ -110,9 +110,9 @@ public ref partial struct PostcardReader
         return read;
     }
 
-    /// <summary>Reads an i128: zigzag in at most 19 bytes.</summary>
+    /// <summary>Reads a signed 128-bit integer, encoded as a zigzag varint of at most 19 bytes.</summary>
     /// <param name="value">The value.</param>
-    /// <returns>False when it is cut off or out of range.</returns>
+    /// <returns>False if the value is truncated or out of range.</returns>
     public bool TryReadInt128(out Int128 value)
     {
         var read = TryReadUInt128(out var raw);
@@ -120,9 +120,9 @@ public ref partial struct PostcardReader
         return read;
     }
 
-    /// <summary>Reads 4 little-endian bytes as an IEEE 754 number; every bit pattern is kept.</summary>
+    /// <summary>Reads a 4-byte little-endian IEEE 754 number. All bit patterns are preserved.</summary>
     /// <param name="value">The value.</param>
-    /// <returns>False when fewer bytes are left.</returns>
+    /// <returns>False if not enough bytes remain.</returns>
     public bool TryReadSingle(out float value)
     {
         var read = TryReadRaw(sizeof(float), out var bytes);
@@ -130,9 +130,9 @@ public ref partial struct PostcardReader
         return read;
     }
 
-    /// <summary>Reads 8 little-endian bytes as an IEEE 754 number; every bit pattern is kept.</summary>
+    /// <summary>Reads an 8-byte little-endian IEEE 754 number. All bit patterns are preserved.</summary>
     /// <param name="value">The value.</param>
-    /// <returns>False when fewer bytes are left.</returns>
+    /// <returns>False if not enough bytes remain.</returns>
     public bool TryReadDouble(out double value)
     {
         var read = TryReadRaw(sizeof(double), out var bytes);
@@ -141,7 +141,7 @@ public ref partial struct PostcardReader
     }
 
     /// <summary>Reads the variant index of an enum and checks it against the number of variants.</summary>
-    /// <param name="variantCount">How many variants there are.</param>
+    /// <param name="variantCount">The number of variants.</param>
     /// <param name="variant">The index, below <paramref name="variantCount"/>.</param>
     /// <returns>False when the variant is unknown.</returns>
     public bool TryReadVariant(uint variantCount, out uint variant)

@@ -6,9 +6,9 @@ namespace Mosaik.Postcard;
 
 public ref partial struct PostcardReader
 {
-    /// <summary>Reads a string. UTF-8 is checked strictly.</summary>
+    /// <summary>Reads a string, with strict UTF-8 validation.</summary>
     /// <param name="value">The string.</param>
-    /// <returns>False when it is cut off or not valid UTF-8.</returns>
+    /// <returns>False if the value is truncated or not valid UTF-8.</returns>
     public bool TryReadString([MaybeNullWhen(false)] out string value)
     {
         var start = _position;
@@ -27,9 +27,9 @@ public ref partial struct PostcardReader
         return true;
     }
 
-    /// <summary>Reads a string without making one.</summary>
+    /// <summary>Reads a string as UTF-8 bytes, without allocating.</summary>
     /// <param name="utf8">A slice of the input that is valid UTF-8.</param>
-    /// <returns>False when it is cut off or not valid UTF-8.</returns>
+    /// <returns>False if the value is truncated or not valid UTF-8.</returns>
     public bool TryReadUtf8(out ReadOnlySpan<byte> utf8)
     {
         var start = _position;
@@ -38,9 +38,11 @@ public ref partial struct PostcardReader
         return Utf8.IsValid(utf8) || Fail(PostcardError.InvalidUtf8, start);
     }
 
-    /// <summary>Reads a char: a string that holds exactly one scalar value.</summary>
+    /// <summary>
+    /// Reads a postcard <c>char</c>, which is encoded as a string of exactly one Unicode scalar value.
+    /// </summary>
     /// <param name="value">The scalar value.</param>
-    /// <returns>False for anything else.</returns>
+    /// <returns>False if the input is not such a string.</returns>
     public bool TryReadRune(out Rune value)
     {
         var start = _position;
@@ -53,10 +55,10 @@ public ref partial struct PostcardReader
     }
 
     /// <summary>
-    /// Reads a UTC timestamp: an RFC 3339 string; an offset is converted, digits below 100 ns are cut off.
+    /// Reads a timestamp that is encoded as an RFC 3339 string. The result is converted to UTC and truncated to 100 ns.
     /// </summary>
     /// <param name="value">The instant.</param>
-    /// <returns>False for anything else.</returns>
+    /// <returns>False if the input is not a valid timestamp.</returns>
     public bool TryReadTimestamp(out DateTimeOffset value)
     {
         var read = Converters.Rfc3339.TryRead(ref this, out var ticks);

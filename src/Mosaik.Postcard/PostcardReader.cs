@@ -2,25 +2,23 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Postcard;
 
-/// <summary>
-/// Reads postcard values from bytes that may come from anyone.
-/// </summary>
+/// <summary>Reads postcard values from untrusted bytes.</summary>
 /// <remarks>
-/// Every method returns false when the input is malformed, and then <see cref="Error"/> and <see cref="ErrorOffset"/>
-/// say why and where; the first failure is kept. Nothing throws, nothing is allocated on the word of a length that the
-/// input does not cover. After a failure the reader's position has no meaning. The reader
-/// does not know types: what to read next is the caller's business.
+/// Each read method returns false if the input is malformed. <see cref="Error"/> and <see cref="ErrorOffset"/> then
+/// describe the first failure, and the reader's position is undefined. Malformed input never throws, and a length is
+/// checked against the remaining input before memory is allocated. The format is not self-describing, so the caller
+/// must know which type to read next.
 /// </remarks>
 public ref partial struct PostcardReader
 {
-    /// <summary>The deepest nesting of structs, variants and collections that is read or written.</summary>
+    /// <summary>The maximum nesting depth of structs, variants and collections, for both reading and writing.</summary>
     public const int MaxDepth = 64;
 
-    /// <summary>The most elements a collection may have when an element takes no bytes.</summary>
+    /// <summary>The maximum number of elements in a collection whose elements encode to zero bytes.</summary>
     public const int MaxEmptyElements = 65_536;
 
     /// <summary>
-    /// The most memory, in bytes, that is taken for elements before the first of them is read.
+    /// The maximum memory, in bytes, that is allocated for a collection before its first element is read.
     /// </summary>
     public const int MaxPreallocation = 1 << 20;
 
@@ -31,9 +29,9 @@ public ref partial struct PostcardReader
     private PostcardError _error;
     private int _errorOffset;
 
-    /// <summary>Starts at the first byte of the input.</summary>
-    /// <param name="input">The bytes to read; never changed.</param>
-    /// <param name="form">Whether only canonical bytes are accepted.</param>
+    /// <summary>Creates a reader at the start of the input.</summary>
+    /// <param name="input">The bytes to read. They are never modified.</param>
+    /// <param name="form">How strictly the input is validated.</param>
     public PostcardReader(ReadOnlySpan<byte> input, PostcardForm form = PostcardForm.Lenient)
     {
         _input = input;
@@ -43,38 +41,38 @@ public ref partial struct PostcardReader
     /// <summary>Whether only canonical bytes are accepted.</summary>
     public readonly bool IsCanonical => _canonical;
 
-    /// <summary>How many bytes were read.</summary>
+    /// <summary>The number of bytes read so far.</summary>
     public readonly int Position => _position;
 
-    /// <summary>How many bytes are left.</summary>
+    /// <summary>The number of bytes that have not been read.</summary>
     public readonly int Remaining => _input.Length - _position;
 
     /// <summary>Whether every byte was read.</summary>
     public readonly bool IsAtEnd => _position == _input.Length;
 
-    /// <summary>The bytes that are left.</summary>
+    /// <summary>The bytes that have not been read.</summary>
     public readonly ReadOnlySpan<byte> Unread => _input[_position..];
 
-    /// <summary>Why reading failed, or <see cref="PostcardError.None"/>.</summary>
+    /// <summary>The reason why reading failed, or <see cref="PostcardError.None"/>.</summary>
     public readonly PostcardError Error => _error;
 
-    /// <summary>Where the refused item starts.</summary>
+    /// <summary>The offset at which the invalid item starts.</summary>
     public readonly int ErrorOffset => _errorOffset;
 
-    /// <summary>The bytes between two positions, for signatures over a part of what was read.</summary>
-    /// <param name="start">A position noted earlier.</param>
-    /// <param name="end">A later position.</param>
+    /// <summary>Returns the input between two positions, for example to verify a signature over part of it.</summary>
+    /// <param name="start">The start position, from an earlier value of <see cref="Position"/>.</param>
+    /// <param name="end">The end position (exclusive).</param>
     /// <returns>The bytes from <paramref name="start"/> up to <paramref name="end"/>.</returns>
     public readonly ReadOnlySpan<byte> Slice(int start, int end) => _input[start..end];
 
-    /// <summary>Records a failure at the current position. The first one counts.</summary>
+    /// <summary>Records a failure at the current position. Only the first failure is kept.</summary>
     /// <param name="error">The reason.</param>
     /// <returns>Always false, so that a parser can return it.</returns>
     public bool Fail(PostcardError error) => Fail(error, _position);
 
-    /// <summary>Records a failure. The first one counts.</summary>
+    /// <summary>Records a failure at the given offset. Only the first failure is kept.</summary>
     /// <param name="error">The reason.</param>
-    /// <param name="offset">Where the refused item starts.</param>
+    /// <param name="offset">The offset at which the invalid item starts.</param>
     /// <returns>Always false, so that a parser can return it.</returns>
     [MethodImpl(MethodImplOptions.NoInlining)]
     public bool Fail(PostcardError error, int offset)
@@ -88,16 +86,16 @@ public ref partial struct PostcardReader
         return false;
     }
 
-    /// <summary>Goes one level deeper; paired with <see cref="Leave"/>.</summary>
+    /// <summary>Enters a nested value. Pair each call with <see cref="Leave"/>.</summary>
     /// <returns>False when the nesting is too deep.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryEnter() => ++_depth <= MaxDepth || Fail(PostcardError.TooDeep);
 
-    /// <summary>Comes back from a level.</summary>
+    /// <summary>Leaves a nested value that was entered with <see cref="TryEnter"/>.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Leave() => _depth--;
 
-    /// <summary>Demands that every byte was read, for structures that end where their last field ends.</summary>
+    /// <summary>Verifies that all input has been read, for structures that must not have trailing bytes.</summary>
     /// <returns>False when bytes are left.</returns>
     public bool TryReadEnd() => IsAtEnd || Fail(PostcardError.NotCanonical);
 
@@ -119,7 +117,7 @@ public ref partial struct PostcardReader
         return Fail(PostcardError.EndOfInput);
     }
 
-    /// <summary>Reads a signed byte: one raw byte, not zigzag.</summary>
+    /// <summary>Reads a signed byte, which is stored as one raw byte without zigzag encoding.</summary>
     /// <param name="value">The value.</param>
     /// <returns>False at the end of the input.</returns>
     public bool TryReadSByte(out sbyte value)
@@ -139,10 +137,10 @@ public ref partial struct PostcardReader
     /// <returns>False for a tag other than 0 and 1.</returns>
     public bool TryReadOption(out bool isSome) => TryReadFlag(PostcardError.InvalidOption, out isSome);
 
-    /// <summary>Takes a fixed number of raw bytes without copying them.</summary>
-    /// <param name="length">How many.</param>
+    /// <summary>Reads a fixed number of raw bytes without copying them.</summary>
+    /// <param name="length">The number of bytes to read.</param>
     /// <param name="bytes">A slice of the input.</param>
-    /// <returns>False when fewer are left.</returns>
+    /// <returns>False if not enough bytes remain.</returns>
     public bool TryReadRaw(int length, out ReadOnlySpan<byte> bytes)
     {
         if ((uint)length > (uint)(_input.Length - _position))
@@ -157,8 +155,8 @@ public ref partial struct PostcardReader
     }
 
     /// <summary>Copies a fixed number of raw bytes.</summary>
-    /// <param name="destination">Filled completely.</param>
-    /// <returns>False when fewer bytes are left.</returns>
+    /// <param name="destination">The span to fill. Its length is the number of bytes to read.</param>
+    /// <returns>False if not enough bytes remain.</returns>
     public bool TryReadRaw(scoped Span<byte> destination)
     {
         if (!TryReadRaw(destination.Length, out var bytes))
@@ -167,7 +165,7 @@ public ref partial struct PostcardReader
         return true;
     }
 
-    /// <summary>Reads a byte buffer (length and bytes) without copying it.</summary>
+    /// <summary>Reads a length-prefixed byte sequence without copying it.</summary>
     /// <param name="bytes">A slice of the input.</param>
     /// <returns>False when the length runs past the end.</returns>
     public bool TryReadBytes(out ReadOnlySpan<byte> bytes)
@@ -183,10 +181,10 @@ public ref partial struct PostcardReader
         return true;
     }
 
-    /// <summary>Reads a byte buffer that may not be longer than a limit.</summary>
-    /// <param name="maxLength">The most bytes accepted.</param>
+    /// <summary>Reads a length-prefixed byte sequence that must not exceed a maximum length.</summary>
+    /// <param name="maxLength">The maximum length, in bytes.</param>
     /// <param name="bytes">A slice of the input.</param>
-    /// <returns>False when it is longer or runs past the end.</returns>
+    /// <returns>False if the length exceeds the maximum or the remaining input.</returns>
     public bool TryReadBytes(int maxLength, out ReadOnlySpan<byte> bytes)
     {
         var start = _position;
@@ -195,12 +193,10 @@ public ref partial struct PostcardReader
         return bytes.Length <= maxLength || Fail(PostcardError.TooLarge, start);
     }
 
-    /// <summary>
-    /// Reads the element count of a collection and checks it against what is left of the input.
-    /// </summary>
-    /// <param name="minimumElementSize">The fewest bytes one element (or entry) can take.</param>
+    /// <summary>Reads the element count of a collection and checks it against the remaining input.</summary>
+    /// <param name="minimumElementSize">The minimum encoded size of one element or entry, in bytes.</param>
     /// <param name="count">The number of elements.</param>
-    /// <returns>False when the input cannot hold so many.</returns>
+    /// <returns>False if the input cannot contain that many elements.</returns>
     public bool TryReadCount(int minimumElementSize, out int count)
     {
         var start = _position;
@@ -238,7 +234,7 @@ public ref partial struct PostcardReader
     /// <summary>Skips bytes of <see cref="Unread"/> that were read by other means.</summary>
     internal void Advance(int length) => _position += length;
 
-    /// <summary>How many elements may be allocated before any was read.</summary>
+    /// <summary>Returns the number of elements that can safely be preallocated before any element is read.</summary>
     /// <param name="count">The count returned by <see cref="TryReadCount(int, out int)"/>.</param>
     /// <param name="elementMemory">The size of one element in memory.</param>
     /// <returns>The capacity to start with.</returns>
@@ -246,14 +242,14 @@ public ref partial struct PostcardReader
         Math.Min(count, Math.Max(1, MaxPreallocation / Math.Max(1, elementMemory)));
 
     /// <summary>
-    /// In canonical form, checks that the element between two positions is greater than the one before it; otherwise
-    /// does nothing.
+    /// In canonical form, checks that an element's encoded bytes are greater than those of the previous element. In
+    /// other forms, the method does nothing.
     /// </summary>
-    /// <param name="previousStart">Where the element (or key) before it starts, or −1 for the first one.</param>
-    /// <param name="previousEnd">Where the element (or key) before it ends.</param>
-    /// <param name="start">Where the element (or key) starts.</param>
-    /// <param name="end">Where it ends.</param>
-    /// <returns>False when canonical form is demanded and the order is not strictly ascending.</returns>
+    /// <param name="previousStart">The start position of the previous element or key, or −1 if there is none.</param>
+    /// <param name="previousEnd">The end position of the previous element or key.</param>
+    /// <param name="start">The start position of the current element or key.</param>
+    /// <param name="end">The end position of the current element or key.</param>
+    /// <returns>False if canonical form is required and the order is not strictly ascending.</returns>
     public bool TryCheckAscending(int previousStart, int previousEnd, int start, int end)
     {
         if (!_canonical || previousStart < 0)

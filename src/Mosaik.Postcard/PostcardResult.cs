@@ -2,12 +2,11 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Postcard;
 
-/// <summary>
-/// The outcome of decoding: success with the number of bytes read, or a reason and where it was found.
-/// </summary>
+/// <summary>The result of decoding: either success and the number of bytes read, or an error and its offset.</summary>
 /// <param name="Error">The reason, or <see cref="PostcardError.None"/>.</param>
-/// <param name="Offset">On success the number of bytes the value took; otherwise the offset at which the refused item
-/// starts.</param>
+/// <param name="Offset">
+/// On success, the number of bytes read. On failure, the offset at which the invalid item starts.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct PostcardResult(PostcardError Error, int Offset)
 {

@@ -13,31 +13,34 @@ using PolyType.Utilities;
 namespace Mosaik.Postcard;
 
 /// <summary>
-/// Encodes and decodes values of any type that has a shape (docs/protocol/postcard.md#types-of-net).
+/// Serializes and deserializes values in the postcard binary format. It supports types that have a PolyType shape (type
+/// metadata). See docs/protocol/postcard.md#types-of-net.
 /// </summary>
 /// <remarks>
 /// <para>
-/// A type's converter is built from its shape at first use and kept. The shape comes from the source generator
-/// (<c>[GenerateShape]</c> on a partial type, no reflection), or, for plain types and where dynamic code is available,
-/// from reflection. A type that cannot be mapped is refused with <see cref="NotSupportedException"/> when its converter
-/// is built.
+/// A type's converter is built from its shape on first use and cached. The shape comes from the source generator
+/// (<c>[GenerateShape]</c> on a partial type) or, where dynamic code is available, from reflection. Building the
+/// converter of an unsupported type throws <see cref="NotSupportedException"/>.
 /// </para>
 /// <para>
-/// In code without nullable annotations every member of reference type counts as nullable, that is, as an option.
-/// Null elements of tuples and collections (except strings in lists, arrays and dictionary values), and null members declared as a
-/// type parameter, have no encoding; use <see cref="Optional{T}"/>.
+/// In code without nullable annotations, every reference-type member is treated as nullable and encoded as an option.
+/// Null elements of tuples and collections (except strings in lists, arrays and dictionary values) and null members
+/// whose type is a type parameter cannot be encoded. Use <see cref="Optional{T}"/> for them.
 /// </para>
-/// <para>Thread-safe. Code on a hot path keeps the converter (<see cref="GetConverter{T}()"/>) and uses it
-/// directly.</para>
+/// <para>
+/// This class is thread-safe. On a hot path, keep the result of <see cref="GetConverter{T}()"/> and use it directly.
+/// </para>
 /// </remarks>
 public sealed class PostcardSerializer
 {
     private readonly FrozenDictionary<Type, PostcardConverter> _custom;
     private readonly MultiProviderTypeCache _cache;
 
-    /// <summary>Creates a serializer that knows converters besides the built-in ones.</summary>
-    /// <param name="converters">Used for their types wherever these occur, before attributes and built-in
-    /// converters.</param>
+    /// <summary>Creates a serializer with custom converters in addition to the built-in ones.</summary>
+    /// <param name="converters">
+    /// The custom converters. Each applies wherever its type occurs, and takes precedence over attributes and built-in
+    /// converters.
+    /// </param>
     public PostcardSerializer(params IEnumerable<PostcardConverter> converters)
     {
         _custom = converters.ToFrozenDictionary(static c => c.Type);
@@ -48,23 +51,24 @@ public sealed class PostcardSerializer
         };
     }
 
-    /// <summary>The serializer without additional converters.</summary>
+    /// <summary>The shared serializer, which has no custom converters.</summary>
     public static PostcardSerializer Default { get; } = new();
 
-    /// <summary>The converter of a type, from its generated shape or by reflection.</summary>
+    /// <summary>Returns the converter for a type, built from its generated shape or by reflection.</summary>
     /// <typeparam name="T">The type.</typeparam>
-    /// <returns>The same converter at every call.</returns>
-    /// <exception cref="NotSupportedException">The type cannot be mapped, or has no shape and dynamic code is not
-    /// available.</exception>
+    /// <returns>The converter, which is cached.</returns>
+    /// <exception cref="NotSupportedException">
+    /// The type is not supported, or it has no generated shape and dynamic code is not available.
+    /// </exception>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public PostcardConverter<T> GetConverter<T>() =>
         LastUsed<T>.Entry is { } entry && entry.Serializer == this ? entry.Converter : FindConverter<T>();
 
-    /// <summary>The converter of a type with the given shape.</summary>
+    /// <summary>Returns the converter for a type, built from the given shape.</summary>
     /// <typeparam name="T">The type.</typeparam>
     /// <param name="shape">The shape, for example <c>T.GetTypeShape()</c> of a <c>[GenerateShape]</c> type.</param>
-    /// <returns>The same converter at every call with shapes of the same provider.</returns>
-    /// <exception cref="NotSupportedException">The type cannot be mapped.</exception>
+    /// <returns>The converter, which is cached per shape provider.</returns>
+    /// <exception cref="NotSupportedException">The type is not supported.</exception>
     public PostcardConverter<T> GetConverter<T>(ITypeShape<T> shape)
     {
         ArgumentNullException.ThrowIfNull(shape);
@@ -91,16 +95,19 @@ public sealed class PostcardSerializer
         GetConverter<T>().Decode(input, form);
 
     /// <summary>
-    /// The shape that a type is mapped by: the generated one, or by reflection where dynamic code is available.
+    /// Returns the shape that the serializer uses for a type: the generated shape or, where dynamic code is available,
+    /// a reflection-based shape.
     /// </summary>
     /// <typeparam name="T">The type.</typeparam>
-    /// <returns>The shape, for those who need a type's members rather than its bytes.</returns>
+    /// <returns>The shape, which describes the type's members.</returns>
     /// <exception cref="NotSupportedException">The type has no shape.</exception>
     public static ITypeShape<T> ShapeOf<T>() => TypeShapeResolver.ResolveDynamic<T>() ?? Reflect<T>();
 
-    /// <summary>The members of an object that are in its bytes, in that order; computed ones are not.</summary>
-    /// <param name="shape">The shape of a type without a converter of its own.</param>
-    /// <returns>Properties and fields.</returns>
+    /// <summary>
+    /// Returns the serialized members of an object type, in encoding order. Computed properties are excluded.
+    /// </summary>
+    /// <param name="shape">The shape of a type that has no custom converter.</param>
+    /// <returns>The serialized properties and fields.</returns>
     public static IReadOnlyList<IPropertyShape> MembersOf(IObjectTypeShape shape)
     {
         ArgumentNullException.ThrowIfNull(shape);

@@ -6,9 +6,9 @@ namespace Mosaik.Postcard;
 
 public ref partial struct PostcardWriter
 {
-    /// <summary>Writes a string: its length in UTF-8 and the UTF-8.</summary>
-    /// <param name="value">The text.</param>
-    /// <exception cref="PostcardEncodeException">The text holds a lone surrogate.</exception>
+    /// <summary>Writes a string as length-prefixed UTF-8.</summary>
+    /// <param name="value">The string.</param>
+    /// <exception cref="PostcardEncodeException">The string contains an unpaired surrogate.</exception>
     public void WriteString(scoped ReadOnlySpan<char> value)
     {
         // Up to 42 characters the length fits one byte whatever they are, so it is written after the text.
@@ -39,11 +39,11 @@ public ref partial struct PostcardWriter
     public void WriteUtf8(scoped ReadOnlySpan<byte> utf8)
     {
         if (!Utf8.IsValid(utf8))
-            Refuse("The text is not valid UTF-8.");
+            Refuse("The string is not valid UTF-8.");
         WriteBytes(utf8);
     }
 
-    /// <summary>Writes a char as a string of one scalar value.</summary>
+    /// <summary>Writes a postcard <c>char</c>, which is encoded as a string of one Unicode scalar value.</summary>
     /// <param name="value">The scalar value.</param>
     public void WriteRune(Rune value)
     {
@@ -51,5 +51,6 @@ public ref partial struct PostcardWriter
         WriteBytes(utf8[..value.EncodeToUtf8(utf8)]);
     }
 
-    private static void RefuseText() => Refuse("The text holds a lone surrogate, which UTF-8 cannot express.");
+    private static void RefuseText() => Refuse(
+        "The string contains an unpaired surrogate, which cannot be encoded as UTF-8.");
 }

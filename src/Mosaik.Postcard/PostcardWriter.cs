@@ -12,9 +12,9 @@ namespace Mosaik.Postcard;
 /// Writes postcard values, always in their shortest form.
 /// </summary>
 /// <remarks>
-/// Starts in the caller's buffer and moves to a pooled one when that is full, so it never fails for lack of room and
-/// allocates nothing in steady state. <see cref="Dispose"/> returns the pooled buffer; <see cref="Written"/> is invalid
-/// after that. A value without a postcard image raises <see cref="PostcardEncodeException"/>.
+/// The writer starts in the caller's buffer and switches to a pooled buffer when that is full, so it grows as needed
+/// and does not allocate in steady state. <see cref="Dispose"/> returns the pooled buffer, which invalidates
+/// <see cref="Written"/>. A value that cannot be encoded throws <see cref="PostcardEncodeException"/>.
 /// </remarks>
 public ref partial struct PostcardWriter
 {
@@ -23,14 +23,14 @@ public ref partial struct PostcardWriter
     private int _depth;
     private byte[]? _rented;
 
-    /// <summary>Starts at the front of a buffer.</summary>
-    /// <param name="initial">Where the first bytes go; may be empty.</param>
+    /// <summary>Creates a writer at the start of a buffer.</summary>
+    /// <param name="initial">The initial buffer, which may be empty.</param>
     public PostcardWriter(Span<byte> initial) => _buffer = initial;
 
-    /// <summary>What was written so far.</summary>
+    /// <summary>The bytes written so far.</summary>
     public readonly ReadOnlySpan<byte> Written => _buffer[.._position];
 
-    /// <summary>How many bytes were written.</summary>
+    /// <summary>The number of bytes written so far.</summary>
     public readonly int Position => _position;
 
     /// <summary>Whether a value is written once more to find out which member has no image.</summary>
@@ -40,7 +40,7 @@ public ref partial struct PostcardWriter
 
     internal readonly Span<byte> WrittenMutable => _buffer[.._position];
 
-    /// <summary>Returns the pooled buffer, if one was taken.</summary>
+    /// <summary>Returns the pooled buffer to the pool, if one was rented.</summary>
     public void Dispose()
     {
         if (_rented is { } rented)
@@ -52,15 +52,15 @@ public ref partial struct PostcardWriter
         }
     }
 
-    /// <summary>Forgets everything and starts again in the same buffer.</summary>
+    /// <summary>Discards the written bytes, so that the buffer can be reused.</summary>
     public void Reset()
     {
         _position = 0;
         _depth = 0;
     }
 
-    /// <summary>Goes one level deeper; paired with <see cref="Leave"/>.</summary>
-    /// <exception cref="PostcardEncodeException">The nesting is too deep for any reader.</exception>
+    /// <summary>Enters a nested value. Pair each call with <see cref="Leave"/>.</summary>
+    /// <exception cref="PostcardEncodeException">The nesting exceeds <see cref="PostcardReader.MaxDepth"/>.</exception>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Enter()
     {
@@ -68,7 +68,7 @@ public ref partial struct PostcardWriter
             Refuse("Values are nested more than 64 levels deep.");
     }
 
-    /// <summary>Comes back from a level.</summary>
+    /// <summary>Leaves a nested value that was entered with <see cref="Enter"/>.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Leave() => _depth--;
 
@@ -92,30 +92,30 @@ public ref partial struct PostcardWriter
     /// <param name="value">The value.</param>
     public void WriteBool(bool value) => WriteByte(value ? (byte)1 : (byte)0);
 
-    /// <summary>Writes the tag of an option; the value follows if there is one.</summary>
+    /// <summary>Writes the tag of an option. If there is a value, write it next.</summary>
     /// <param name="isSome">Whether a value follows.</param>
     public void WriteOption(bool isSome) => WriteBool(isSome);
 
-    /// <summary>Writes the variant index of an enum; its fields follow.</summary>
-    /// <param name="variant">The index, counted from 0.</param>
+    /// <summary>Writes the variant index of an enum. Write the variant's fields next.</summary>
+    /// <param name="variant">The zero-based index.</param>
     public void WriteVariant(uint variant) => WriteUInt32(variant);
 
-    /// <summary>Writes the element count of a collection; the elements follow.</summary>
+    /// <summary>Writes the element count of a collection. Write the elements next.</summary>
     /// <param name="count">The number of elements or entries.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void WriteCount(int count) => WriteUInt64((uint)count);
 
-    /// <summary>Writes a u16.</summary>
+    /// <summary>Writes an unsigned 16-bit integer as a varint.</summary>
     /// <param name="value">The value.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void WriteUInt16(ushort value) => WriteUInt64(value);
 
-    /// <summary>Writes a u32.</summary>
+    /// <summary>Writes an unsigned 32-bit integer as a varint.</summary>
     /// <param name="value">The value.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void WriteUInt32(uint value) => WriteUInt64(value);
 
-    /// <summary>Writes a u64.</summary>
+    /// <summary>Writes an unsigned 64-bit integer as a varint.</summary>
     /// <param name="value">The value.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void WriteUInt64(ulong value)
@@ -131,7 +131,7 @@ public ref partial struct PostcardWriter
         WriteVarint(value);
     }
 
-    /// <summary>Writes a u128.</summary>
+    /// <summary>Writes an unsigned 128-bit integer as a varint.</summary>
     /// <param name="value">The value.</param>
     public void WriteUInt128(UInt128 value)
     {
@@ -144,39 +144,39 @@ public ref partial struct PostcardWriter
         WriteByte((byte)value);
     }
 
-    /// <summary>Writes an i16 as zigzag.</summary>
+    /// <summary>Writes a signed 16-bit integer as a zigzag varint.</summary>
     /// <param name="value">The value.</param>
     public void WriteInt16(short value) => WriteUInt64((ushort)((value << 1) ^ (value >> 15)));
 
-    /// <summary>Writes an i32 as zigzag.</summary>
+    /// <summary>Writes a signed 32-bit integer as a zigzag varint.</summary>
     /// <param name="value">The value.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void WriteInt32(int value) => WriteUInt64((uint)((value << 1) ^ (value >> 31)));
 
-    /// <summary>Writes an i64 as zigzag.</summary>
+    /// <summary>Writes a signed 64-bit integer as a zigzag varint.</summary>
     /// <param name="value">The value.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void WriteInt64(long value) => WriteUInt64((ulong)((value << 1) ^ (value >> 63)));
 
-    /// <summary>Writes an i128 as zigzag.</summary>
+    /// <summary>Writes a signed 128-bit integer as a zigzag varint.</summary>
     /// <param name="value">The value.</param>
     public void WriteInt128(Int128 value) => WriteUInt128((UInt128)((value << 1) ^ (value >> 127)));
 
-    /// <summary>Writes 4 little-endian bytes.</summary>
-    /// <param name="value">The value; its bits are kept.</param>
+    /// <summary>Writes a 4-byte little-endian IEEE 754 number.</summary>
+    /// <param name="value">The value. Its bit pattern is preserved.</param>
     public void WriteSingle(float value) =>
         BinaryPrimitives.WriteSingleLittleEndian(Take(sizeof(float)), value);
 
-    /// <summary>Writes 8 little-endian bytes.</summary>
-    /// <param name="value">The value; its bits are kept.</param>
+    /// <summary>Writes an 8-byte little-endian IEEE 754 number.</summary>
+    /// <param name="value">The value. Its bit pattern is preserved.</param>
     public void WriteDouble(double value) =>
         BinaryPrimitives.WriteDoubleLittleEndian(Take(sizeof(double)), value);
 
-    /// <summary>Writes bytes without a length: a fixed array, or an image made elsewhere.</summary>
+    /// <summary>Writes bytes without a length prefix, such as a fixed-size array or an already encoded value.</summary>
     /// <param name="bytes">The bytes.</param>
     public void WriteRaw(scoped ReadOnlySpan<byte> bytes) => bytes.CopyTo(Take(bytes.Length));
 
-    /// <summary>Writes a byte buffer: length and bytes.</summary>
+    /// <summary>Writes a length-prefixed byte sequence.</summary>
     /// <param name="bytes">The bytes.</param>
     public void WriteBytes(scoped ReadOnlySpan<byte> bytes)
     {
@@ -184,9 +184,9 @@ public ref partial struct PostcardWriter
         WriteRaw(bytes);
     }
 
-    /// <summary>Takes room for raw bytes that the caller fills at once, completely.</summary>
-    /// <param name="length">How many.</param>
-    /// <returns>The room; valid until the next write.</returns>
+    /// <summary>Advances the writer and returns a span of raw bytes, which the caller must fill completely.</summary>
+    /// <param name="length">The number of bytes.</param>
+    /// <returns>The span to fill. It is valid until the next write.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public Span<byte> Take(int length)
     {
@@ -197,8 +197,10 @@ public ref partial struct PostcardWriter
         return _buffer.Slice(position, length);
     }
 
-    /// <summary>Makes room for at least this many bytes, so that writes up to there move nothing.</summary>
-    /// <param name="length">How many.</param>
+    /// <summary>
+    /// Ensures that at least <paramref name="length"/> more bytes can be written without reallocating the buffer.
+    /// </summary>
+    /// <param name="length">The number of bytes.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Reserve(int length)
     {

@@ -1,17 +1,20 @@
 namespace Mosaik.Quic;
 
-/// <summary>How a sender finds out how fast it may send. Each end chooses for what it sends; the peer need not know.</summary>
+/// <summary>
+/// The congestion control algorithm of a sender. Each side chooses its own algorithm, independently of the peer.
+/// </summary>
 public enum CongestionControl
 {
     /// <summary>
-    /// CUBIC (RFC 9438), as most TCP senders: every loss counts as congestion. It shares a line fairly with them, and is slow where
-    /// a long way loses packets for other reasons.
+    /// CUBIC (RFC 9438), which most TCP senders use. It treats every loss as congestion, so it shares a link fairly
+    /// with TCP but is slow on high-latency links with random packet loss.
     /// </summary>
     Cubic,
 
     /// <summary>
-    /// BBR: sends at the rate that it measures, and keeps it at some percent of random loss. It keeps long queues short; where the
-    /// queue is short and shared, it takes more than its share from CUBIC.
+    /// BBR, which sends at the measured delivery rate and maintains it with a few percent of random loss. It keeps
+    /// queuing delay low on links with large buffers. On a shared link with a small buffer, it takes more than its fair
+    /// share from CUBIC senders.
     /// </summary>
     Bbr,
 }

@@ -1,19 +1,19 @@
 namespace Mosaik.Quic;
 
-/// <summary>What became of datagrams given to <see cref="IDatagramSocket.Send"/>.</summary>
+/// <summary>The result of <see cref="IDatagramSocket.Send"/>.</summary>
 public enum DatagramSendResult
 {
-    /// <summary>All were handed to the network, or dropped by it without a trace.</summary>
+    /// <summary>All datagrams were handed to the network, which may still drop them silently.</summary>
     Sent,
 
-    /// <summary>No room at the moment: nothing was sent, the same call should be made again a little later.</summary>
+    /// <summary>The send buffer is full and nothing was sent. Retry the call shortly.</summary>
     WouldBlock,
 
-    /// <summary>The datagrams are larger than the path allows; none of them will pass.</summary>
+    /// <summary>The datagrams exceed the path MTU, so none of them can be delivered.</summary>
     TooLarge,
 
     /// <summary>
-    /// The receiver cannot be reached from this socket now (no route, refused); the datagrams are lost.
+    /// The destination is currently unreachable from this socket (no route, or refused). The datagrams were dropped.
     /// </summary>
     Unreachable,
 }

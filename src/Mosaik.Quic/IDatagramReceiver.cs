@@ -1,10 +1,12 @@
 namespace Mosaik.Quic;
 
-/// <summary>Takes what a socket receives. Implemented by the endpoint's driver.</summary>
-/// <remarks>For one socket the calls do not overlap. They return quickly and never throw.</remarks>
+/// <summary>
+/// Receives the datagrams of an <see cref="IDatagramSocket"/>. The QUIC endpoint implements this interface.
+/// </summary>
+/// <remarks>Calls for one socket must not overlap. The methods return quickly and never throw.</remarks>
 public interface IDatagramReceiver
 {
-    /// <summary>Datagrams have arrived; <paramref name="datagrams"/> belongs to the receiver from now on.</summary>
+    /// <summary>Delivers received datagrams. The receiver takes ownership of <paramref name="datagrams"/>.</summary>
     void OnReceived(ReceivedDatagrams datagrams);
 
     /// <summary>
@@ -17,11 +19,13 @@ public interface IDatagramReceiver
     }
 
     /// <summary>
-    /// Everything that was waiting has been given to <see cref="OnReceived"/>: answers are sent now. Must follow every
-    /// sequence of <see cref="OnReceived"/> calls.
+    /// Signals that all pending datagrams were passed to <see cref="OnReceived"/>, so that the endpoint sends its
+    /// responses. The socket must call this after every batch of <see cref="OnReceived"/> calls.
     /// </summary>
     void OnDrained();
 
-    /// <summary>The socket can receive no more. Not called when the socket was disposed by its owner.</summary>
+    /// <summary>
+    /// Signals that the socket failed and can no longer receive. It is not called when the owner disposes the socket.
+    /// </summary>
     void OnFailed(Exception exception);
 }

@@ -3,12 +3,12 @@ using System.Net;
 namespace Mosaik.Quic;
 
 /// <summary>
-/// What the endpoint needs from UDP. The operating system's sockets implement it, and test networks in memory.
+/// An abstraction of a UDP socket, implemented by operating system sockets and by in-memory test networks.
 /// </summary>
 /// <remarks>
-/// The endpoint calls <see cref="Start"/> once, then <see cref="Send"/> from one thread at a time, and at last
-/// <see cref="IDisposable.Dispose"/>, after which the receiver must hear nothing more. An in-memory socket delivers
-/// from its world's thread, never from inside <see cref="Send"/>.
+/// The endpoint calls <see cref="Start"/> once, then <see cref="Send"/> from one thread at a time, and finally
+/// <see cref="IDisposable.Dispose"/>, after which the socket must not call the receiver. An in-memory socket must
+/// deliver on the simulation thread, and never from inside <see cref="Send"/>.
 /// </remarks>
 public interface IDatagramSocket : IDisposable
 {
@@ -16,15 +16,16 @@ public interface IDatagramSocket : IDisposable
     IPEndPoint LocalEndPoint { get; }
 
     /// <summary>
-    /// Datagrams one <see cref="Send"/> may carry; 1 if the system cannot cut a buffer into datagrams. May fall later.
+    /// The maximum number of datagrams that one <see cref="Send"/> transmits together, or 1 without segmentation
+    /// offload. The value may decrease later.
     /// </summary>
     int MaxSegments { get; }
 
-    /// <summary>Begins to deliver what arrives to <paramref name="receiver"/>.</summary>
+    /// <summary>Starts delivering incoming datagrams to <paramref name="receiver"/>.</summary>
     void Start(IDatagramReceiver receiver);
 
     /// <summary>
-    /// Sends datagrams without waiting. A larger batch than <see cref="MaxSegments"/> is sent in several parts.
+    /// Sends datagrams without blocking. A batch larger than <see cref="MaxSegments"/> is sent in several parts.
     /// </summary>
     DatagramSendResult Send(in OutgoingDatagrams datagrams);
 }

@@ -1,16 +1,16 @@
 namespace Mosaik.Quic;
 
-/// <summary>Why and by whom a connection was ended.</summary>
-/// <param name="Kind">How the connection came to its end.</param>
-/// <param name="IsRemote">True if the peer ended the connection; false for our own close and for timeouts.</param>
+/// <summary>Describes why a connection was closed and which side closed it.</summary>
+/// <param name="Kind">How the connection was closed.</param>
+/// <param name="IsRemote">True if the peer closed the connection; false for a local close or a timeout.</param>
 /// <param name="Code">
 /// The application code for <see cref="QuicCloseKind.Application"/>, a <see cref="QuicError"/> for
 /// <see cref="QuicCloseKind.Transport"/>, otherwise 0.
 /// </param>
-/// <param name="Reason">The reason phrase, which may be empty and may have been cut to fit a datagram.</param>
+/// <param name="Reason">The reason phrase, which may be empty or truncated to fit a datagram.</param>
 public sealed record QuicCloseInfo(QuicCloseKind Kind, bool IsRemote, ulong Code, string Reason)
 {
-    /// <summary>One line for logs and exception messages.</summary>
+    /// <summary>Returns a one-line description for logs and exception messages.</summary>
     public override string ToString()
     {
         var by = IsRemote ? "by the peer" : "locally";
@@ -18,10 +18,10 @@ public sealed record QuicCloseInfo(QuicCloseKind Kind, bool IsRemote, ulong Code
         {
             QuicCloseKind.Application => $"closed {by} with application code {Code}",
             QuicCloseKind.Transport => $"closed {by} with transport error 0x{Code:x} ({NameOf(Code)})",
-            QuicCloseKind.IdleTimeout => "timed out: nothing was heard from the peer",
+            QuicCloseKind.IdleTimeout => "timed out: nothing was received from the peer",
             QuicCloseKind.HandshakeTimeout => "timed out before the handshake was complete",
             QuicCloseKind.StatelessReset => "reset: the peer no longer knows the connection",
-            _ => "refused: the peer speaks no common QUIC version",
+            _ => "refused: the peer supports no common QUIC version",
         };
         return Reason.Length == 0 ? text : $"{text}: {Reason}";
     }

@@ -1,27 +1,25 @@
 namespace Mosaik.Quic;
 
-/// <summary>How a connection came to its end.</summary>
+/// <summary>Specifies how a connection was closed.</summary>
 public enum QuicCloseKind
 {
-    /// <summary>
-    /// An application close (CONNECTION_CLOSE 0x1d) by either side; the code belongs to the application.
-    /// </summary>
+    /// <summary>Either side closed the connection with an application-defined code (CONNECTION_CLOSE 0x1d).</summary>
     Application,
 
     /// <summary>
-    /// A transport close (CONNECTION_CLOSE 0x1c) by either side; the code is a <see cref="QuicError"/>.
+    /// Either side closed the connection with a <see cref="QuicError"/> code (CONNECTION_CLOSE 0x1c).
     /// </summary>
     Transport,
 
-    /// <summary>Nothing was heard from the peer within the idle timeout.</summary>
+    /// <summary>Nothing was received from the peer within the idle timeout.</summary>
     IdleTimeout,
 
     /// <summary>The handshake did not finish in time.</summary>
     HandshakeTimeout,
 
-    /// <summary>The peer has lost the connection's state and said so with a stateless reset.</summary>
+    /// <summary>The peer lost the connection's state and sent a stateless reset.</summary>
     StatelessReset,
 
-    /// <summary>The server speaks no version of QUIC that we speak.</summary>
+    /// <summary>The server supports none of this endpoint's QUIC versions.</summary>
     VersionNegotiation,
 }

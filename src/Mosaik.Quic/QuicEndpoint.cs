@@ -7,11 +7,12 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic;
 
 /// <summary>
-/// One identity on one or more UDP sockets: dials peers by address and public key, and accepts connections.
+/// A QUIC endpoint with one identity on one or more UDP sockets. It connects to peers by address and public key, and
+/// accepts incoming connections.
 /// </summary>
 /// <remarks>
-/// Thread-safe. Both sides of every connection prove their Ed25519 key; who may do what is decided above. Disposal
-/// closes all connections with code 0 and waits briefly until the close packets have left.
+/// This class is thread-safe. Every connection is mutually authenticated with Ed25519 keys, and authorization is left
+/// to the caller. Disposing closes all connections with code 0 and waits briefly until the close packets are sent.
 /// </remarks>
 public sealed class QuicEndpoint : IAsyncDisposable
 {
@@ -19,7 +20,7 @@ public sealed class QuicEndpoint : IAsyncDisposable
 
     private QuicEndpoint(QuicEndpointDriver driver) => _driver = driver;
 
-    /// <summary>Opens the sockets and starts to receive.</summary>
+    /// <summary>Creates an endpoint, binds its sockets and starts receiving.</summary>
     /// <exception cref="ArgumentException">An option is invalid; the message names it.</exception>
     /// <exception cref="System.Net.Sockets.SocketException">A socket cannot be bound.</exception>
     public static QuicEndpoint Bind(QuicOptions options)
@@ -38,13 +39,14 @@ public sealed class QuicEndpoint : IAsyncDisposable
     public ReadOnlyMemory<byte> PublicKey => _driver.PublicKey;
 
     /// <summary>
-    /// Dials <paramref name="remote"/> and completes when the handshake is complete and the peer has proved
-    /// <paramref name="peerKey"/>. One attempt with one address; racing several addresses is the caller's.
+    /// Connects to <paramref name="remote"/>, and completes when the peer has authenticated with
+    /// <paramref name="peerKey"/>. The method makes one attempt with one address. To race several addresses, call it
+    /// once for each.
     /// </summary>
-    /// <param name="remote">Where the peer listens.</param>
-    /// <param name="peerKey">The 32-byte public key the peer must prove.</param>
-    /// <param name="alpn">Protocols offered, the wanted one first; the server picks one of them.</param>
-    /// <param name="cancellationToken">Abandons the attempt.</param>
+    /// <param name="remote">The peer's address.</param>
+    /// <param name="peerKey">The expected 32-byte public key of the peer.</param>
+    /// <param name="alpn">The application protocols to offer, in order of preference. The server selects one.</param>
+    /// <param name="cancellationToken">Cancels the attempt.</param>
     /// <exception cref="QuicException">
     /// The attempt failed (<see cref="QuicErrorKind.ConnectFailed"/>, with the close info), or the endpoint is closed.
     /// </exception>
@@ -58,7 +60,7 @@ public sealed class QuicEndpoint : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(remote);
         ArgumentNullException.ThrowIfNull(alpn);
         if (!Ed25519Strict.IsValidPoint(peerKey.Span))
-            throw new ArgumentException("Not an Ed25519 public key.", nameof(peerKey));
+            throw new ArgumentException("The peer key is not a valid Ed25519 public key.", nameof(peerKey));
         if (alpn.Count == 0)
             throw new ArgumentException("At least one protocol must be offered.", nameof(alpn));
         QuicOptions.ValidateAlpn(alpn, nameof(alpn));
@@ -67,13 +69,13 @@ public sealed class QuicEndpoint : IAsyncDisposable
     }
 
     /// <summary>
-    /// Finds out who listens at an address: completes a handshake in which the peer may prove any key, and closes. Nothing says that it is
-    /// the peer that was meant.
+    /// Returns the public key of the peer at an address, by completing a handshake that accepts any key and then
+    /// closing the connection. The result does not establish that this is the intended peer.
     /// </summary>
-    /// <param name="remote">Where somebody may listen.</param>
-    /// <param name="alpn">A protocol that it accepts.</param>
-    /// <param name="cancellationToken">Abandons the attempt.</param>
-    /// <returns>The 32-byte public key that the peer has proved.</returns>
+    /// <param name="remote">The address to contact.</param>
+    /// <param name="alpn">An application protocol that the peer accepts.</param>
+    /// <param name="cancellationToken">Cancels the attempt.</param>
+    /// <returns>The 32-byte public key that the peer authenticated with.</returns>
     /// <exception cref="QuicException">The attempt failed, or the endpoint is closed.</exception>
     /// <exception cref="ArgumentException">The ALPN name is invalid.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> IdentifyAsync(IPEndPoint remote, string alpn, CancellationToken cancellationToken = default)
@@ -101,13 +103,19 @@ public sealed class QuicEndpoint : IAsyncDisposable
         }
     }
 
-    /// <summary>The next incoming connection whose handshake is complete, in the order of completion.</summary>
-    /// <remarks>Any number of callers may wait; each connection goes to one of them, first come first served.</remarks>
+    /// <summary>
+    /// Accepts the next incoming connection. Connections are returned in the order in which their handshakes completed.
+    /// </summary>
+    /// <remarks>
+    /// Concurrent callers are served in first-in, first-out order, and each connection is returned once.
+    /// </remarks>
     /// <exception cref="QuicException">The endpoint is closed.</exception>
     public ValueTask<QuicConnection> AcceptAsync(CancellationToken cancellationToken = default) =>
         _driver.Connections.AcceptAsync(cancellationToken);
 
-    /// <summary>Replaces the protocols accepted from clients whose handshake begins from now on.</summary>
+    /// <summary>
+    /// Replaces the list of accepted application protocols. The change applies to handshakes that start after the call.
+    /// </summary>
     /// <exception cref="ArgumentException">A name is invalid.</exception>
     public void SetAcceptedAlpn(IReadOnlyList<string> alpn)
     {
@@ -116,42 +124,50 @@ public sealed class QuicEndpoint : IAsyncDisposable
     }
 
     /// <summary>
-    /// Says that the host's addresses have changed. Every connection sends a packet at once, by which its peer learns where
-    /// to send from then on; without it a peer that only sends would do so into the void until the next keep-alive.
+    /// Notifies the endpoint that the host's addresses have changed. Every connection immediately sends a packet, so
+    /// that its peer learns the new address. Otherwise the peer might send to the old address until the next
+    /// keep-alive.
     /// </summary>
     public void NotifyNetworkChanged() => _driver.NotifyNetworkChanged();
 
     /// <summary>
-    /// Says where peers may reach this endpoint without a relay. Connections that began at a relay
-    /// (<see cref="QuicOptions.IsRelayed"/>) tell their peers, now and later, and look for a direct path.
+    /// Sets the addresses at which peers may reach this endpoint without a relay. Current and future connections that
+    /// started on a relay (see <see cref="QuicOptions.IsRelayed"/>) advertise them to the peer and look for a direct
+    /// path.
     /// </summary>
     /// <param name="addresses">
-    /// Those of the host and those at which a router shows it, the most promising first: a peer is told at most eight.
+    /// The host's local and public (NAT) addresses, in order of preference. At most eight are advertised.
     /// </param>
-    /// <exception cref="ArgumentException">One is null.</exception>
+    /// <exception cref="ArgumentException">The list contains null.</exception>
     public void SetDirectAddresses(IReadOnlyList<IPEndPoint> addresses)
     {
         ArgumentNullException.ThrowIfNull(addresses);
         if (addresses.Any(static address => address is null))
-            throw new ArgumentException("It contains null.", nameof(addresses));
+            throw new ArgumentException("The addresses must not contain null.", nameof(addresses));
         _driver.SetDirectAddresses(
             [.. addresses.Select(static e => new IPEndPoint(e.Address.IsIPv4MappedToIPv6 ? e.Address.MapToIPv4() : e.Address, e.Port)).Distinct()]);
     }
 
     /// <summary>
-    /// Sends a datagram of another protocol from the endpoint's port, or loses it; answers come to
+    /// Sends a non-QUIC datagram from the endpoint's port, with no delivery guarantee. Responses are passed to
     /// <see cref="QuicOptions.ForeignDatagramReceived"/>.
     /// </summary>
-    /// <param name="remote">The receiver.</param>
-    /// <param name="datagram">At most 1200 bytes, the first of them below 64.</param>
-    /// <exception cref="ArgumentException">It is empty or too long, or could be taken for a packet of QUIC.</exception>
+    /// <param name="remote">The destination.</param>
+    /// <param name="datagram">The datagram, at most 1200 bytes long. Its first byte must be below 64.</param>
+    /// <exception cref="ArgumentException">
+    /// The datagram is empty, is too long, or could be mistaken for a QUIC packet.
+    /// </exception>
     public void SendForeignDatagram(IPEndPoint remote, ReadOnlySpan<byte> datagram)
     {
         ArgumentNullException.ThrowIfNull(remote);
         if (datagram.Length is 0 or > QuicOptions.SmallestMaxDatagramSize)
-            throw new ArgumentException($"It has {datagram.Length} bytes; 1 to {QuicOptions.SmallestMaxDatagramSize} are allowed.", nameof(datagram));
+            throw new ArgumentException(
+                $"The datagram has {datagram.Length} bytes, but must have 1 to "
+                + $"{QuicOptions.SmallestMaxDatagramSize}.", nameof(datagram));
         if (datagram[0] >= PacketHeader.FixedBit)
-            throw new ArgumentException($"It begins with {datagram[0]}; only what is below {PacketHeader.FixedBit} is no packet of QUIC.", nameof(datagram));
+            throw new ArgumentException(
+                $"The datagram's first byte is {datagram[0]}, but must be below {PacketHeader.FixedBit} to distinguish "
+                + "it from a QUIC packet.", nameof(datagram));
         _driver.SendForeign(remote, datagram.ToArray());
     }
 
@@ -165,13 +181,13 @@ public sealed class QuicEndpoint : IAsyncDisposable
     internal void CloseSideSockets() => _driver.CloseSideSockets();
 
     /// <summary>
-    /// Ends everything at once: connections are forgotten without a word to their peers, pending operations fail. For
-    /// crash simulations and emergencies; <see cref="DisposeAsync"/> is the polite way.
+    /// Closes the endpoint immediately, without notifying peers. Pending operations fail. Use this to simulate a crash
+    /// or in an emergency, and use <see cref="DisposeAsync"/> for a graceful shutdown.
     /// </summary>
     public void Abort() => _driver.Abort();
 
     /// <summary>
-    /// Closes all connections with code 0, waits briefly until the close packets have left, closes the sockets.
+    /// Closes all connections with code 0, waits briefly until the close packets are sent, and closes the sockets.
     /// </summary>
     public ValueTask DisposeAsync() => _driver.CloseAsync();
 }

@@ -6,10 +6,10 @@ namespace Mosaik.Quic;
 /// </summary>
 public enum QuicError : ulong
 {
-    /// <summary>The connection ends without an error.</summary>
+    /// <summary>The connection was closed without an error.</summary>
     NoError = 0x00,
 
-    /// <summary>The endpoint met an internal error and cannot go on.</summary>
+    /// <summary>The endpoint encountered an internal error and cannot continue.</summary>
     InternalError = 0x01,
 
     /// <summary>The server refuses a new connection, for example because its accept queue is full.</summary>
@@ -24,7 +24,7 @@ public enum QuicError : ulong
     /// <summary>A frame arrived for a stream that may not receive it.</summary>
     StreamStateError = 0x05,
 
-    /// <summary>The final size of a stream changed, or data lay beyond it.</summary>
+    /// <summary>The final size of a stream changed, or data arrived beyond the final size.</summary>
     FinalSizeError = 0x06,
 
     /// <summary>A frame is malformed or of unknown type.</summary>
@@ -33,10 +33,10 @@ public enum QuicError : ulong
     /// <summary>Transport parameters are malformed, missing or contradict the packets.</summary>
     TransportParameterError = 0x08,
 
-    /// <summary>More connection ids than the active_connection_id_limit.</summary>
+    /// <summary>The peer provided more connection ids than active_connection_id_limit allows.</summary>
     ConnectionIdLimitError = 0x09,
 
-    /// <summary>A violation of the protocol that no other code describes.</summary>
+    /// <summary>A protocol violation occurred that no other code describes.</summary>
     ProtocolViolation = 0x0a,
 
     /// <summary>A token in an Initial packet is invalid.</summary>
@@ -45,7 +45,7 @@ public enum QuicError : ulong
     /// <summary>The application closed the connection before the handshake was complete (RFC 9000 §10.2.3).</summary>
     ApplicationError = 0x0c,
 
-    /// <summary>More CRYPTO data than is buffered.</summary>
+    /// <summary>More CRYPTO data arrived than the endpoint can buffer.</summary>
     CryptoBufferExceeded = 0x0d,
 
     /// <summary>A key update broke the rules of RFC 9001 §6.</summary>
@@ -57,6 +57,6 @@ public enum QuicError : ulong
     /// <summary>No path to the peer is usable.</summary>
     NoViablePath = 0x10,
 
-    /// <summary>Base of the 256 codes 0x0100–0x01ff that carry TLS alerts.</summary>
+    /// <summary>The first of the 256 codes 0x0100–0x01ff that carry TLS alerts.</summary>
     CryptoError = 0x100,
 }

@@ -1,23 +1,23 @@
 namespace Mosaik.Quic;
 
-/// <summary>What a <see cref="QuicException"/> tells.</summary>
+/// <summary>Specifies the cause of a <see cref="QuicException"/>.</summary>
 public enum QuicErrorKind
 {
-    /// <summary>The connection has ended; <see cref="QuicException.CloseInfo"/> says how.</summary>
+    /// <summary>The connection is closed. <see cref="QuicException.CloseInfo"/> gives the reason.</summary>
     ConnectionClosed,
 
     /// <summary>
-    /// A connection could not be established; <see cref="QuicException.CloseInfo"/> says how it ended.
+    /// A connection could not be established. <see cref="QuicException.CloseInfo"/> gives the reason.
     /// </summary>
     ConnectFailed,
 
-    /// <summary>The peer reset its side of the stream (RESET_STREAM); the code is the application's.</summary>
+    /// <summary>The peer reset its side of the stream with an application-defined code (RESET_STREAM).</summary>
     StreamReset,
 
-    /// <summary>The peer no longer reads the stream (STOP_SENDING); the code is the application's.</summary>
+    /// <summary>The peer stopped reading the stream with an application-defined code (STOP_SENDING).</summary>
     StreamStopped,
 
-    /// <summary>This side reset or finished its side of the stream and can write nothing more.</summary>
+    /// <summary>This side reset or finished the stream and can no longer write to it.</summary>
     StreamEnded,
 
     /// <summary>The endpoint is closed.</summary>

@@ -1,14 +1,16 @@
 namespace Mosaik.Quic;
 
-/// <summary>The one exception of this library for everything that happens to connections and streams.</summary>
-/// <remarks>Wrong use (a second concurrent read, bad arguments) throws the usual BCL exceptions instead.</remarks>
+/// <summary>The exception that is thrown for all failures of QUIC connections and streams.</summary>
+/// <remarks>
+/// Usage errors, such as concurrent reads or invalid arguments, throw the standard .NET exceptions instead.
+/// </remarks>
 public class QuicException : IOException
 {
-    /// <summary>An exception without further data.</summary>
+    /// <summary>Creates the exception with a kind and a message.</summary>
     public QuicException(QuicErrorKind kind, string message)
         : base(message) => Kind = kind;
 
-    /// <summary>An exception that carries an application code of a stream.</summary>
+    /// <summary>Creates the exception with the application error code of a stream.</summary>
     public QuicException(QuicErrorKind kind, string message, ulong errorCode)
         : base(message)
     {
@@ -16,7 +18,7 @@ public class QuicException : IOException
         ErrorCode = errorCode;
     }
 
-    /// <summary>An exception for the end of a connection.</summary>
+    /// <summary>Creates the exception for a closed connection.</summary>
     public QuicException(QuicErrorKind kind, string message, QuicCloseInfo closeInfo)
         : base(message)
     {
@@ -26,24 +28,25 @@ public class QuicException : IOException
         ErrorCode = closeInfo.Code;
     }
 
-    /// <summary>An exception with a cause, for example of the operating system.</summary>
+    /// <summary>Creates the exception with an inner exception, such as a socket error.</summary>
     public QuicException(QuicErrorKind kind, string message, Exception innerException)
         : base(message, innerException) => Kind = kind;
 
-    /// <summary>What happened.</summary>
+    /// <summary>The kind of failure.</summary>
     public QuicErrorKind Kind { get; }
 
     /// <summary>The close code or stream error code that belongs to <see cref="Kind"/>; 0 if there is none.</summary>
     public ulong ErrorCode { get; }
 
-    /// <summary>How the connection ended, if it ended.</summary>
+    /// <summary>The reason why the connection closed, or null if the failure did not close a connection.</summary>
     public QuicCloseInfo? CloseInfo { get; }
 
-    /// <summary>True if the peer caused it.</summary>
+    /// <summary>Whether the peer caused the failure.</summary>
     public bool IsRemote => CloseInfo?.IsRemote ?? Kind is QuicErrorKind.StreamReset or QuicErrorKind.StreamStopped;
 
     /// <summary>
-    /// The application code, if the peer or we gave one; null for transport errors, timeouts and resets.
+    /// The application error code that either side supplied. It is null for transport errors, timeouts and stateless
+    /// resets.
     /// </summary>
     public ulong? ApplicationCode => CloseInfo is { } info
         ? info.Kind == QuicCloseKind.Application ? info.Code : null

@@ -6,20 +6,22 @@ using Mosaik.Quic.Connection;
 namespace Mosaik.Quic;
 
 /// <summary>
-/// Settings of one <see cref="QuicEndpoint"/>. Immutable; the defaults are what iroh peers are known to work with.
+/// Immutable options for a <see cref="QuicEndpoint"/>. The defaults are known to work with iroh peers.
 /// </summary>
 public sealed record QuicOptions
 {
-    /// <summary>The length of an Ed25519 seed and of a public key.</summary>
+    /// <summary>The length of an Ed25519 seed or public key, in bytes.</summary>
     public const int KeyLength = 32;
 
-    /// <summary>The largest <see cref="BusyPolling"/>: 1 s.</summary>
+    /// <summary>The maximum value of <see cref="BusyPolling"/>: 1 s.</summary>
     public static readonly TimeSpan LongestBusyPolling = TimeSpan.FromSeconds(1);
 
-    /// <summary>The least <see cref="MaxDatagramSize"/>, which every path carries: 1200.</summary>
+    /// <summary>
+    /// The minimum value of <see cref="MaxDatagramSize"/>: 1200 bytes, which every QUIC path must support.
+    /// </summary>
     public const int SmallestMaxDatagramSize = 1200;
 
-    /// <summary>The largest <see cref="MaxDatagramSize"/>: 60,000.</summary>
+    /// <summary>The maximum value of <see cref="MaxDatagramSize"/>: 60,000 bytes.</summary>
     public const int LargestMaxDatagramSize = 60_000;
 
     private readonly long? _connectionReceiveWindow;
@@ -31,34 +33,37 @@ public sealed record QuicOptions
     public required ReadOnlyMemory<byte> IdentitySeed { get; init; }
 
     /// <summary>
-    /// Protocols accepted from clients, in order of preference; empty refuses every incoming connection. Can be changed
-    /// later with <see cref="QuicEndpoint.SetAcceptedAlpn"/>.
+    /// The application protocols (ALPN) accepted from clients, in order of preference. An empty list (the default)
+    /// rejects all incoming connections. Change the list later with <see cref="QuicEndpoint.SetAcceptedAlpn"/>.
     /// </summary>
     public IReadOnlyList<string> AcceptedAlpn { get; init; } = [];
 
     /// <summary>
-    /// Local addresses, one socket each; port 0 lets the system choose. Default: any IPv4 address.
-    /// An IPv6 wildcard socket is dual-stack unless an IPv4 address is listed as well.
+    /// The local addresses to bind, with one socket each. Port 0 lets the operating system choose. The default is the
+    /// IPv4 wildcard address. An IPv6 wildcard socket is dual-stack unless an IPv4 address is also listed.
     /// </summary>
     public IReadOnlyList<IPEndPoint> BindEndPoints { get; init; } = [new(IPAddress.Any, 0)];
 
     /// <summary>
-    /// A connection that hears nothing for this long is ended; the smaller value of both sides counts. Zero = never.
+    /// The time after which a connection that receives nothing is closed. The lower of the two sides' values applies.
+    /// The default is 30 s. Zero disables this side's timeout.
     /// </summary>
     public TimeSpan IdleTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// A PING is sent after this long without traffic, or after a third of the idle time that both sides have agreed on, so that
-    /// connections outlive silence. Zero = never.
+    /// The idle time after which a PING is sent to keep the connection open. It is capped at a third of the negotiated
+    /// idle timeout. The default is 5 s. Zero disables keep-alives.
     /// </summary>
     public TimeSpan KeepAliveInterval { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>An incoming handshake that is not complete after this long is dropped; an outgoing one fails.</summary>
+    /// <summary>
+    /// The time after which an incomplete incoming handshake is dropped and an outgoing one fails. The default is 10 s.
+    /// </summary>
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Bytes a peer may have sent on all streams of a connection that the application has not yet read: 16 MiB at first, and up to
-    /// <see cref="MaxConnectionReceiveWindow"/>.
+    /// The initial flow control window of a connection: the number of unread bytes that a peer may send across all
+    /// streams. The default is 16 MiB. The window can grow to <see cref="MaxConnectionReceiveWindow"/>.
     /// </summary>
     public long ConnectionReceiveWindow
     {
@@ -67,8 +72,8 @@ public sealed record QuicOptions
     }
 
     /// <summary>
-    /// Bytes a peer may have sent on one stream that the application has not yet read: 1,250,000 at first, and up to
-    /// <see cref="MaxStreamReceiveWindow"/>.
+    /// The initial flow control window of a stream: the number of unread bytes that a peer may send on it. The default
+    /// is 1,250,000. The window can grow to <see cref="MaxStreamReceiveWindow"/>.
     /// </summary>
     public long StreamReceiveWindow
     {
@@ -77,9 +82,9 @@ public sealed record QuicOptions
     }
 
     /// <summary>
-    /// What the window of a stream may grow to. It doubles while the application reads more than a quarter of it per round trip.
-    /// 16 MiB; but where <see cref="StreamReceiveWindow"/> or <see cref="ConnectionReceiveWindow"/> is set, windows grow only if
-    /// this is set as well.
+    /// The maximum size of a stream's receive window. The window doubles while the application reads more than a
+    /// quarter of it per round trip. The default is 16 MiB. If you set <see cref="StreamReceiveWindow"/> or
+    /// <see cref="ConnectionReceiveWindow"/>, windows grow only if you also set this option.
     /// </summary>
     public long MaxStreamReceiveWindow
     {
@@ -89,8 +94,9 @@ public sealed record QuicOptions
     }
 
     /// <summary>
-    /// What the window of a connection may grow to. It grows by the same rule, and by as much as its streams do, so that one which is
-    /// not read any more takes no room from the others. Unless it is set, there is room for two streams to grow in full.
+    /// The maximum size of a connection's receive window. The window grows by the same rule as a stream's, and also
+    /// whenever a stream's window grows, so that a stalled stream does not starve the others. The default allows two
+    /// streams to grow to their maximum.
     /// </summary>
     public long MaxConnectionReceiveWindow
     {
@@ -99,127 +105,165 @@ public sealed record QuicOptions
         init => _maxConnectionReceiveWindow = value;
     }
 
-    /// <summary>How fast this endpoint sends. <see cref="CongestionControl.Bbr"/> is for long ways that lose packets.</summary>
+    /// <summary>
+    /// The congestion control algorithm. The default is CUBIC. Use <see cref="CongestionControl.Bbr"/> on high-latency
+    /// links with packet loss.
+    /// </summary>
     public CongestionControl CongestionControl { get; init; }
 
-    /// <summary>Unacknowledged bytes one connection may hold; beyond it writers wait.</summary>
+    /// <summary>
+    /// The maximum number of unacknowledged bytes per connection. Writers wait when it is reached. The default is
+    /// 10,000,000.
+    /// </summary>
     public long SendWindow { get; init; } = 10_000_000;
 
-    /// <summary>Bytes one stream may hold that are not yet in packets; beyond it writers wait.</summary>
+    /// <summary>
+    /// The maximum number of unsent bytes that one stream buffers. Writers wait when it is reached. The default is 256
+    /// KiB.
+    /// </summary>
     public int StreamSendBuffer { get; init; } = 256 * 1024;
 
-    /// <summary>Bidirectional streams a peer may have open at once.</summary>
+    /// <summary>
+    /// The maximum number of concurrent bidirectional streams that a peer may open. The default is 100.
+    /// </summary>
     public int MaxBidirectionalStreams { get; init; } = 100;
 
-    /// <summary>Unidirectional streams a peer may have open at once.</summary>
+    /// <summary>
+    /// The maximum number of concurrent unidirectional streams that a peer may open. The default is 100.
+    /// </summary>
     public int MaxUnidirectionalStreams { get; init; } = 100;
 
     /// <summary>
-    /// Bytes of the largest datagram, from <see cref="SmallestMaxDatagramSize"/> to <see cref="LargestMaxDatagramSize"/>.
-    /// Connections begin with 1200, which every path carries, and find out whether theirs carries more. The default fits
-    /// Ethernet. More, as for jumbo frames or loopback, costs less for each byte, and needs the same option on both sides.
+    /// The maximum UDP payload size in bytes, from <see cref="SmallestMaxDatagramSize"/> to
+    /// <see cref="LargestMaxDatagramSize"/>. Connections start at 1200 and use path MTU discovery to go higher. The
+    /// default, 1452, fits Ethernet. A larger value reduces the cost per byte with jumbo frames or on loopback, and
+    /// must be set on both sides.
     /// </summary>
     public int MaxDatagramSize { get; init; } = 1452;
 
     /// <summary>
-    /// Datagrams that may wait on a connection to be sent, and as many to be read; the oldest is dropped for a newer one
-    /// (<see cref="QuicConnection.TrySendDatagram"/>). 0 = none are exchanged. Both sides have to want them.
+    /// The capacity of each connection's send queue and receive queue for unreliable datagrams (see
+    /// <see cref="QuicConnection.TrySendDatagram"/>). A full queue drops its oldest datagram. The default, 0, disables
+    /// datagrams. Both sides must enable them.
     /// </summary>
     public int DatagramQueueLength { get; init; }
 
     /// <summary>
-    /// Unfinished incoming handshakes of the endpoint; further Initials are dropped.
+    /// The maximum number of incoming handshakes in progress. Further Initial packets are dropped. The default is 1024.
     /// </summary>
     public int MaxUnfinishedHandshakes { get; init; } = 1024;
 
     /// <summary>
-    /// Above so many unfinished handshakes, clients have to prove their address first, and
-    /// <see cref="MaxUnfinishedHandshakesPerSource"/> is enforced.
+    /// The number of handshakes in progress above which clients must validate their address first and
+    /// <see cref="MaxUnfinishedHandshakesPerSource"/> is enforced. The default is 256.
     /// </summary>
     public int HandshakePressureThreshold { get; init; } = 256;
 
-    /// <summary>Unfinished handshakes under pressure of one IPv4 address or IPv6 /64 that have proved to come from there.</summary>
+    /// <summary>
+    /// The maximum number of address-validated handshakes in progress from one IPv4 address or IPv6 /64 prefix. It
+    /// applies above <see cref="HandshakePressureThreshold"/>. The default is 64.
+    /// </summary>
     public int MaxUnfinishedHandshakesPerSource { get; init; } = 64;
 
     /// <summary>
-    /// Complete connections that wait for <see cref="QuicEndpoint.AcceptAsync"/>; further ones are refused.
+    /// The maximum number of established connections that wait for <see cref="QuicEndpoint.AcceptAsync"/>. Further
+    /// connections are refused. The default is 1024.
     /// </summary>
     public int AcceptQueueCapacity { get; init; } = 1024;
 
-    /// <summary>Connections of the endpoint, incoming and outgoing.</summary>
+    /// <summary>The maximum total number of incoming and outgoing connections. The default is 16,384.</summary>
     public int MaxConnections { get; init; } = 16_384;
 
-    /// <summary>Received, unread bytes of all connections; above it no peer gets more credit.</summary>
+    /// <summary>
+    /// The limit on unread bytes across all connections, above which no peer receives more flow control credit. The
+    /// default is 256 MiB.
+    /// </summary>
     public long EndpointReceiveBudget { get; init; } = 256L * 1024 * 1024;
 
     /// <summary>
-    /// Receives NSS key-log lines (without line end) for decrypting captures. Called on the endpoint's driver: it must
-    /// be quick and must not call back. Null = off.
+    /// A callback that receives NSS key log lines, without line endings, for decrypting packet captures. It runs on the
+    /// endpoint's event loop, so it must return quickly and must not call the endpoint. Null (the default) disables it.
     /// </summary>
     /// <remarks>
-    /// While secrets are logged, by this or by <see cref="AllowKeyLogFromEnvironment"/>, captures come first: datagrams
-    /// are sent one by one, because a segmented send is captured as one giant packet; and each of the first 256 dialled
-    /// connections leaves from a UDP socket of its own, bound to the address of the endpoint's socket and a port of the
-    /// system's choice, because tools tell connections apart by addresses and ports. Such a socket accepts nobody, is
-    /// not among <see cref="QuicEndpoint.LocalEndPoints"/> and is closed with its connection, so a peer that outlives
-    /// this process notices at <see cref="IdleTimeout"/> instead of by a stateless reset of the next one. If it cannot
-    /// be opened, the dial fails with <see cref="QuicErrorKind.ConnectFailed"/>.
+    /// <para>
+    /// Key logging, through this callback or <see cref="AllowKeyLogFromEnvironment"/>, changes how packets are sent so
+    /// that captures can be decoded. Datagrams are sent individually, because a segmented send is captured as one large
+    /// packet. Each of the first 256 outgoing connections uses its own UDP socket, on the endpoint's address and an
+    /// ephemeral port, because capture tools distinguish connections by address and port.
+    /// </para>
+    /// <para>
+    /// Such a socket accepts no connections, is not listed in <see cref="QuicEndpoint.LocalEndPoints"/>, and is closed
+    /// with its connection. If this process restarts, the peer therefore detects it after <see cref="IdleTimeout"/> and
+    /// not through a stateless reset. If the socket cannot be opened, the connection attempt fails with
+    /// <see cref="QuicErrorKind.ConnectFailed"/>.
+    /// </para>
     /// </remarks>
     public Action<string>? KeyLog { get; init; }
 
     /// <summary>
-    /// Honours the environment variable SSLKEYLOGFILE, which names a file that key-log lines are appended to, on Linux
-    /// also by several processes at once; what else changes then, see <see cref="KeyLog"/>.
+    /// Whether to append key log lines to the file that the environment variable SSLKEYLOGFILE names. On Linux, several
+    /// processes can share the file. The default is false. See <see cref="KeyLog"/> for the side effects.
     /// </summary>
     public bool AllowKeyLogFromEnvironment { get; init; }
 
     /// <summary>
-    /// Gets datagrams of other protocols on the same port, such as STUN, and where they have come from: what begins with a byte below 64
-    /// (RFC 9443 §2). Called on the endpoint's driver: it must be quick and must not call back; the bytes are only there until it
-    /// returns. Null = they are dropped.
+    /// A callback that receives the sender and the bytes of each non-QUIC datagram on the same port, such as STUN.
+    /// These datagrams have a first byte below 64 (RFC 9443 §2). The callback runs on the endpoint's event loop, so it
+    /// must return quickly and must not call the endpoint. The bytes are valid only until it returns. Null (the
+    /// default) drops such datagrams.
     /// </summary>
     public Action<IPEndPoint, ReadOnlyMemory<byte>>? ForeignDatagramReceived { get; init; }
 
     /// <summary>
-    /// Tells which addresses lead through a relay, by a socket of <see cref="SocketFactory"/>. A connection that begins at such an
-    /// address offers multipath and NAT traversal as iroh speaks them. If the peer does, too, the two tell each other their
-    /// addresses (<see cref="QuicEndpoint.SetDirectAddresses"/>), open a direct path through their routers and keep the relayed one
-    /// in reserve. Called on the endpoint's driver: it must be quick and must not call back. Null = no address does.
+    /// A predicate that identifies the addresses that a socket from <see cref="SocketFactory"/> routes through a relay.
+    /// Null (the default) means that no address is relayed.
     /// </summary>
+    /// <remarks>
+    /// A connection that starts at a relayed address offers iroh-compatible multipath and NAT traversal. If the peer
+    /// supports them, both sides exchange their addresses (see <see cref="QuicEndpoint.SetDirectAddresses"/>), open a
+    /// direct path by hole punching, and keep the relayed path as a fallback. The predicate runs on the endpoint's
+    /// event loop, so it must return quickly and must not call the endpoint.
+    /// </remarks>
     public Func<IPEndPoint, bool>? IsRelayed { get; init; }
 
     /// <summary>
-    /// Where each connection writes a trace of its packets, keys, losses and paths: files that end in .sqlog, for tools such as
-    /// qvis. At most 1000 of an endpoint; they hold no data of streams and no secrets. Null = no traces.
+    /// The directory in which each connection writes a qlog trace (.sqlog) of its packets, key updates, losses and
+    /// paths, for tools such as qvis. An endpoint writes at most 1000 traces. They contain no stream data and no
+    /// secrets. Null (the default) disables tracing.
     /// </summary>
     public string? QlogDirectory { get; init; }
 
     /// <summary>
-    /// How long the thread that receives keeps looking for the next datagram before it sleeps; at most
-    /// <see cref="LongestBusyPolling"/>. What comes in that time needs no core to be woken, and arrives some tens of
-    /// microseconds sooner, at the price of a busy core. Zero = only while datagrams come faster than one per 30 µs.
-    /// Linux only; elsewhere it changes nothing.
+    /// How long the receive thread polls for the next datagram before it sleeps, up to
+    /// <see cref="LongestBusyPolling"/>. Polling reduces latency by tens of microseconds, but keeps a core busy. With
+    /// zero (the default), the thread polls only while datagrams arrive less than 30 µs apart. This option has an
+    /// effect only on Linux.
     /// </summary>
     public TimeSpan BusyPolling { get; init; }
 
-    /// <summary>Clock and timers of the endpoint.</summary>
+    /// <summary>The source of time and timers. The default is the system clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
     /// <summary>
-    /// Where continuations, callbacks and scheduled turns of the driver run. With a single-threaded scheduler, a
-    /// virtual <see cref="TimeProvider"/> and an in-memory <see cref="SocketFactory"/> the endpoint is deterministic.
+    /// The scheduler that runs continuations, callbacks and the endpoint's event loop. The default is the thread pool.
+    /// With a single-threaded scheduler, a virtual <see cref="TimeProvider"/> and an in-memory
+    /// <see cref="SocketFactory"/>, the endpoint is deterministic.
     /// </summary>
     public TaskScheduler Scheduler { get; init; } = TaskScheduler.Default;
 
-    /// <summary>Source of keys, connection ids and skipped packet numbers.</summary>
+    /// <summary>
+    /// The source of randomness for keys, connection ids and skipped packet numbers. The default is
+    /// <see cref="RandomSource.Cryptographic"/>.
+    /// </summary>
     public RandomSource Random { get; init; } = RandomSource.Cryptographic;
 
-    /// <summary>Where the endpoint logs; null = nowhere.</summary>
+    /// <summary>The factory for the endpoint's loggers. Null (the default) disables logging.</summary>
     public ILoggerFactory? LoggerFactory { get; init; }
 
     /// <summary>
-    /// Opens the socket for one of <see cref="BindEndPoints"/>, or for a dialled connection while secrets are logged
-    /// (<see cref="KeyLog"/>); null = UDP of the operating system. Tests supply an in-memory network here.
+    /// Creates the socket for each of the <see cref="BindEndPoints"/>, and for outgoing connections during key logging
+    /// (see <see cref="KeyLog"/>). Null (the default) uses the operating system's UDP sockets. Tests can supply an
+    /// in-memory network.
     /// </summary>
     public Func<IPEndPoint, IDatagramSocket>? SocketFactory { get; init; }
 
@@ -243,36 +287,36 @@ public sealed record QuicOptions
     /// </summary>
     internal Func<ConnectionSettings, ConnectionSettings>? AdjustConnections { get; init; }
 
-    /// <summary>Checks every value.</summary>
+    /// <summary>Validates all options.</summary>
     /// <exception cref="ArgumentException">A value is out of range; the message names the property.</exception>
     public void Validate()
     {
         if (IdentitySeed.Length != KeyLength)
-            throw Invalid(nameof(IdentitySeed), $"has {IdentitySeed.Length} bytes instead of {KeyLength}");
+            throw Invalid(nameof(IdentitySeed), $"has {IdentitySeed.Length} bytes, but must have {KeyLength}");
         ValidateAlpn(AcceptedAlpn, nameof(AcceptedAlpn));
         if (BindEndPoints is null or { Count: 0 })
-            throw Invalid(nameof(BindEndPoints), "is empty");
+            throw Invalid(nameof(BindEndPoints), "must not be empty");
         foreach (var endPoint in BindEndPoints)
         {
             if (endPoint is null)
-                throw Invalid(nameof(BindEndPoints), "contains null");
+                throw Invalid(nameof(BindEndPoints), "must not contain null");
         }
         NotNegative(IdleTimeout, nameof(IdleTimeout));
         NotNegative(KeepAliveInterval, nameof(KeepAliveInterval));
         if (HandshakeTimeout <= TimeSpan.Zero)
-            throw Invalid(nameof(HandshakeTimeout), "is not positive");
+            throw Invalid(nameof(HandshakeTimeout), "must be positive");
         InRange(ConnectionReceiveWindow, 1, MaxVarInt, nameof(ConnectionReceiveWindow));
         InRange(StreamReceiveWindow, 1, MaxVarInt, nameof(StreamReceiveWindow));
         InRange(MaxStreamReceiveWindow, StreamReceiveWindow, MaxVarInt, nameof(MaxStreamReceiveWindow));
         InRange(MaxConnectionReceiveWindow, ConnectionReceiveWindow, MaxVarInt, nameof(MaxConnectionReceiveWindow));
         if (!Enum.IsDefined(CongestionControl))
-            throw Invalid(nameof(CongestionControl), $"is {CongestionControl}; Cubic and Bbr are allowed");
+            throw Invalid(nameof(CongestionControl), $"is {CongestionControl}, but must be Cubic or Bbr");
         InRange(SendWindow, 1, MaxVarInt, nameof(SendWindow));
         InRange(StreamSendBuffer, 1, int.MaxValue, nameof(StreamSendBuffer));
         InRange(MaxDatagramSize, SmallestMaxDatagramSize, LargestMaxDatagramSize, nameof(MaxDatagramSize));
         InRange(DatagramQueueLength, 0, ushort.MaxValue, nameof(DatagramQueueLength));
         if (QlogDirectory is "")
-            throw Invalid(nameof(QlogDirectory), "is empty");
+            throw Invalid(nameof(QlogDirectory), "must not be empty");
         InRange(MaxBidirectionalStreams, 0, int.MaxValue, nameof(MaxBidirectionalStreams));
         InRange(MaxUnidirectionalStreams, 0, int.MaxValue, nameof(MaxUnidirectionalStreams));
         InRange(MaxUnfinishedHandshakes, 1, int.MaxValue, nameof(MaxUnfinishedHandshakes));
@@ -282,19 +326,19 @@ public sealed record QuicOptions
         InRange(MaxConnections, 1, int.MaxValue, nameof(MaxConnections));
         InRange(EndpointReceiveBudget, 1, long.MaxValue, nameof(EndpointReceiveBudget));
         if (BusyPolling < TimeSpan.Zero || BusyPolling > LongestBusyPolling)
-            throw Invalid(nameof(BusyPolling), $"is {BusyPolling}; up to {LongestBusyPolling} is allowed");
+            throw Invalid(nameof(BusyPolling), $"is {BusyPolling}, but must be at most {LongestBusyPolling}");
         if (TimeProvider is null)
-            throw Invalid(nameof(TimeProvider), "is null");
+            throw Invalid(nameof(TimeProvider), "must not be null");
         if (Scheduler is null)
-            throw Invalid(nameof(Scheduler), "is null");
+            throw Invalid(nameof(Scheduler), "must not be null");
         if (Random is null)
-            throw Invalid(nameof(Random), "is null");
+            throw Invalid(nameof(Random), "must not be null");
         if (CipherSuites is null or { Count: 0 })
-            throw Invalid(nameof(CipherSuites), "is empty");
+            throw Invalid(nameof(CipherSuites), "must not be empty");
         if (Groups is null or { Count: 0 })
-            throw Invalid(nameof(Groups), "is empty");
+            throw Invalid(nameof(Groups), "must not be empty");
         if (StatelessResetKey is { Length: < KeyLength })
-            throw Invalid(nameof(StatelessResetKey), $"has fewer than {KeyLength} bytes");
+            throw Invalid(nameof(StatelessResetKey), $"must be at least {KeyLength} bytes long");
     }
 
     /// <summary>
@@ -303,17 +347,17 @@ public sealed record QuicOptions
     internal static void ValidateAlpn(IReadOnlyList<string> names, string property)
     {
         if (names is null)
-            throw Invalid(property, "is null");
+            throw Invalid(property, "must not be null");
         var total = 0;
         foreach (var name in names)
         {
             var length = name is null ? 0 : Encoding.UTF8.GetByteCount(name);
             if (length is 0 or > byte.MaxValue)
-                throw Invalid(property, $"contains a name of {length} bytes; 1 to 255 are allowed");
+                throw Invalid(property, $"contains a name of {length} bytes, but each name must have 1 to 255");
             total += 1 + length;
         }
         if (total > ushort.MaxValue)
-            throw Invalid(property, $"has {total} bytes in total; 65,535 are allowed");
+            throw Invalid(property, $"has {total} bytes in total, but must have at most 65,535");
     }
 
     private const long MaxVarInt = (1L << 62) - 1;
@@ -323,12 +367,12 @@ public sealed record QuicOptions
     private static void NotNegative(TimeSpan value, string property)
     {
         if (value < TimeSpan.Zero)
-            throw Invalid(property, "is negative");
+            throw Invalid(property, "must not be negative");
     }
 
     private static void InRange(long value, long min, long max, string property)
     {
         if (value < min || value > max)
-            throw Invalid(property, $"is {value}; {min} to {max} are allowed");
+            throw Invalid(property, $"is {value}, but must be between {min} and {max}");
     }
 }

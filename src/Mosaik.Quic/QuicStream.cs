@@ -2,12 +2,12 @@ using Mosaik.Quic.Driver;
 
 namespace Mosaik.Quic;
 
-/// <summary>One stream of a connection: ordered bytes, in one or both directions.</summary>
+/// <summary>A QUIC stream: a reliable, ordered sequence of bytes in one or both directions.</summary>
 /// <remarks>
-/// One reader and one writer at a time; the two are independent of each other and of other streams. A second concurrent
-/// read or write throws <see cref="InvalidOperationException"/>. Operations that can finish at once do so without
-/// allocation; cancelling a pending one withdraws it without effect. A stream is not disposed: it ends when both
-/// directions have ended.
+/// A stream supports one reader and one writer at a time, independently of each other and of other streams. A second
+/// concurrent read or write throws <see cref="InvalidOperationException"/>. Operations that complete synchronously do
+/// not allocate, and canceling a pending operation withdraws it. A stream does not need to be disposed: it closes when
+/// both directions have closed.
 /// </remarks>
 public sealed class QuicStream
 {
@@ -18,34 +18,39 @@ public sealed class QuicStream
     /// <summary>The stream id on the wire (RFC 9000 §2.1).</summary>
     public long Id => (long)_driver.Id;
 
-    /// <summary>Whether both sides send.</summary>
+    /// <summary>Whether the stream is bidirectional or unidirectional.</summary>
     public QuicStreamDirection Direction =>
         _driver.IsBidirectional ? QuicStreamDirection.Bidirectional : QuicStreamDirection.Unidirectional;
 
     /// <summary>True if this side opened the stream.</summary>
     public bool IsLocal => _driver.IsLocal;
 
-    /// <summary>False for a unidirectional stream of our own.</summary>
+    /// <summary>Whether this side can read. It is false for an outgoing unidirectional stream.</summary>
     public bool CanRead => _driver.CanRead;
 
-    /// <summary>False for a unidirectional stream of the peer.</summary>
+    /// <summary>Whether this side can write. It is false for an incoming unidirectional stream.</summary>
     public bool CanWrite => _driver.CanWrite;
 
-    /// <summary>How many of the bytes written the peer has acknowledged, from the first one on. It stays when the stream has ended.</summary>
+    /// <summary>
+    /// The number of contiguous bytes from the start of the stream that the peer has acknowledged. The value remains
+    /// available after the stream closes.
+    /// </summary>
     public long AcknowledgedBytes => _driver.AcknowledgedBytes;
 
     /// <summary>
-    /// Writes all of <paramref name="data"/>; waits while the stream holds more than 256 KiB that are not yet in
-    /// packets. Completion means that the bytes are taken over, not that they have arrived.
+    /// Writes all of <paramref name="data"/>, and waits while the stream buffers more than 256 KiB of unsent data.
+    /// Completion means that the bytes are buffered, not that they have arrived.
     /// </summary>
-    /// <remarks>A cancelled write may have taken over a first part; the stream should then be reset.</remarks>
-    /// <exception cref="QuicException">The peer stopped reading, the stream was reset or finished, or the connection
-    /// ended.</exception>
+    /// <remarks>A canceled write may have buffered part of the data. Reset the stream in that case.</remarks>
+    /// <exception cref="QuicException">
+    /// The peer stopped reading, the stream was reset or finished, or the connection closed.
+    /// </exception>
     public ValueTask WriteAsync(ReadOnlyMemory<byte> data, CancellationToken cancellationToken = default) =>
         _driver.WriteAsync(data, complete: false, cancellationToken);
 
     /// <summary>
-    /// Writes <paramref name="data"/> and, if <paramref name="completeWrites"/>, FIN in the same packet.
+    /// Writes <paramref name="data"/>. If <paramref name="completeWrites"/> is true, the method also finishes the
+    /// stream with a FIN in the same packet.
     /// </summary>
     /// <exception cref="QuicException">As for
     /// <see cref="WriteAsync(ReadOnlyMemory{byte}, CancellationToken)"/>.</exception>
@@ -54,26 +59,31 @@ public sealed class QuicStream
         _driver.WriteAsync(data, completeWrites, cancellationToken);
 
     /// <summary>
-    /// Reads what has arrived, waiting for at least one byte. 0 = the peer finished, or the buffer is empty.
+    /// Reads the available bytes, and waits until there is at least one. Returns 0 if the peer has finished the stream
+    /// or <paramref name="destination"/> is empty.
     /// </summary>
-    /// <exception cref="QuicException">The peer reset the stream or the connection ended; data that had arrived comes
-    /// first.</exception>
+    /// <exception cref="QuicException">
+    /// The peer reset the stream or the connection closed. Data that was already received is returned first.
+    /// </exception>
     public ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken = default) =>
         _driver.ReadAsync(destination, cancellationToken);
 
     /// <summary>
-    /// Ends our direction after the bytes written so far (FIN). Nothing happens if it has already ended.
+    /// Closes the sending direction after the bytes written so far (FIN). The call has no effect if that direction is
+    /// already closed.
     /// </summary>
     public void CompleteWrites() => _driver.CompleteWrites();
 
-    /// <summary>Abandons our direction (RESET_STREAM): bytes not yet delivered may be lost.</summary>
+    /// <summary>Aborts the sending direction (RESET_STREAM). Bytes that have not been delivered may be lost.</summary>
     public void Reset(ulong code) => _driver.Reset(code);
 
-    /// <summary>Tells the peer that we read no more (STOP_SENDING) and drops what arrives.</summary>
+    /// <summary>Asks the peer to stop sending (STOP_SENDING), and discards any further incoming data.</summary>
     public void StopSending(ulong code) => _driver.StopSending(code);
 
-    /// <summary>Completes when the peer has acknowledged every byte written so far; needs no FIN.</summary>
-    /// <exception cref="QuicException">The stream was reset or stopped, or the connection ended before.</exception>
+    /// <summary>
+    /// Waits until the peer has acknowledged every byte written so far. The stream does not have to be finished.
+    /// </summary>
+    /// <exception cref="QuicException">The stream was reset or stopped, or the connection closed first.</exception>
     public ValueTask WaitAllAcknowledgedAsync(CancellationToken cancellationToken = default) =>
         _driver.WaitAllAcknowledgedAsync(cancellationToken);
 }

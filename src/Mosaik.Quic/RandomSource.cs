@@ -5,23 +5,23 @@ using System.Security.Cryptography;
 namespace Mosaik.Quic;
 
 /// <summary>
-/// Where random bytes come from. Protocol cores never make their own randomness: production passes
-/// <see cref="Cryptographic"/>, a simulation passes a seeded generator, so that a run is a function of its seed.
+/// A source of random bytes. Production code uses <see cref="Cryptographic"/>. A simulation uses a seeded generator, so
+/// that the same seed reproduces the same run.
 /// </summary>
-/// <remarks>
-/// <see cref="Cryptographic"/> is safe for any number of threads. A seeded source need not be: it belongs to one owner.
-/// </remarks>
+/// <remarks><see cref="Cryptographic"/> is thread-safe. A seeded source does not have to be.</remarks>
 public abstract class RandomSource
 {
     /// <summary>
-    /// The cryptographic generator of the operating system, the only one the product uses in production.
+    /// The operating system's cryptographic random generator. Mosaik uses no other source in production.
     /// </summary>
     public static RandomSource Cryptographic { get; } = new CryptographicSource();
 
     /// <summary>Fills <paramref name="destination"/> with random bytes.</summary>
     public abstract void Fill(Span<byte> destination);
 
-    /// <summary>A uniformly distributed 64-bit number (eight bytes of <see cref="Fill"/>, little-endian).</summary>
+    /// <summary>
+    /// Returns a uniformly distributed 64-bit integer, made of eight little-endian bytes from <see cref="Fill"/>.
+    /// </summary>
     public ulong NextUInt64()
     {
         Span<byte> bytes = stackalloc byte[8];
@@ -29,11 +29,11 @@ public abstract class RandomSource
         return BinaryPrimitives.ReadUInt64LittleEndian(bytes);
     }
 
-    /// <summary>A uniformly distributed number in [0, 1) with 53 random bits.</summary>
+    /// <summary>Returns a uniformly distributed number in [0, 1) with 53 random bits.</summary>
     public double NextDouble() => (NextUInt64() >> 11) * (1.0 / (1UL << 53));
 
     /// <summary>
-    /// A uniformly distributed number in [0, <paramref name="exclusiveMax"/>), without modulo bias.
+    /// Returns a uniformly distributed integer in [0, <paramref name="exclusiveMax"/>), without modulo bias.
     /// </summary>
     /// <exception cref="ArgumentOutOfRangeException"><paramref name="exclusiveMax"/> is 0.</exception>
     public ulong NextBelow(ulong exclusiveMax)
@@ -49,7 +49,7 @@ public abstract class RandomSource
         return value;
     }
 
-    /// <summary>A uniformly distributed number in [0, <paramref name="exclusiveMax"/>).</summary>
+    /// <summary>Returns a uniformly distributed integer in [0, <paramref name="exclusiveMax"/>).</summary>
     /// <exception cref="ArgumentOutOfRangeException"><paramref name="exclusiveMax"/> is not positive.</exception>
     public int NextBelow(int exclusiveMax)
     {

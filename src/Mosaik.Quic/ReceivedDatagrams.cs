@@ -4,38 +4,43 @@ using Mosaik.Quic.Driver;
 namespace Mosaik.Quic;
 
 /// <summary>
-/// One or more datagrams of one sender that arrived together: all <see cref="SegmentSize"/> bytes long, the last one
-/// maybe shorter, back to back in <see cref="Buffer"/>.
+/// One or more datagrams that arrived together from one sender, stored contiguously in <see cref="Buffer"/>. Each is
+/// <see cref="SegmentSize"/> bytes long, except that the last may be shorter.
 /// </summary>
 /// <remarks>
-/// A socket fills an object and gives it to <see cref="IDatagramReceiver.OnReceived"/>; from then on it belongs to the
-/// receiver, which overwrites the bytes (packets are opened in place) and calls <see cref="Release"/> exactly once.
-/// A socket with a pool overrides <see cref="Release"/>; the default leaves the object to the collector.
+/// A socket fills an instance and passes it to <see cref="IDatagramReceiver.OnReceived"/>. The receiver then owns it,
+/// decrypts the packets in place, and calls <see cref="Release"/> exactly once. A socket that pools instances overrides
+/// <see cref="Release"/>. The default implementation leaves the instance to the garbage collector.
 /// </remarks>
 public class ReceivedDatagrams
 {
-    /// <summary>An object with room for <paramref name="buffer"/>.Length bytes.</summary>
+    /// <summary>Creates an instance that stores its datagrams in <paramref name="buffer"/>.</summary>
     public ReceivedDatagrams(byte[] buffer)
     {
         ArgumentNullException.ThrowIfNull(buffer);
         Buffer = buffer;
     }
 
-    /// <summary>The bytes; valid up to <see cref="Length"/>.</summary>
+    /// <summary>The receive buffer. Its first <see cref="Length"/> bytes are valid.</summary>
     public byte[] Buffer { get; }
 
-    /// <summary>Bytes received. 0 is an empty datagram.</summary>
+    /// <summary>The number of bytes received. A value of 0 represents an empty datagram.</summary>
     public int Length { get; set; }
 
     /// <summary>
-    /// Length of each datagram but the last. A value below 1 or above <see cref="Length"/> means one datagram.
+    /// The length of each datagram except the last. A value below 1 or above <see cref="Length"/> means that there is a
+    /// single datagram.
     /// </summary>
     public int SegmentSize { get; set; }
 
-    /// <summary>The sender. IPv4 senders are given as IPv4 addresses, also by a dual-stack socket.</summary>
+    /// <summary>
+    /// The sender's address. An IPv4 sender is reported with an IPv4 address, even by a dual-stack socket.
+    /// </summary>
     public required IPEndPoint Remote { get; set; }
 
-    /// <summary>The local address the datagrams were sent to, where the system tells.</summary>
+    /// <summary>
+    /// The local address that the datagrams were sent to, or null if the operating system does not report it.
+    /// </summary>
     public IPAddress? LocalAddress { get; set; }
 
     /// <summary>The ECN bits of the datagrams.</summary>
@@ -44,7 +49,7 @@ public class ReceivedDatagrams
     /// <summary>The driver's place for these datagrams in its queue, made when it was first needed.</summary>
     internal IWork? Work { get; set; }
 
-    /// <summary>Gives the object back to the socket.</summary>
+    /// <summary>Returns this instance to the socket for reuse.</summary>
     public virtual void Release()
     {
     }

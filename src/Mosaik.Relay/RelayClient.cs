@@ -188,7 +188,7 @@ internal sealed class RelayClient : IAsyncDisposable
         {
             socket?.Dispose();
             if (timeout.IsCancellationRequested && !_end.IsCancellationRequested)
-                throw new TimeoutException($"it has not answered within {RelayClientCore.ConnectTimeout.TotalSeconds} s", failure);
+                throw new TimeoutException($"it did not respond within {RelayClientCore.ConnectTimeout.TotalSeconds} s", failure);
             throw;
         }
     }
@@ -199,7 +199,7 @@ internal sealed class RelayClient : IAsyncDisposable
         while (handshake.IsAdmitted is null)
         {
             if (await socket.ReceiveFrameAsync(cancellationToken).ConfigureAwait(false) is not { } message)
-                throw new WebSocketException("it has closed the connection before it admitted this node");
+                throw new WebSocketException("it closed the connection before it admitted this node");
             var answer = handshake.Receive(message.Span);
             message.Release();
             if (answer is not null)
@@ -209,7 +209,7 @@ internal sealed class RelayClient : IAsyncDisposable
         }
 
         if (handshake.IsAdmitted == false)
-            throw new RelayRefusedException(handshake.Problem ?? "it gives no reason");
+            throw new RelayRefusedException(handshake.Problem ?? "it gave no reason");
     }
 
     /// <summary>Keeps a connection until the core gives it up.</summary>
@@ -238,7 +238,7 @@ internal sealed class RelayClient : IAsyncDisposable
     /// <summary>Runs a pump; what ends it ends the connection.</summary>
     private async Task PumpAsync(ValueTask pump)
     {
-        var reason = "it has closed the connection";
+        var reason = "it closed the connection";
         try
         {
             await pump.ConfigureAwait(false);

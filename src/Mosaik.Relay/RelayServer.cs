@@ -4,10 +4,12 @@ using Mosaik.Relay.Driver;
 namespace Mosaik.Relay;
 
 /// <summary>
-/// A relay: passes datagrams on between nodes that do not reach each other directly. It serves nodes of Mosaik and of iroh.
+/// A relay server, which forwards datagrams between nodes that cannot reach each other directly. It serves both Mosaik
+/// and iroh nodes.
 /// </summary>
 /// <remarks>
-/// What passes is sealed between the nodes; the relay sees their ids, and how much they send. All members are thread-safe.
+/// Traffic is end-to-end encrypted between the nodes. The relay sees only their ids and traffic volume. All members are
+/// thread-safe.
 /// </remarks>
 public sealed class RelayServer : IAsyncDisposable
 {
@@ -15,32 +17,39 @@ public sealed class RelayServer : IAsyncDisposable
 
     private RelayServer(RelayServerDriver driver) => _driver = driver;
 
-    /// <summary>Where it listens, with the ports that the system has chosen.</summary>
+    /// <summary>
+    /// The endpoints that the relay listens on, including any ports that the operating system assigned.
+    /// </summary>
     public IReadOnlyList<IPEndPoint> EndPoints => _driver.EndPoints;
 
     /// <summary>
-    /// What to give to nodes: an URL for each address where it listens, with the name in the certificate if there is one. Behind a router it has
-    /// the machine's own address.
+    /// The relay URLs to configure on nodes, one for each listening address. They use the certificate's host name if
+    /// there is one. Otherwise they contain the host's local address, even behind NAT.
     /// </summary>
     public IReadOnlyList<Uri> Urls => _driver.Urls;
 
-    /// <summary>The UDP port where it tells programs their public addresses; null if it does not.</summary>
+    /// <summary>
+    /// The UDP port of the STUN service, which reports public addresses to clients, or null if the service is not
+    /// running.
+    /// </summary>
     public int? AddressPort => _driver.AddressPort;
 
-    /// <summary>How many nodes are connected.</summary>
+    /// <summary>The number of connected nodes.</summary>
     public int ConnectedNodes => _driver.ConnectedNodes;
 
     /// <summary>Starts a relay.</summary>
-    /// <param name="options">Its settings; null for the default ones.</param>
-    /// <param name="cancellationToken">Ends the start.</param>
+    /// <param name="options">The options, or null for the defaults.</param>
+    /// <param name="cancellationToken">Cancels the start.</param>
     /// <returns>The relay, which accepts nodes until it is disposed.</returns>
-    /// <exception cref="RelayServerException">A setting is wrong, a port is taken, or the certificate cannot be read.</exception>
+    /// <exception cref="RelayServerException">
+    /// An option is invalid, a port is in use, or the certificate cannot be read.
+    /// </exception>
     public static ValueTask<RelayServer> StartAsync(RelayServerOptions? options = null, CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
         return new ValueTask<RelayServer>(new RelayServer(RelayServerDriver.Start(options ?? new RelayServerOptions())));
     }
 
-    /// <summary>Tells all nodes to come back in a second, and ends.</summary>
+    /// <summary>Asks all nodes to reconnect after one second, and stops the relay.</summary>
     public ValueTask DisposeAsync() => _driver.DisposeAsync();
 }

@@ -1,20 +1,20 @@
 namespace Mosaik.Relay;
 
-/// <summary>A relay cannot start; the message says why and what to do.</summary>
+/// <summary>The exception that is thrown when a relay cannot start. The message gives the cause and the fix.</summary>
 public sealed class RelayServerException : Exception
 {
-    /// <summary>An exception without a message.</summary>
+    /// <summary>Creates the exception with a default message.</summary>
     public RelayServerException()
     {
     }
 
-    /// <summary>An exception with a message.</summary>
+    /// <summary>Creates the exception with a message.</summary>
     public RelayServerException(string message)
         : base(message)
     {
     }
 
-    /// <summary>An exception with a message and its cause.</summary>
+    /// <summary>Creates the exception with a message and an inner exception.</summary>
     public RelayServerException(string message, Exception? innerException)
         : base(message, innerException)
     {

@@ -4,62 +4,82 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Relay;
 
-/// <summary>Settings of a <see cref="RelayServer"/>.</summary>
+/// <summary>Options for a <see cref="RelayServer"/>.</summary>
 public sealed record RelayServerOptions
 {
-    /// <summary>The TCP port of relays without a port of their own choice.</summary>
+    /// <summary>The default TCP port of a relay.</summary>
     public const int DefaultPort = 3340;
 
-    /// <summary>The UDP port of STUN (RFC 8489).</summary>
+    /// <summary>The standard UDP port for STUN (RFC 8489).</summary>
     public const int DefaultAddressPort = 3478;
 
-    /// <summary>The UDP port where nodes of iroh ask, whatever the port of the relay is.</summary>
+    /// <summary>
+    /// The UDP port that iroh nodes use for QUIC address discovery, regardless of the relay's TCP port.
+    /// </summary>
     public const int DefaultQuicAddressPort = 7842;
 
-    /// <summary>Where the relay listens; all addresses of the machine and port 3340 by default.</summary>
+    /// <summary>The endpoints to listen on. The default is port 3340 on all addresses of the host.</summary>
     public IReadOnlyList<IPEndPoint> Listen { get; init; } = [new(IPAddress.IPv6Any, DefaultPort)];
 
     /// <summary>
-    /// A PEM file with the certificate and those of its authorities; null for plain HTTP, behind a proxy or in a network of one's own.
-    /// It is read again when it has changed.
+    /// The path of a PEM file with the certificate chain. The file is reloaded when it changes. Null (the default)
+    /// serves plain HTTP, for use behind a proxy or in a private network.
     /// </summary>
     public string? CertificateFile { get; init; }
 
-    /// <summary>A PEM file with the private key; null if the key stands in <see cref="CertificateFile"/>.</summary>
+    /// <summary>
+    /// The path of a PEM file with the private key, or null (the default) if the key is in
+    /// <see cref="CertificateFile"/>.
+    /// </summary>
     public string? KeyFile { get; init; }
 
-    /// <summary>The ids of the nodes that may use the relay, 64 hexadecimal digits each; null for all.</summary>
+    /// <summary>
+    /// The ids of the nodes that may use the relay, each as 64 hexadecimal digits. Null (the default) allows all nodes.
+    /// </summary>
     public IReadOnlyCollection<string>? AllowedPeers { get; init; }
 
-    /// <summary>What nodes have to know to use the relay; null for nothing. With <see cref="AllowedPeers"/> both are asked for.</summary>
+    /// <summary>
+    /// The token that nodes must present to use the relay. Null (the default) requires no token. If
+    /// <see cref="AllowedPeers"/> is also set, a node must pass both checks.
+    /// </summary>
     public string? AccessToken { get; init; }
 
-    /// <summary>The UDP port where the relay tells programs their public addresses (STUN), on the addresses of <see cref="Listen"/>; null for none.</summary>
+    /// <summary>
+    /// The UDP port of the STUN service, which reports public addresses to clients. It is bound on the addresses in
+    /// <see cref="Listen"/>. The default is 3478. Null disables the service.
+    /// </summary>
     public int? AddressPort { get; init; } = DefaultAddressPort;
 
     /// <summary>
-    /// The UDP port where nodes of iroh ask for their public address by QUIC, on the addresses of <see cref="Listen"/>. With a
-    /// <see cref="CertificateFile"/> they are told; without one they are refused at once, since nodes that hear nothing begin 3 s late. Another
-    /// program may have the port instead. Null: it is not opened.
+    /// The UDP port for QUIC address discovery, which iroh nodes use to learn their public address. It is bound on the
+    /// addresses in <see cref="Listen"/>. The default is 7842. Null disables it.
     /// </summary>
+    /// <remarks>
+    /// With a <see cref="CertificateFile"/>, the relay answers these requests. Without one, it rejects them
+    /// immediately, because a node that gets no response starts 3 s late. The relay still starts if another program
+    /// uses the port.
+    /// </remarks>
     public int? QuicAddressPort { get; init; } = DefaultQuicAddressPort;
 
-    /// <summary>How many connections the relay takes.</summary>
+    /// <summary>The maximum number of connections. The default is 10,000.</summary>
     public int MaxConnections { get; init; } = 10_000;
 
     /// <summary>
-    /// How many of them may come from one IPv4 address, or one IPv6 network of 64 bits. Those of the relay's own machine, where a proxy
-    /// may run, are not limited.
+    /// The maximum number of connections from one IPv4 address or one IPv6 /64 prefix. The default is 64. Connections
+    /// from the relay's own host, where a proxy may run, are exempt.
     /// </summary>
     public int MaxConnectionsPerAddress { get; init; } = 64;
 
-    /// <summary>How many bytes a node may send per second, at least 65,536; null for any number.</summary>
+    /// <summary>
+    /// The maximum number of bytes that one node may send per second. It must be at least 65,536. Null (the default)
+    /// means no limit.
+    /// </summary>
     public int? MaxBytesPerSecond { get; init; }
 
-    /// <summary>The clock.</summary>
+    /// <summary>The source of time and timers. The default is the system clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
-    /// <summary>Where messages go; null for nowhere.</summary>
+    /// <summary>The factory for the relay's loggers. Null (the default) disables logging.</summary>
     public ILoggerFactory? LoggerFactory { get; init; }
 
     /// <summary>The former name of <see cref="DefaultQuicAddressPort"/>.</summary>
@@ -70,6 +90,6 @@ public sealed record RelayServerOptions
     [EditorBrowsable(EditorBrowsableState.Never)]
     public int? RefusalPort { get => QuicAddressPort; init => QuicAddressPort = value; }
 
-    /// <summary>Where it listens, and never the token.</summary>
+    /// <summary>Returns a string with the listening endpoints. It never includes the access token.</summary>
     public override string ToString() => $"{nameof(RelayServerOptions)} {{ {nameof(Listen)} = {string.Join(", ", Listen)} }}";
 }

@@ -8,14 +8,18 @@ using Mosaik.ServiceDiscovery.Protocol;
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130
 
-/// <summary>Finds HTTP servers by name among the nodes of a network. All of it needs <c>AddMosaik</c>, before or after.</summary>
+/// <summary>
+/// Registers service discovery, which finds HTTP servers by name among the nodes of a network. Each method requires a
+/// call to <c>AddMosaik</c>, in any order.
+/// </summary>
 public static class MosaikServiceDiscoveryExtensions
 {
     /// <summary>
-    /// Resolves names such as <c>http://stock</c> to the servers that announce them and answer. Other names are left to the other providers.
+    /// Registers an endpoint provider that resolves names such as <c>http://stock</c> to the responsive servers that
+    /// announce them. Other names are left to the other providers.
     /// </summary>
-    /// <param name="services">The services.</param>
-    /// <returns>The services.</returns>
+    /// <param name="services">The service collection.</param>
+    /// <returns>The same service collection, for chaining.</returns>
     public static IServiceCollection AddMosaikServiceEndpointProvider(this IServiceCollection services)
     {
         ArgumentNullException.ThrowIfNull(services);
@@ -24,21 +28,33 @@ public static class MosaikServiceDiscoveryExtensions
         return services;
     }
 
-    /// <summary>Tells the network that this server is one of a service, from when it listens until it begins to stop.</summary>
-    /// <param name="services">The services.</param>
-    /// <param name="name">As clients write it in place of a host: <c>stock</c>, or <c>_admin.stock</c> for a named endpoint.</param>
-    /// <param name="urls">Where clients reach it, such as <c>https://stock-1.example.org</c>; none = where the web server listens.</param>
-    /// <returns>The services.</returns>
-    /// <exception cref="ArgumentException">The name is no name of a host, or a URL is none of HTTP or has a path.</exception>
+    /// <summary>
+    /// Announces this server as an instance of a service, from the time it starts listening until it begins to shut
+    /// down.
+    /// </summary>
+    /// <param name="services">The service collection.</param>
+    /// <param name="name">
+    /// The name that clients use as the host name, such as <c>stock</c>, or <c>_admin.stock</c> for a named endpoint.
+    /// </param>
+    /// <param name="urls">
+    /// The URLs at which clients reach this server, such as <c>https://stock-1.example.org</c>. If none are given, the
+    /// web server's listening addresses are used.
+    /// </param>
+    /// <returns>The same service collection, for chaining.</returns>
+    /// <exception cref="ArgumentException">
+    /// The name is not a valid host name, or a URL is not an HTTP(S) URL or has a path.
+    /// </exception>
     public static IServiceCollection AddMosaikServiceAnnouncement(this IServiceCollection services, string name, params string[] urls)
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentNullException.ThrowIfNull(name);
         ArgumentNullException.ThrowIfNull(urls);
         if (!ServiceOffer.IsName(name))
-            throw new ArgumentException($"\"{name}\" cannot stand for a host in a URL: use letters, digits, '-', '_' and '.'.", nameof(name));
+            throw new ArgumentException(
+                $"\"{name}\" is not a valid host name for a URL. Use only letters, digits, '-', '_' and "
+                + "'.'.", nameof(name));
         Uri[] given = [.. urls.Select(url => ServiceOffer.ReadUrl(url)
-            ?? throw new ArgumentException($"\"{url}\" is not http://HOST:PORT or https://HOST:PORT.", nameof(urls)))];
+            ?? throw new ArgumentException($"\"{url}\" must have the form http://HOST:PORT or https://HOST:PORT.", nameof(urls)))];
         services.AddSingleton(new ServiceOffer(name, given));
         services.AddHostedService<ServiceAnnouncer>();
         return services;

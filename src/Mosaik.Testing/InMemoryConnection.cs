@@ -215,7 +215,7 @@ internal sealed class InMemoryConnection : ITransportConnection
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output)
     {
         if (label.Length is 0 or > 249)
-            throw new ArgumentException("A label has 1 to 249 bytes.", nameof(label));
+            throw new ArgumentException("The label must be 1 to 249 bytes long.", nameof(label));
         byte[] info = [(byte)label.Length, .. label, .. context];
         HKDF.Expand(HashAlgorithmName.SHA256, _secret, output, info);
     }
@@ -252,7 +252,8 @@ internal sealed class InMemoryConnection : ITransportConnection
             {
                 if (silence != _silence || CloseInfo is not null)
                     return;
-                End(new TransportCloseInfo(TransportCloseKind.TimedOut, false, CloseCode.None, "nothing was heard"));
+                End(new TransportCloseInfo(TransportCloseKind.TimedOut, false, CloseCode.None,
+                    "nothing was received from the peer"));
                 Other.WatchSilence();
             }
         });

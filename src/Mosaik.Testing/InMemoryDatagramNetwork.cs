@@ -4,13 +4,13 @@ using Mosaik.Quic;
 namespace Mosaik.Testing;
 
 /// <summary>
-/// UDP in memory, for whole nodes with real QUIC: latency, loss, duplication, reordering, bandwidth, partitions.
-/// Contents are opaque bytes, bit flips aside.
+/// An in-memory UDP network for testing complete nodes with real QUIC. It simulates latency, loss, duplication,
+/// reordering, bandwidth limits and partitions. It treats payloads as opaque bytes, apart from simulated bit flips.
 /// </summary>
 /// <remarks>
-/// Every node gets a host with an address of its own; <see cref="InMemoryHost.OpenSocket"/> is what
-/// <c>NetworkOptions.SocketFactory</c> wants. With the time provider of a <see cref="SimulationScheduler"/> everything
-/// is delivered on the world's thread and a run is a function of the seed.
+/// Give each node its own host, and pass <see cref="InMemoryHost.OpenSocket"/> as <c>NetworkOptions.SocketFactory</c>.
+/// With the time provider of a <see cref="SimulationScheduler"/>, all datagrams are delivered on the simulation thread,
+/// and the same seed reproduces the same run.
 /// </remarks>
 public sealed class InMemoryDatagramNetwork : IDisposable
 {
@@ -19,9 +19,11 @@ public sealed class InMemoryDatagramNetwork : IDisposable
     private readonly Dictionary<IPEndPoint, InMemorySocket> _sockets = [];
     private int _hosts;
 
-    /// <summary>An empty network.</summary>
-    /// <param name="timeProvider">The world's clock.</param>
-    /// <param name="random">The stream <c>net</c> of the seed.</param>
+    /// <summary>Creates a network without hosts.</summary>
+    /// <param name="timeProvider">The simulation's clock.</param>
+    /// <param name="random">
+    /// The source of randomness, usually the <c>net</c> stream of a <see cref="SimulationRandom"/>.
+    /// </param>
     public InMemoryDatagramNetwork(TimeProvider timeProvider, RandomSource random)
     {
         ArgumentNullException.ThrowIfNull(timeProvider);
@@ -30,28 +32,29 @@ public sealed class InMemoryDatagramNetwork : IDisposable
         Links = new SimulatedLinks(random);
     }
 
-    /// <summary>Who reaches whom and how well.</summary>
+    /// <summary>The connectivity and link conditions between hosts.</summary>
     public SimulatedLinks Links { get; }
 
-    /// <summary>Datagrams handed to the network.</summary>
+    /// <summary>The number of datagrams sent.</summary>
     public long Sent { get; private set; }
 
-    /// <summary>Datagrams that reached a socket, copies included.</summary>
+    /// <summary>The number of datagrams that reached a socket, including duplicates.</summary>
     public long Delivered { get; private set; }
 
     /// <summary>
-    /// Datagrams lost by chance, by a cut, by a full queue, by their size, or for want of a receiver.
+    /// The number of datagrams dropped because of random loss, a partition, a full queue, their size or a missing
+    /// receiver.
     /// </summary>
     public long Lost { get; private set; }
 
     /// <summary>
-    /// Sees every datagram when it is handed to the network: sender, receiver, bytes. For tests that look inside.
+    /// An optional callback that receives the sender, the receiver and the bytes of every datagram when it is sent.
     /// </summary>
     public Action<IPEndPoint, IPEndPoint, ReadOnlyMemory<byte>>? Tap { get; set; }
 
-    /// <summary>A machine of its own.</summary>
-    /// <param name="address">Its address; 10.0.x.y in order if not given.</param>
-    /// <returns>The machine.</returns>
+    /// <summary>Adds a simulated host to the network.</summary>
+    /// <param name="address">The host's address. Null assigns the next address of the form 10.0.x.y.</param>
+    /// <returns>The new host.</returns>
     public InMemoryHost AddHost(IPAddress? address = null)
     {
         lock (_lock)
@@ -61,7 +64,7 @@ public sealed class InMemoryDatagramNetwork : IDisposable
         }
     }
 
-    /// <summary>Forgets everything that is under way.</summary>
+    /// <summary>Discards all datagrams that are in flight.</summary>
     public void Dispose() => _actions.Dispose();
 
     internal bool TryBind(IPEndPoint endPoint, InMemorySocket socket)

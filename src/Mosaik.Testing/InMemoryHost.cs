@@ -4,7 +4,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Testing;
 
-/// <summary>A machine on an <see cref="InMemoryDatagramNetwork"/>.</summary>
+/// <summary>A simulated host on an <see cref="InMemoryDatagramNetwork"/>.</summary>
 public sealed class InMemoryHost
 {
     private const int FirstPort = 40_000;
@@ -19,13 +19,13 @@ public sealed class InMemoryHost
         Address = address;
     }
 
-    /// <summary>Its address.</summary>
+    /// <summary>The host's IP address.</summary>
     public IPAddress Address { get; }
 
-    /// <summary>Opens a socket: what a node takes as its socket factory.</summary>
-    /// <param name="endPoint">A wildcard or the host's own address; port 0 = any.</param>
+    /// <summary>Opens a socket on this host. Use this method as a node's socket factory.</summary>
+    /// <param name="endPoint">A wildcard address or the host's own address. Port 0 selects a free port.</param>
     /// <returns>The socket.</returns>
-    /// <exception cref="SocketException">The address is another host's, or the port is taken.</exception>
+    /// <exception cref="SocketException">The address does not belong to this host, or the port is in use.</exception>
     public IDatagramSocket OpenSocket(IPEndPoint endPoint)
     {
         ArgumentNullException.ThrowIfNull(endPoint);
@@ -47,7 +47,9 @@ public sealed class InMemoryHost
         }
     }
 
-    /// <summary>The power fails: nothing is sent or received any more. Nobody is told.</summary>
+    /// <summary>
+    /// Simulates a power failure. The host stops sending and receiving, and its peers are not notified.
+    /// </summary>
     public void Crash()
     {
         foreach (var socket in _sockets)
@@ -55,9 +57,7 @@ public sealed class InMemoryHost
         _sockets.Clear();
     }
 
-    /// <summary>
-    /// The address translator in front of the host forgets its mappings: all sockets appear under new ports.
-    /// </summary>
+    /// <summary>Simulates NAT rebinding: all sockets of the host appear under new ports.</summary>
     public void Rebind()
     {
         foreach (var socket in _sockets)

@@ -144,7 +144,7 @@ internal sealed class InMemoryStream : ITransportStream
         {
             if (_sendEnded || _sendError is not null || _connection.CloseInfo is not null)
                 return;
-            FailSending(new TransportException(TransportErrorKind.StreamEnded, "This end has reset the stream."));
+            FailSending(new TransportException(TransportErrorKind.StreamEnded, "The stream was reset locally."));
             _network.Deliver(_connection, () => Other.OnReset(code));
         }
     }
@@ -155,7 +155,8 @@ internal sealed class InMemoryStream : ITransportStream
         {
             if (_receiveEnded || _receiveError is not null || _connection.CloseInfo is not null)
                 return;
-            _receiveError = new TransportException(TransportErrorKind.StreamEnded, "This end no longer reads.");
+            _receiveError = new TransportException(TransportErrorKind.StreamEnded,
+                "Reading from the stream was stopped locally.");
             _readable?.Set();
             _network.Deliver(_connection, () => Other.OnStopped(code));
             EndReceiving();
@@ -403,7 +404,8 @@ internal sealed class InMemoryStream : ITransportStream
         if (_sendError is not null)
             throw _sendError;
         if (_finWritten || _sendEnded)
-            throw new TransportException(TransportErrorKind.StreamEnded, "This end has finished the stream.");
+            throw new TransportException(TransportErrorKind.StreamEnded,
+                "The stream was finished locally and cannot be written to.");
     }
 
     /// <summary>Bytes that travel together, and then the word that they have arrived.</summary>

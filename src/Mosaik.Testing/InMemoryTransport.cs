@@ -83,7 +83,7 @@ internal sealed class InMemoryTransport : ITransport
     {
         var targets = addresses.OfType<TransportAddress.Ip>().Select(static a => a.ToEndPoint()).Distinct().ToArray();
         if (targets.Length == 0)
-            throw new TransportException(TransportErrorKind.ConnectFailed, $"No usable address of {peer:S}.");
+            throw new TransportException(TransportErrorKind.ConnectFailed, $"Peer {peer:S} has no usable address.");
         var dial = new Dial(peer, protocols, targets.Length, Options.Scheduler);
         lock (_network.Lock)
         {

@@ -5,24 +5,29 @@ using Mosaik.Quic;
 namespace Mosaik.Testing;
 
 /// <summary>
-/// Connections between nodes without packets and cryptography: the transport contract in memory, with latency, loss,
-/// partitions and crashes. A hundred times cheaper than QUIC, for everything above it.
+/// An in-memory transport that connects nodes without packets or cryptography, and simulates latency, loss, partitions
+/// and crashes. It is about 100 times cheaper than QUIC, and is intended for testing the layers above the transport.
 /// </summary>
 /// <remarks>
-/// <para>Streams stay reliable: what the connection between two hosts loses arrives later, after one or more
-/// retransmissions; what is sent into a cut waits for its healing. If a cut outlives <see cref="IdleTimeout"/>, each
-/// end that hears nothing ends its connection, as with QUIC. A crashed node is noticed the same way. A close that is
-/// sent into a cut is lost; who goes on sending then is told so, by the peer or its successor at the same
-/// address.</para>
-/// <para>Flow control is that of the product: 1,250,000 unread bytes per stream, 256 KiB not yet under way. Identities
-/// are compared, not proved. <see cref="CreateTransport"/> is what <c>NetworkOptions.TransportFactory</c> wants.</para>
+/// <para>
+/// Streams remain reliable. Lost data arrives later, after simulated retransmissions, and data sent during a partition
+/// is delivered when the partition heals. If a partition lasts longer than <see cref="IdleTimeout"/>, each side that
+/// receives nothing closes its connection, as in QUIC. A crashed node is detected in the same way. A close sent during
+/// a partition is lost. A node that keeps sending afterwards is notified by the peer, or by the peer's successor at the
+/// same address.
+/// </para>
+/// <para>
+/// Flow control matches the real transport: each stream buffers up to 1,250,000 unread bytes and 256 KiB of unsent
+/// data. Identities are compared but not authenticated. Pass <see cref="CreateTransport"/> as
+/// <c>NetworkOptions.TransportFactory</c>.
+/// </para>
 /// </remarks>
 public sealed class InMemoryTransportNetwork : IDisposable
 {
-    /// <summary>An end that hears nothing for so long ends its connection.</summary>
+    /// <summary>The time after which a connection that receives nothing is closed.</summary>
     public static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(30);
 
-    /// <summary>A handshake that takes longer has failed.</summary>
+    /// <summary>The time after which an incomplete handshake fails.</summary>
     public static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
 
     internal const int AcceptQueue = 1024;
@@ -40,9 +45,11 @@ public sealed class InMemoryTransportNetwork : IDisposable
     private int _hosts;
     private long _connectionIds;
 
-    /// <summary>An empty network.</summary>
-    /// <param name="timeProvider">The world's clock.</param>
-    /// <param name="random">The stream <c>net</c> of the seed.</param>
+    /// <summary>Creates a network without nodes.</summary>
+    /// <param name="timeProvider">The simulation's clock.</param>
+    /// <param name="random">
+    /// The source of randomness, usually the <c>net</c> stream of a <see cref="SimulationRandom"/>.
+    /// </param>
     public InMemoryTransportNetwork(TimeProvider timeProvider, RandomSource random)
     {
         ArgumentNullException.ThrowIfNull(timeProvider);
@@ -52,19 +59,27 @@ public sealed class InMemoryTransportNetwork : IDisposable
         Links = new SimulatedLinks(random) { Changed = OnLinksChanged };
     }
 
-    /// <summary>Who reaches whom and how well. Duplication, reordering and sizes play no part here.</summary>
+    /// <summary>
+    /// The connectivity and link conditions between hosts. Duplication, reordering and datagram sizes do not apply to
+    /// this transport.
+    /// </summary>
     public SimulatedLinks Links { get; }
 
-    /// <summary>Largest piece in which stream data travels; 1 makes every byte arrive by itself.</summary>
+    /// <summary>
+    /// The maximum size of a chunk of stream data. The default is 64 KiB. A value of 1 delivers each byte separately.
+    /// </summary>
     public int MaxChunkBytes { get; set; } = 64 * 1024;
 
     /// <summary>Where the bytes under way are.</summary>
     internal PieceBuffers Buffers { get; } = new();
 
-    /// <summary>Unread bytes a stream may hold at the receiver, as flow control has it.</summary>
+    /// <summary>
+    /// The flow control window: the number of unread bytes that a stream may buffer at the receiver. The default is
+    /// 1,250,000.
+    /// </summary>
     public int StreamWindow { get; set; } = 1_250_000;
 
-    /// <summary>Connections that are open at one end at least.</summary>
+    /// <summary>The number of connections that are open on at least one side.</summary>
     public int OpenConnections
     {
         get
@@ -74,10 +89,10 @@ public sealed class InMemoryTransportNetwork : IDisposable
         }
     }
 
-    /// <summary>Pieces of stream data sent so far by all nodes.</summary>
+    /// <summary>The total number of stream data chunks that all nodes have sent.</summary>
     public long SentMessages { get; private set; }
 
-    /// <summary>Bytes of stream data sent so far by all nodes.</summary>
+    /// <summary>The total number of stream data bytes that all nodes have sent.</summary>
     public long SentBytes { get; private set; }
 
     /// <summary>All state of the network is behind this lock.</summary>
@@ -85,8 +100,11 @@ public sealed class InMemoryTransportNetwork : IDisposable
 
     internal DelayedActions Actions { get; }
 
-    /// <summary>A node's transport.</summary>
-    /// <param name="options">Of the node. A bind address gives the host's address; 10.1.x.y in order otherwise.</param>
+    /// <summary>Creates the transport for one node.</summary>
+    /// <param name="options">
+    /// The node's transport options. The bind address becomes the host's address. Without one, the next address of the
+    /// form 10.1.x.y is assigned.
+    /// </param>
     /// <returns>The transport.</returns>
     public ITransport CreateTransport(TransportOptions options)
     {
@@ -106,8 +124,11 @@ public sealed class InMemoryTransportNetwork : IDisposable
         }
     }
 
-    /// <summary>The power of a node fails: its peers hear silence, the node itself sees everything end.</summary>
-    /// <param name="address">The host.</param>
+    /// <summary>
+    /// Simulates a power failure of a node. Its peers receive nothing more, and the node sees all its connections
+    /// close.
+    /// </summary>
+    /// <param name="address">The address of the node's host.</param>
     public void Crash(IPAddress address)
     {
         InMemoryTransport[] victims;
@@ -117,7 +138,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
             victim.Abort();
     }
 
-    /// <summary>Forgets everything that is under way.</summary>
+    /// <summary>Discards all data that is in flight.</summary>
     public void Dispose() => Actions.Dispose();
 
     internal InMemoryTransport? Find(IPEndPoint endPoint) => _transports.GetValueOrDefault(endPoint);

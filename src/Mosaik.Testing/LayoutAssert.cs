@@ -14,8 +14,9 @@ public static class LayoutAssert
     private const string Marker = "layout:";
 
     /// <summary>
-    /// Checks the type of a collection's values, of commands or of datums against a layout file. A compatible change is added to the
-    /// file. If the file does not exist, it is created and the call fails once, so that a file that was never committed fails in CI.
+    /// Checks the type of a collection's values, of commands or of stream messages against a layout file. A compatible
+    /// change is added to the file. If the file does not exist, it is created and the call fails once, so that a file
+    /// that was never committed fails in CI.
     /// </summary>
     /// <typeparam name="T">The type.</typeparam>
     /// <param name="path">The layout file. A relative path starts at the directory of the calling source file.</param>

@@ -4,10 +4,10 @@ using Mosaik.Quic;
 namespace Mosaik.Testing;
 
 /// <summary>
-/// Who reaches whom and how well: directed connections between hosts, each with its own conditions, each to be cut and
-/// healed. Shared by the datagram network and the in-memory transport.
+/// Controls the connectivity between simulated hosts. Each direction between two hosts has its own conditions and can
+/// be blocked separately. Both the datagram network and the in-memory transport use this class.
 /// </summary>
-/// <remarks>Thread-safe. Hosts are named by their addresses; ports play no part.</remarks>
+/// <remarks>This class is thread-safe. Hosts are identified by IP address, and ports are ignored.</remarks>
 public sealed class SimulatedLinks
 {
     private const int SmallestQueue = 64;
@@ -25,7 +25,7 @@ public sealed class SimulatedLinks
     /// <summary>Called after something was cut or healed; must not change links.</summary>
     internal Action? Changed { get; set; }
 
-    /// <summary>What holds between two hosts for which nothing else was set.</summary>
+    /// <summary>The conditions of all links that have no conditions of their own.</summary>
     public LinkConditions Default
     {
         get
@@ -45,7 +45,7 @@ public sealed class SimulatedLinks
     /// <summary>Sets the conditions of one direction.</summary>
     /// <param name="from">The sender.</param>
     /// <param name="to">The receiver.</param>
-    /// <param name="conditions">Null = the default again.</param>
+    /// <param name="conditions">The conditions, or null to restore the default.</param>
     public void Set(IPAddress from, IPAddress to, LinkConditions? conditions)
     {
         lock (_lock)
@@ -59,7 +59,7 @@ public sealed class SimulatedLinks
         Changed?.Invoke();
     }
 
-    /// <summary>Cuts one direction.</summary>
+    /// <summary>Blocks all traffic in one direction.</summary>
     /// <param name="from">The sender.</param>
     /// <param name="to">The receiver.</param>
     public void Block(IPAddress from, IPAddress to)
@@ -69,7 +69,7 @@ public sealed class SimulatedLinks
         Changed?.Invoke();
     }
 
-    /// <summary>Heals one direction.</summary>
+    /// <summary>Unblocks the traffic in one direction.</summary>
     /// <param name="from">The sender.</param>
     /// <param name="to">The receiver.</param>
     public void Unblock(IPAddress from, IPAddress to)
@@ -79,7 +79,10 @@ public sealed class SimulatedLinks
         Changed?.Invoke();
     }
 
-    /// <summary>Cuts both directions between every host of one side and every host of the other.</summary>
+    /// <summary>
+    /// Creates a network partition by blocking both directions between every host on one side and every host on the
+    /// other.
+    /// </summary>
     /// <param name="left">One side.</param>
     /// <param name="right">The other side.</param>
     public void Partition(IEnumerable<IPAddress> left, IEnumerable<IPAddress> right)
@@ -101,7 +104,7 @@ public sealed class SimulatedLinks
         Changed?.Invoke();
     }
 
-    /// <summary>Heals everything that was cut. Conditions stay.</summary>
+    /// <summary>Unblocks all links. Their conditions are unchanged.</summary>
     public void Heal()
     {
         lock (_lock)
@@ -113,10 +116,12 @@ public sealed class SimulatedLinks
         Changed?.Invoke();
     }
 
-    /// <summary>Whether nothing passes in this direction, because it is cut or loses everything.</summary>
+    /// <summary>
+    /// Returns whether all traffic in one direction is dropped, because the link is blocked or has 100% loss.
+    /// </summary>
     /// <param name="from">The sender.</param>
     /// <param name="to">The receiver.</param>
-    /// <returns>True if nothing passes.</returns>
+    /// <returns>True if no traffic gets through.</returns>
     public bool IsBlocked(IPAddress from, IPAddress to)
     {
         lock (_lock)

@@ -6,12 +6,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Testing;
 
 /// <summary>
-/// Whole nodes in one thread, on links and under a time that are simulated: a test of minutes takes milliseconds, and its seed
-/// repeats it exactly.
+/// Runs complete nodes on one thread, with a simulated network and virtual time. A test that covers minutes runs in
+/// milliseconds, and the same seed reproduces the same run.
 /// </summary>
 /// <remarks>
-/// What a test awaits must run in the world too: pass <see cref="Time"/> to delays and timers, start no threads, and leave out
-/// <c>ConfigureAwait(false)</c>.
+/// Everything that a test awaits must also run in the simulation: pass <see cref="Time"/> to delays and timers, do not
+/// start threads, and do not use <c>ConfigureAwait(false)</c>.
 /// </remarks>
 public sealed class SimulatedWorld : IDisposable
 {
@@ -25,34 +25,38 @@ public sealed class SimulatedWorld : IDisposable
     private readonly HashSet<Network> _withOwnClock = [];
     private Task _lastStart = Task.CompletedTask;
 
-    /// <summary>Creates a world without nodes.</summary>
-    /// <param name="seed">Everything that is left to chance follows from it.</param>
+    /// <summary>Creates a simulation without nodes.</summary>
+    /// <param name="seed">The seed from which all random decisions are derived.</param>
     public SimulatedWorld(ulong seed = 1)
     {
         _random = new SimulationRandom(seed);
         _transports = new InMemoryTransportNetwork(_scheduler.TimeProvider, _random.Stream("links"));
     }
 
-    /// <summary>The time of the world, which passes when nothing else is left to do.</summary>
+    /// <summary>The virtual clock, which advances when no work is ready to run.</summary>
     public TimeProvider Time => _scheduler.TimeProvider;
 
-    /// <summary>Latency, loss and cuts between hosts.</summary>
+    /// <summary>Controls latency, loss and partitions between hosts.</summary>
     public SimulatedLinks Links => _transports.Links;
 
-    /// <summary>Runs a test in the world, until it ends.</summary>
+    /// <summary>Runs a test in the simulation until the test completes.</summary>
     /// <param name="test">The test.</param>
-    /// <param name="limit">Its longest time in the world; null = an hour.</param>
-    /// <exception cref="SimulationException">It was not done by then, or waits for what cannot happen.</exception>
+    /// <param name="limit">The maximum virtual time that the test may take. Null means one hour.</param>
+    /// <exception cref="SimulationException">The test exceeded the limit or is deadlocked.</exception>
     public void Run(Func<Task> test, TimeSpan? limit = null) => _scheduler.Run(
-        test, limit ?? LongestTest, "the end of the test (for other threads and delays of the real clock the world does not wait)");
+        test, limit ?? LongestTest,
+            "the test to complete (the simulation does not wait for other threads or for real-time delays)");
 
-    /// <summary>Starts a node on a host of its own. It knows the first node that was started and is still there.</summary>
-    /// <param name="network">The network.</param>
+    /// <summary>
+    /// Starts a node on its own simulated host. Its seed node is the oldest node that is still running.
+    /// </summary>
+    /// <param name="network">The network to join.</param>
     /// <param name="options">
-    /// Settings; what belongs to the world is replaced. A <see cref="NetworkOptions.TimeProvider"/> that rests on <see cref="Time"/> tells this
-    /// node the date, so that its clock can be wrong.
+    /// The node's options. The options that the simulation controls are replaced. To simulate clock skew, set a
+    /// <see cref="NetworkOptions.TimeProvider"/> that is based on <see cref="Time"/>; the node reads its wall-clock
+    /// time from it.
     /// </param>
-    /// <param name="cancellationToken">Ends the start.</param>
+    /// <param name="cancellationToken">Cancels the start.</param>
     /// <returns>The node.</returns>
     public Task<Network> StartAsync(
         NetworkId network, NetworkOptions? options = null, CancellationToken cancellationToken = default)
@@ -105,24 +109,27 @@ public sealed class SimulatedWorld : IDisposable
             ? new HostClock(Time, own)
             : Time;
 
-    /// <summary>Waits for some time of the world.</summary>
-    /// <param name="duration">How long.</param>
-    /// <returns>A task for that.</returns>
+    /// <summary>Waits for a period of virtual time.</summary>
+    /// <param name="duration">The virtual time to wait.</param>
+    /// <returns>A task that completes after that time.</returns>
 #pragma warning disable RS0030 // a delay of the world's own time
     public Task DelayAsync(TimeSpan duration) => Task.Delay(duration, Time);
 #pragma warning restore RS0030
 
     /// <summary>
-    /// Cuts nodes off from all others, both ways, and from those that start before <see cref="Heal"/>; among each other they stay connected.
+    /// Partitions the given nodes from all other nodes in both directions, including nodes that start before
+    /// <see cref="Heal"/> is called. The given nodes stay connected to each other.
     /// </summary>
     /// <param name="nodes">The nodes.</param>
     public void Isolate(params IReadOnlyCollection<Network> nodes) =>
         Links.Isolate([.. nodes.Select(HostOf)], [.. _nodes.Except(nodes).Select(HostOf)]);
 
-    /// <summary>Connects everybody again.</summary>
+    /// <summary>Heals all partitions.</summary>
     public void Heal() => Links.Heal();
 
-    /// <summary>Ends a node as a power cut does: without a goodbye, and with all it had in memory.</summary>
+    /// <summary>
+    /// Simulates a power failure of a node. The node does not notify its peers and loses all its in-memory state.
+    /// </summary>
     /// <param name="node">The node.</param>
     public void Crash(Network node)
     {
@@ -132,7 +139,7 @@ public sealed class SimulatedWorld : IDisposable
         node.Abort();
     }
 
-    /// <summary>Ends all nodes.</summary>
+    /// <summary>Stops all nodes.</summary>
     public void Dispose()
     {
         Run(async () =>

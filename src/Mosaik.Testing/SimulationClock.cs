@@ -1,7 +1,8 @@
 namespace Mosaik.Testing;
 
 /// <summary>
-/// The clock of one node in a simulation: monotonic at its own rate, with a wall time that may be wrong and jump.
+/// The clock of one simulated node. Its monotonic time runs at its own rate, and its wall-clock time can be skewed or
+/// jump.
 /// </summary>
 public sealed class SimulationClock : TimeProvider
 {
@@ -19,10 +20,12 @@ public sealed class SimulationClock : TimeProvider
         WallOffset = wallOffset;
     }
 
-    /// <summary>Its seconds per second of the world.</summary>
+    /// <summary>The number of seconds that this clock advances per second of simulation time.</summary>
     public double Rate { get; }
 
-    /// <summary>How far the wall clock is ahead; may be set at any time, backwards as well.</summary>
+    /// <summary>
+    /// How far the wall clock is ahead of the simulation time. You can increase or decrease the offset at any time.
+    /// </summary>
     public TimeSpan WallOffset { get; set; }
 
     /// <inheritdoc/>

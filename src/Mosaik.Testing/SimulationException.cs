@@ -1,7 +1,8 @@
 namespace Mosaik.Testing;
 
 /// <summary>
-/// A simulation cannot go on, or did not reach in time what it was asked to reach. The message is evidence.
+/// The exception that is thrown when a simulation cannot continue or does not reach a condition in time. The message
+/// contains diagnostic details.
 /// </summary>
 public sealed class SimulationException : Exception
 {
@@ -12,9 +13,9 @@ public sealed class SimulationException : Exception
         At = at;
     }
 
-    /// <summary>What was waited for.</summary>
+    /// <summary>A description of the condition that the simulation was waiting for.</summary>
     public string Awaited { get; }
 
-    /// <summary>The virtual time since the start of the world.</summary>
+    /// <summary>The virtual time at the failure, measured from the start of the simulation.</summary>
     public TimeSpan At { get; }
 }

@@ -6,12 +6,12 @@ using Mosaik.Quic;
 namespace Mosaik.Testing;
 
 /// <summary>
-/// Seeded randomness: xoshiro256** (Blackman, Vigna) seeded by SplitMix64, the same on every platform and release.
-/// Not thread-safe; it belongs to one owner.
+/// A seeded random generator (xoshiro256** by Blackman and Vigna, seeded by SplitMix64) that produces the same sequence
+/// on every platform and in every release. It is not thread-safe.
 /// </summary>
 /// <remarks>
-/// A world has one seed and splits it into named streams with <see cref="Stream"/>: a new draw in one place does not
-/// shift the others.
+/// A simulation has one seed and derives named streams from it with <see cref="Stream"/>, so that an extra draw from
+/// one stream does not change the others.
 /// </remarks>
 public sealed class SimulationRandom : RandomSource
 {
@@ -20,7 +20,7 @@ public sealed class SimulationRandom : RandomSource
     private ulong _s2;
     private ulong _s3;
 
-    /// <summary>The generator of a seed.</summary>
+    /// <summary>Creates a generator from a seed.</summary>
     /// <param name="seed">Any number.</param>
     public SimulationRandom(ulong seed)
     {
@@ -31,14 +31,15 @@ public sealed class SimulationRandom : RandomSource
         _s3 = SplitMix(ref seed);
     }
 
-    /// <summary>The seed it was made from.</summary>
+    /// <summary>The seed that the generator was created with.</summary>
     public ulong Seed { get; }
 
     /// <summary>
-    /// An independent generator for one purpose: <c>net</c>, <c>clock</c>, <c>node/3</c>, <c>keys</c> …
+    /// Derives an independent generator for one purpose, such as <c>net</c>, <c>clock</c>, <c>node/3</c> or
+    /// <c>keys</c>.
     /// </summary>
     /// <param name="name">The purpose.</param>
-    /// <returns>The same generator for the same seed and name, however many draws there were.</returns>
+    /// <returns>A generator whose sequence depends only on the seed and the name, and not on earlier draws.</returns>
     public SimulationRandom Stream(string name)
     {
         ArgumentNullException.ThrowIfNull(name);

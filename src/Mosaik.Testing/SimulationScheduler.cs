@@ -5,23 +5,31 @@ using Mosaik.Waiting;
 namespace Mosaik.Testing;
 
 /// <summary>
-/// One thread and virtual time for whole nodes: a task scheduler that runs everything on the thread that calls it, in
-/// order of arrival, and moves its clock to the next timer when nothing is left to do.
+/// A deterministic task scheduler with virtual time. It runs all tasks on the calling thread in first-in, first-out
+/// order, and advances its clock to the next timer when no task is ready.
 /// </summary>
 /// <remarks>
-/// <para>Give <see cref="TimeProvider"/> and the scheduler itself to every node, then drive the world with
-/// <see cref="Run(Func{Task}, TimeSpan, string)"/>, <see cref="RunUntil"/> and <see cref="RunFor"/>. Between two calls
-/// nothing happens. Timers that are due at the same instant fire in the order in which they were set.</para>
-/// <para>Tasks are started hidden (<see cref="TaskSchedulerExtensions"/>): inside, <c>TaskScheduler.Current</c> is the
-/// default one. So code in a simulation must not use <c>Task.Run</c>, <c>Task.Yield</c>, timers of the real clock, or a
-/// <c>Task.Delay</c> that its token may end: they continue on the thread pool. Wait on a <see cref="Signal"/> instead.
-/// A task that arrives from another thread while the world runs is reported as a failure: the run would not
-/// repeat.</para>
-/// <para>It is not for use from several threads, and it does not know nodes, faults or networks.</para>
+/// <para>
+/// Pass <see cref="TimeProvider"/> and the scheduler to every node, then drive the simulation with
+/// <see cref="Run(Func{Task}, TimeSpan, string)"/>, <see cref="RunUntil"/> and <see cref="RunFor"/>. Nothing runs
+/// between these calls. Timers that are due at the same instant fire in the order in which they were set.
+/// </para>
+/// <para>
+/// Tasks start with the scheduler hidden (see <see cref="TaskSchedulerExtensions"/>), so <c>TaskScheduler.Current</c>
+/// is the default scheduler inside them. Simulated code must therefore not use <c>Task.Run</c>, <c>Task.Yield</c>,
+/// real-time timers or a cancelable <c>Task.Delay</c>, because these continue on the thread pool. Wait on a
+/// <see cref="Signal"/> instead. A task that is queued from another thread fails the simulation, because the run would
+/// not be reproducible.
+/// </para>
+/// <para>
+/// This class is not thread-safe. It does not model nodes, faults or networks.
+/// </para>
 /// </remarks>
 public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
 {
-    /// <summary>So many steps without virtual time advancing are a livelock.</summary>
+    /// <summary>
+    /// The number of steps without virtual time advancing after which the simulation reports a livelock.
+    /// </summary>
     public const int LivelockSteps = 1_000_000;
 
     private readonly Lock _lock = new();
@@ -31,21 +39,23 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     private int _escaped;
     private SynchronizationContext? _previousContext;
 
-    /// <summary>A world at its beginning.</summary>
-    /// <param name="start">The wall-clock time of the beginning; 2025-01-01 UTC if not given.</param>
+    /// <summary>Creates a scheduler at virtual time zero.</summary>
+    /// <param name="start">The wall-clock time at the start. Null means 2025-01-01 UTC.</param>
     public SimulationScheduler(DateTimeOffset? start = null) =>
         _time = new VirtualTimeProvider(start ?? new DateTimeOffset(2025, 1, 1, 0, 0, 0, TimeSpan.Zero));
 
     /// <summary>The virtual clock and its timers.</summary>
     public TimeProvider TimeProvider => _time;
 
-    /// <summary>Virtual time since the beginning.</summary>
+    /// <summary>The virtual time that has elapsed since the start.</summary>
     public TimeSpan Now => _time.Now;
 
-    /// <summary>Tasks and timers that have run so far: equal in two runs of one seed.</summary>
+    /// <summary>
+    /// The number of tasks and timers that have run. Two runs with the same seed have the same count.
+    /// </summary>
     public long Steps { get; private set; }
 
-    /// <summary>Timers that will fire: 0 after everything was disposed.</summary>
+    /// <summary>The number of timers that are scheduled to fire. It is 0 after everything has been disposed.</summary>
     public int PendingTimers => _time.Pending;
 
     /// <summary>
@@ -53,24 +63,27 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     /// </summary>
     internal int QueuedTimers => _time.Queued;
 
-    /// <summary>Added to the message of a failure: the state of those involved.</summary>
+    /// <summary>
+    /// An optional callback whose result, such as the state of the nodes, is appended to failure messages.
+    /// </summary>
     public Func<string>? Describe { get; set; }
 
     /// <inheritdoc/>
     public override int MaximumConcurrencyLevel => 1;
 
-    /// <summary>A clock of its own for one node: another rate, another wall time.</summary>
-    /// <param name="rate">Its seconds per second of the world; 1 ± 0.05 is what real clocks do.</param>
-    /// <param name="wallOffset">How far its wall clock is ahead at the beginning.</param>
+    /// <summary>Creates a clock for one node, to simulate clock drift and skew.</summary>
+    /// <param name="rate">
+    /// The clock's seconds per second of simulation time. Realistic values are within 1 ± 0.05.
+    /// </param>
+    /// <param name="wallOffset">How far the wall clock is ahead initially.</param>
     /// <returns>The clock.</returns>
     public SimulationClock CreateClock(double rate = 1, TimeSpan wallOffset = default) => new(_time, rate, wallOffset);
 
-    /// <summary>Runs an async method, and the world with it, until it completes.</summary>
+    /// <summary>Runs the simulation until an async method completes.</summary>
     /// <param name="body">The method.</param>
-    /// <param name="limit">The virtual time it may take.</param>
-    /// <param name="what">What is awaited, for the message.</param>
-    /// <exception cref="SimulationException">The limit was reached, or nothing is left that could complete
-    /// it.</exception>
+    /// <param name="limit">The maximum virtual time to run.</param>
+    /// <param name="what">A description of the wait, for failure messages.</param>
+    /// <exception cref="SimulationException">The limit was reached, or the simulation is deadlocked.</exception>
     public void Run(Func<Task> body, TimeSpan limit, [CallerArgumentExpression(nameof(body))] string what = "")
     {
         var task = this.Start(body);
@@ -78,14 +91,13 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
         Rethrow(task);
     }
 
-    /// <summary>Runs an async method, and the world with it, until it has a result.</summary>
+    /// <summary>Runs the simulation until an async method completes, and returns the method's result.</summary>
     /// <typeparam name="T">The type of the result.</typeparam>
     /// <param name="body">The method.</param>
-    /// <param name="limit">The virtual time it may take.</param>
-    /// <param name="what">What is awaited, for the message.</param>
+    /// <param name="limit">The maximum virtual time to run.</param>
+    /// <param name="what">A description of the wait, for failure messages.</param>
     /// <returns>The result.</returns>
-    /// <exception cref="SimulationException">The limit was reached, or nothing is left that could complete
-    /// it.</exception>
+    /// <exception cref="SimulationException">The limit was reached, or the simulation is deadlocked.</exception>
     public T Run<T>(Func<Task<T>> body, TimeSpan limit, [CallerArgumentExpression(nameof(body))] string what = "")
     {
         T result = default!; // set when the method completes, without which Run throws
@@ -93,12 +105,13 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
         return result;
     }
 
-    /// <summary>Runs the world until a condition holds.</summary>
-    /// <param name="condition">Asked after every step; cheap and without effect.</param>
-    /// <param name="limit">The virtual time it may take.</param>
-    /// <param name="what">What is awaited, for the message.</param>
-    /// <exception cref="SimulationException">The limit was reached, or nothing is left that could change
-    /// it.</exception>
+    /// <summary>Runs the simulation until a condition is true.</summary>
+    /// <param name="condition">
+    /// The condition. It is evaluated after every step, so it must be cheap and free of side effects.
+    /// </param>
+    /// <param name="limit">The maximum virtual time to run.</param>
+    /// <param name="what">A description of the wait, for failure messages.</param>
+    /// <exception cref="SimulationException">The limit was reached, or the simulation is deadlocked.</exception>
     public void RunUntil(
         Func<bool> condition, TimeSpan limit, [CallerArgumentExpression(nameof(condition))] string what = "")
     {
@@ -106,8 +119,8 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
         RunLoop(condition, limit, what);
     }
 
-    /// <summary>Runs the world for some time.</summary>
-    /// <param name="duration">Virtual time.</param>
+    /// <summary>Runs the simulation for a period of virtual time.</summary>
+    /// <param name="duration">The virtual time to run.</param>
     public void RunFor(TimeSpan duration)
     {
         var end = _time.Now + duration;
@@ -167,11 +180,11 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
                 if (_time.TryFireNext(end))
                     Count();
                 else if (_time.Pending == 0)
-                    throw Failure("nothing is left to do", what);
+                    throw Failure("deadlock: no task or timer is pending", what);
                 else
                 {
                     _time.AdvanceTo(end);
-                    throw Failure(FormattableString.Invariant($"not reached within {limit.TotalSeconds:0.###} s"), what);
+                    throw Failure(FormattableString.Invariant($"timed out after {limit.TotalSeconds:0.###} s"), what);
                 }
             }
         }
@@ -197,7 +210,7 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
         lock (_lock)
         {
             if (_escaped > 0)
-                throw Failure("a continuation came from another thread, as after Task.Run or a delay of the real clock", "one thread");
+                throw Failure("a continuation came from another thread (for example after Task.Run or a real-time delay)", "work on the simulation thread");
             if (!_ready.TryDequeue(out work))
                 return false;
         }
@@ -214,7 +227,7 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
     {
         Steps++;
         if (_time.CountStep() > LivelockSteps)
-            throw Failure("livelock: time does not advance", "an end of work at this instant");
+            throw Failure("livelock: time does not advance", "the work at this instant to finish");
     }
 
     private void Enter()
@@ -222,7 +235,7 @@ public sealed class SimulationScheduler : TaskScheduler, IContinuationScheduler
         lock (_lock)
         {
             if (_runningThread != 0)
-                throw new InvalidOperationException("The simulation is running already.");
+                throw new InvalidOperationException("The simulation is already running.");
             _runningThread = Environment.CurrentManagedThreadId;
         }
 

@@ -1,16 +1,17 @@
 namespace Mosaik.Testing;
 
 /// <summary>
-/// XXH3-64 with seed 0: names of random streams and fingerprints of traces. Stable across processes, unlike hash codes.
+/// Computes XXH3-64 hashes with seed 0, for random stream names and trace fingerprints. Unlike hash codes, the results
+/// are stable across processes.
 /// </summary>
 public static class XxHash3
 {
-    /// <summary>Of no meaning: inputs may have any length.</summary>
+    /// <summary>This constant is unused. Inputs may have any length.</summary>
     [Obsolete("Inputs may have any length.")]
     public const int MaxLength = 240;
 
-    /// <summary>The hash of some bytes.</summary>
+    /// <summary>Computes the hash of a sequence of bytes.</summary>
     /// <param name="data">The bytes.</param>
-    /// <returns>64 bits.</returns>
+    /// <returns>The 64-bit hash.</returns>
     public static ulong Hash(ReadOnlySpan<byte> data) => System.IO.Hashing.XxHash3.HashToUInt64(data);
 }

@@ -25,8 +25,8 @@ internal static class CompactJson
         var members = Members(JsonElement.Parse(claims.ToJsonString())).ToArray();
         foreach (var member in members)
         {
-            OptionCheck.Require(!Registered.Contains(member.Name, StringComparer.Ordinal), property, $"has {member.Name}, which is a setting of its own");
-            OptionCheck.Require(!HasFraction(member.Value), property, $"has a number in {member.Name} that is no integer; write it as a text");
+            OptionCheck.Require(!Registered.Contains(member.Name, StringComparer.Ordinal), property, $"must not contain the registered claim {member.Name}, which is configured separately");
+            OptionCheck.Require(!HasFraction(member.Value), property, $"contains a non-integer number in {member.Name}. Use a string instead");
         }
 
         return Array.ConvertAll(members, static member => (member.Name, Of(member.Value)));

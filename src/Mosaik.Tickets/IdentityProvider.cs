@@ -8,8 +8,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Tickets;
 
 /// <summary>
-/// The keys of an OpenID Connect provider, for <see cref="JwtValidator"/>: fetched now, and again in the background, so that checking a
-/// token never waits. While the provider cannot be reached the last ones count. Thread-safe.
+/// Provides the signing keys of an OpenID Connect provider to a <see cref="JwtValidator"/>. The keys are fetched on
+/// connect and refreshed in the background, so token validation never waits. While the provider is unreachable, the
+/// last fetched keys remain in use. This class is thread-safe.
 /// </summary>
 public sealed class IdentityProvider : IAsyncDisposable
 {
@@ -30,24 +31,32 @@ public sealed class IdentityProvider : IAsyncDisposable
         _loop = TaskScheduler.Default.Start(RunAsync);
     }
 
-    /// <summary>What its tokens have as <c>iss</c>.</summary>
+    /// <summary>The value of the <c>iss</c> claim in the provider's tokens.</summary>
     public string Issuer { get; }
 
-    /// <summary>Its keys for signatures, as they were fetched last.</summary>
+    /// <summary>The provider's signing keys, as last fetched.</summary>
     public IReadOnlyList<JwtKey> Keys => _keys;
 
-    /// <summary>Reads <c>.well-known/openid-configuration</c> of a provider, and the keys that it names.</summary>
-    /// <param name="issuer">Such as <c>https://login.example.org/realms/shop</c>; <c>http</c> only on this host.</param>
-    /// <param name="options">Null = the defaults.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>The provider, to be disposed.</returns>
-    /// <exception cref="IdentityProviderException">It cannot be reached, is another one, or has no key that can be used.</exception>
+    /// <summary>
+    /// Reads the provider's <c>.well-known/openid-configuration</c> document and fetches its signing keys.
+    /// </summary>
+    /// <param name="issuer">
+    /// The issuer URL, such as <c>https://login.example.org/realms/shop</c>. Plain <c>http</c> is allowed only on
+    /// loopback.
+    /// </param>
+    /// <param name="options">The options, or null for the defaults.</param>
+    /// <param name="cancellationToken">Cancels the operation.</param>
+    /// <returns>The provider, which the caller must dispose.</returns>
+    /// <exception cref="IdentityProviderException">
+    /// The provider is unreachable, reports a different issuer, or has no usable key.
+    /// </exception>
     public static async Task<IdentityProvider> ConnectAsync(
         Uri issuer, IdentityProviderOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(issuer);
         options ??= new IdentityProviderOptions();
-        OptionCheck.Require(KeyFetcher.IsSafe(issuer), nameof(issuer), "must be an address with https, or with http on this host");
+        OptionCheck.Require(KeyFetcher.IsSafe(issuer), nameof(issuer),
+            "must be an https URL, or an http URL on the loopback interface");
         OptionCheck.PositiveUpTo(30, options.MinRefreshInterval, nameof(options.MinRefreshInterval));
         OptionCheck.Require(options.RefreshInterval >= options.MinRefreshInterval, nameof(options.RefreshInterval), "must be at least MinRefreshInterval");
         OptionCheck.NotNull(options.TimeProvider, nameof(options.TimeProvider));
@@ -57,7 +66,7 @@ public sealed class IdentityProvider : IAsyncDisposable
             var (name, keys) = await fetcher.FetchAsync(cancellationToken).ConfigureAwait(false);
             return keys.Length > 0
                 ? new IdentityProvider(fetcher, name, keys, options)
-                : throw new IdentityProviderException(issuer, "has no public key for signatures that can be used here.");
+                : throw new IdentityProviderException(issuer, "does not publish a supported public signing key.");
         }
         catch
         {
@@ -66,8 +75,8 @@ public sealed class IdentityProvider : IAsyncDisposable
         }
     }
 
-    /// <summary>Fetches no more; validators go on with the last keys.</summary>
-    /// <returns>A task for that.</returns>
+    /// <summary>Stops refreshing the keys. Validators continue to use the last fetched keys.</summary>
+    /// <returns>A task that completes when refreshing has stopped.</returns>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)

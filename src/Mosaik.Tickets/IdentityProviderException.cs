@@ -2,12 +2,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tickets;
 
-/// <summary>An identity provider cannot be reached, or what it answers is of no use.</summary>
+/// <summary>
+/// The exception that is thrown when an identity provider is unreachable or returns an unusable response.
+/// </summary>
 public sealed class IdentityProviderException : MosaikException
 {
     internal IdentityProviderException(Uri address, string problem, bool isTransient = false, Exception? cause = null)
         : base($"{address} {problem}", cause) => IsTransient = isTransient;
 
-    /// <summary>True if it did not answer, or with an error of its own.</summary>
+    /// <summary>
+    /// Whether a retry may succeed: true if the provider did not respond, or responded with HTTP 429 or a server error.
+    /// </summary>
     public override bool IsTransient { get; }
 }

@@ -4,22 +4,30 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tickets;
 
-/// <summary>JSON Web Tokens (RFC 7519) as tickets.</summary>
+/// <summary>
+/// Converts JSON Web Tokens (RFC 7519) to tickets, the credentials that nodes publish in their peer entries.
+/// </summary>
 public static class Jwt
 {
-    /// <summary>The class of all of them, whoever has issued them.</summary>
+    /// <summary>The ticket class of all JWT tickets, regardless of their issuer.</summary>
     public static TicketClass Class { get; } = "mosaik.tickets.jwt.v1";
 
-    /// <summary>A token as a ticket. Every node of the network can read it: it must be good for this purpose alone.</summary>
-    /// <param name="token">Its compact form, <c>header.claims.signature</c>; white space around it is left out.</param>
+    /// <summary>
+    /// Wraps a token in a ticket. Every node in the network can read the token, so it must not be valid for any other
+    /// purpose.
+    /// </summary>
+    /// <param name="token">
+    /// The token in compact form, <c>header.claims.signature</c>. Surrounding white space is ignored.
+    /// </param>
     /// <returns>The ticket, for <see cref="NetworkDiscovery.AddTicket"/>.</returns>
-    /// <exception cref="FormatException">It is no signed token.</exception>
+    /// <exception cref="FormatException">The string is not a signed JSON Web Token.</exception>
     public static Ticket TicketOf(string token)
     {
         ArgumentNullException.ThrowIfNull(token);
         var bytes = Encoding.UTF8.GetBytes(token.Trim());
         return SignedToken.TryRead(bytes, out _)
             ? new Ticket(Class, bytes)
-            : throw new FormatException("This is no signed JSON Web Token, which has three parts of base64url with dots between them.");
+            : throw new FormatException(
+                "The value is not a signed JSON Web Token. A token must have three base64url parts separated by dots.");
     }
 }

@@ -8,64 +8,74 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tickets;
 
-/// <summary>Makes tokens for nodes, as Rust's <c>JwtTicketBuilder</c> does. Immutable and thread-safe.</summary>
+/// <summary>
+/// Issues JSON Web Tokens for nodes, like <c>JwtTicketBuilder</c> in Rust mosaik. This type is immutable and
+/// thread-safe.
+/// </summary>
 public sealed record JwtIssuer
 {
     private readonly JwtKey _key;
     private readonly (string Name, string Value)[] _claims = [];
 
-    /// <summary>An issuer of tokens that last an hour.</summary>
-    /// <param name="key">A secret, or a pair with its private half.</param>
+    /// <summary>Creates an issuer whose tokens are valid for one hour by default.</summary>
+    /// <param name="key">The signing key: a shared secret or a private key.</param>
     public JwtIssuer(JwtKey key)
     {
         ArgumentNullException.ThrowIfNull(key);
         _key = key;
     }
 
-    /// <summary>The claim <c>iss</c>; by default none.</summary>
+    /// <summary>The <c>iss</c> (issuer) claim. Null (the default) omits it.</summary>
     public string? Issuer { get; init; }
 
-    /// <summary>The claim <c>sub</c>; by default the id of the node, which is what keeps others from using its token.</summary>
+    /// <summary>
+    /// The <c>sub</c> (subject) claim. Null (the default) uses the node's id, which prevents other nodes from using the
+    /// token.
+    /// </summary>
     public string? Subject { get; init; }
 
-    /// <summary>The claim <c>aud</c>; by default none.</summary>
+    /// <summary>The <c>aud</c> (audience) claim. Null (the default) omits it.</summary>
     public string? Audience { get; init; }
 
-    /// <summary>From issuing to <c>exp</c>; default an hour. Null = tokens never end, which validators refuse by default.</summary>
+    /// <summary>
+    /// The time from issuing a token until it expires (<c>exp</c>). The default is one hour. Null issues tokens that
+    /// never expire, which validators reject by default.
+    /// </summary>
     public TimeSpan? Lifetime
     {
         get;
         init
         {
-            OptionCheck.Require(value is not { TotalSeconds: < 1 or > 4e9 }, nameof(Lifetime), "must be from a second to a century, or null");
+            OptionCheck.Require(value is not { TotalSeconds: < 1 or > 4e9 }, nameof(Lifetime),
+                "must be between one second and 100 years, or null");
             field = value;
         }
     } = TimeSpan.FromHours(1);
 
-    /// <summary>The claim <c>nbf</c>; by default none.</summary>
+    /// <summary>The <c>nbf</c> (not before) claim. Null (the default) omits it.</summary>
     public DateTimeOffset? NotBefore { get; init; }
 
-    /// <summary>The claim <c>jti</c>; by default none.</summary>
+    /// <summary>The <c>jti</c> (token id) claim. Null (the default) omits it.</summary>
     public string? TokenId { get; init; }
 
-    /// <summary>Claims of the application; copied. Numbers are integers.</summary>
+    /// <summary>Additional application claims. The object is copied, and its numbers must be integers.</summary>
     public JsonObject Claims
     {
         get => CompactJson.ToObject(_claims);
         init => _claims = CompactJson.OfClaims(value, nameof(Claims));
     }
 
-    /// <summary>The clock.</summary>
+    /// <summary>The source of the current time. The default is the system clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
-    /// <summary>A ticket that is good from now on.</summary>
-    /// <param name="node">For whom.</param>
+    /// <summary>Issues a token for a node and returns it as a ticket.</summary>
+    /// <param name="node">The node that the token is for.</param>
     /// <returns>The ticket, for <see cref="NetworkDiscovery.AddTicket"/>.</returns>
     /// <exception cref="InvalidOperationException">The key cannot sign.</exception>
     public Ticket Issue(PeerId node) => new(Jwt.Class, Encoding.ASCII.GetBytes(IssueToken(node)));
 
-    /// <summary>The same as text, to be handed to the node.</summary>
-    /// <param name="node">For whom.</param>
+    /// <summary>Issues a token for a node and returns it as a string, which you can pass to that node.</summary>
+    /// <param name="node">The node that the token is for.</param>
     /// <returns>The token, for <see cref="Jwt.TicketOf"/>.</returns>
     /// <exception cref="InvalidOperationException">The key cannot sign.</exception>
     public string IssueToken(PeerId node)

@@ -10,7 +10,9 @@ using UniqueId = Mosaik.Primitives.UniqueId;
 
 namespace Mosaik.Tickets;
 
-/// <summary>A key that checks tokens, and signs them if it has the private half, with the one algorithm that it is for.</summary>
+/// <summary>
+/// A key that verifies tokens with one specific algorithm. A shared secret or a private key can also sign tokens.
+/// </summary>
 public sealed class JwtKey
 {
     private const string EdDsa = "EdDSA";
@@ -31,67 +33,88 @@ public sealed class JwtKey
         Fingerprint = UniqueId.From(algorithm == EdDsa ? "EdDsa" : algorithm.ToLowerInvariant()).Derive(material);
     }
 
-    /// <summary>As the header of a token names it, such as <c>ES256</c>.</summary>
+    /// <summary>The algorithm name as it appears in a token header, such as <c>ES256</c>.</summary>
     public string Algorithm { get; }
 
-    /// <summary>What of the key enters the ids of groups; the same for both halves of a pair.</summary>
+    /// <summary>
+    /// The fingerprint that represents this key in group ids. A private key and its public key have the same
+    /// fingerprint.
+    /// </summary>
     public UniqueId Fingerprint { get; }
 
-    /// <summary>What <see cref="EcdsaPublic"/> or <see cref="Ed25519Public"/> takes; empty for other kinds.</summary>
+    /// <summary>
+    /// The public key in the format that <see cref="EcdsaPublic"/> or <see cref="Ed25519Public"/> accepts. It is empty
+    /// for other key types.
+    /// </summary>
     public ReadOnlyMemory<byte> PublicBytes { get; private init; }
 
     /// <summary>The <c>kid</c> by which tokens name it, if it has one.</summary>
     internal string? Id { get; private init; }
 
-    /// <summary>A shared secret. Whoever can check tokens with it can make them, too.</summary>
-    /// <param name="secret">At least as long as the hash: 32, 48 or 64 bytes. Rust nodes take exactly these.</param>
+    /// <summary>
+    /// Creates an HMAC key from a shared secret. Anyone who can verify tokens with this key can also issue them.
+    /// </summary>
+    /// <param name="secret">
+    /// The secret, at least as long as the hash: 32, 48 or 64 bytes. Rust nodes require exactly these lengths.
+    /// </param>
     /// <param name="algorithm"><c>HS256</c>, <c>HS384</c> or <c>HS512</c>.</param>
     /// <returns>The key.</returns>
     public static JwtKey Hmac(ReadOnlySpan<byte> secret, string algorithm = "HS256") =>
         secret.IsEmpty ? throw TooShort(0, algorithm, nameof(secret)) : From(new SymmetricSecurityKey(secret.ToArray()), algorithm);
 
-    /// <summary>The public half for <c>ES256</c>, <c>ES384</c> or <c>ES512</c>, whichever its length says.</summary>
-    /// <param name="point">The point as SEC 1 writes it, compressed (33, 49 or 67 bytes) or not.</param>
+    /// <summary>
+    /// Creates a public key for <c>ES256</c>, <c>ES384</c> or <c>ES512</c>. The key length determines the algorithm.
+    /// </summary>
+    /// <param name="point">The point in SEC 1 encoding, either compressed (33, 49 or 67 bytes) or uncompressed.</param>
     /// <returns>The key.</returns>
     public static JwtKey EcdsaPublic(ReadOnlySpan<byte> point)
     {
         var length = point.Length;
         var curve = Array.Find(Curves, c => length == 1 + c.Bytes || length == 1 + (2 * c.Bytes))
-            ?? throw new ArgumentException($"A compressed public key has 33, 49 or 67 bytes, not {length}.", nameof(point));
+            ?? throw new ArgumentException($"A compressed public key must be 33, 49 or 67 bytes long, not {length}.", nameof(point));
         return OfPoint(curve, curve.Parameters.Curve.DecodePoint(point.ToArray()), null);
     }
 
-    /// <summary>A pair for <c>ES256</c>, <c>ES384</c> or <c>ES512</c>, whichever its length says.</summary>
-    /// <param name="scalar">The private half: 32, 48 or 66 bytes, big-endian.</param>
+    /// <summary>
+    /// Creates a key pair for <c>ES256</c>, <c>ES384</c> or <c>ES512</c> from a private key. The key length determines
+    /// the algorithm.
+    /// </summary>
+    /// <param name="scalar">The private key: 32, 48 or 66 bytes, big-endian.</param>
     /// <returns>The key.</returns>
     public static JwtKey EcdsaPrivate(ReadOnlySpan<byte> scalar)
     {
         var length = scalar.Length;
         var curve = Array.Find(Curves, c => length == c.Bytes)
-            ?? throw new ArgumentException($"A private key has 32, 48 or 66 bytes, not {length}.", nameof(scalar));
+            ?? throw new ArgumentException($"A private key must be 32, 48 or 66 bytes long, not {length}.", nameof(scalar));
         var number = new BigInteger(1, scalar.ToArray());
         if (number.SignValue == 0 || number.CompareTo(curve.Parameters.N) >= 0)
-            throw new ArgumentException($"This number is no private key of {curve.Name}.", nameof(scalar));
+            throw new ArgumentException(
+                $"The value is not a valid private key for the curve {curve.Name}.", nameof(scalar));
         return OfPoint(curve, curve.Parameters.G.Multiply(number), scalar.ToArray());
     }
 
-    /// <summary>The public half for <c>EdDSA</c>.</summary>
-    /// <param name="key">32 bytes.</param>
+    /// <summary>Creates an Ed25519 public key for the <c>EdDSA</c> algorithm.</summary>
+    /// <param name="key">The 32-byte public key.</param>
     /// <returns>The key.</returns>
     public static JwtKey Ed25519Public(ReadOnlySpan<byte> key) => OfEd25519(key.ToArray(), null, null);
 
-    /// <summary>A pair for <c>EdDSA</c>.</summary>
-    /// <param name="seed">The private half: 32 bytes.</param>
+    /// <summary>Creates an Ed25519 key pair for the <c>EdDSA</c> algorithm from a private key.</summary>
+    /// <param name="seed">The 32-byte private key.</param>
     /// <returns>The key.</returns>
     public static JwtKey Ed25519Private(ReadOnlySpan<byte> seed) => seed.Length == Ed25519.SecretKeySize
         ? OfEd25519(new Ed25519PrivateKeyParameters(seed).GeneratePublicKey().GetEncoded(), seed.ToArray(), null)
-        : throw new ArgumentException($"A private key has 32 bytes, not {seed.Length}.", nameof(seed));
+        : throw new ArgumentException($"A private key must be 32 bytes long, not {seed.Length}.", nameof(seed));
 
-    /// <summary>Any key of Microsoft.IdentityModel: RSA, a certificate, a JSON Web Key, or one with a crypto provider of its own.</summary>
-    /// <param name="key">The key; it is kept.</param>
-    /// <param name="algorithm">Such as <c>RS256</c>. Rust nodes know those of HMAC, ECDSA and EdDSA.</param>
+    /// <summary>
+    /// Wraps a Microsoft.IdentityModel key, such as an RSA key, a certificate, a JSON Web Key or a key with a custom
+    /// crypto provider.
+    /// </summary>
+    /// <param name="key">The key. The result keeps a reference to it.</param>
+    /// <param name="algorithm">
+    /// The algorithm, such as <c>RS256</c>. Rust nodes support only HMAC, ECDSA and EdDSA.
+    /// </param>
     /// <returns>The key.</returns>
-    /// <exception cref="ArgumentException">The two do not fit, or the key is too short.</exception>
+    /// <exception cref="ArgumentException">The key does not match the algorithm or is too short.</exception>
     public static JwtKey From(SecurityKey key, string algorithm)
     {
         ArgumentNullException.ThrowIfNull(key);
@@ -110,19 +133,20 @@ public sealed class JwtKey
         }
         catch (Exception e) when (e is NotSupportedException or InvalidOperationException)
         {
-            throw new ArgumentException($"A {key.GetType().Name} like this one is no key for {algorithm}.", nameof(algorithm), e);
+            throw new ArgumentException(
+                $"This {key.GetType().Name} cannot be used with the algorithm {algorithm}.", nameof(algorithm), e);
         }
 
         var signer = new Lazy<SignatureProvider>(() => factory.CreateForSigning(key, algorithm, cacheProvider: false));
         var point = CompressedPointOf(key);
         var material = secret ?? point ?? (key.CanComputeJwkThumbprint()
             ? key.ComputeJwkThumbprint()
-            : UniqueId.From(id ?? throw new ArgumentException("A key of its own kind needs a KeyId that stands for it.", nameof(key))).ToByteArray());
+            : UniqueId.From(id ?? throw new ArgumentException("A custom key type must have a KeyId that identifies the key.", nameof(key))).ToByteArray());
         return new JwtKey(algorithm, material, verifier.Verify, data => signer.Value.Sign(data)) { PublicBytes = point, Id = id };
     }
 
-    /// <summary>The algorithm and the beginning of the fingerprint; nothing secret.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns the algorithm and a prefix of the fingerprint. The string contains nothing secret.</summary>
+    /// <returns>A short description of the key.</returns>
     public override string ToString() => $"{Algorithm} {Fingerprint:S}";
 
     internal bool HasSigned(SignedToken token)
@@ -140,7 +164,8 @@ public sealed class JwtKey
     /// <exception cref="InvalidOperationException">This is a public key.</exception>
     internal byte[] Sign(byte[] data)
     {
-        const string problem = "This key cannot sign: give the issuer the private half, and validators the public one.";
+        const string problem = "This key cannot sign tokens. Give the private key to the issuer and the public key to "
+            + "the validators.";
         try
         {
             return _sign?.Invoke(data) ?? throw new InvalidOperationException(problem);
@@ -152,7 +177,8 @@ public sealed class JwtKey
     }
 
     private static ArgumentException TooShort(int length, string algorithm, string parameter) => new(
-        $"A secret of {length} bytes is too short for {algorithm}: take as many random ones as its hash has, 32 for HS256.", parameter);
+        $"A secret of {length} bytes is too short for {algorithm}. Use at least as many random bytes as the hash size, "
+        + "for example 32 for HS256.", parameter);
 
     private static JwtKey OfPoint(Curve curve, CurvePoint point, byte[]? scalar)
     {
@@ -169,7 +195,9 @@ public sealed class JwtKey
     private static JwtKey OfEd25519(byte[] key, byte[]? seed, string? id)
     {
         if (key.Length != Ed25519.PublicKeySize || !Ed25519.ValidatePublicKeyFull(key, 0))
-            throw new ArgumentException("This is no public key of Ed25519, which has 32 bytes and is a point of its group.", nameof(key));
+            throw new ArgumentException(
+                "The value is not an Ed25519 public key. The key must be 32 bytes long and encode a valid curve "
+                + "point.", nameof(key));
         return new JwtKey(EdDsa, key, Verify, seed is null ? null : SignWithSeed) { PublicBytes = key.AsSpan().ToArray(), Id = id };
 
         bool Verify(byte[] data, byte[] signature) =>

@@ -6,10 +6,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tickets;
 
-/// <summary>Keeps a good token in the entry of a node, so that its links outlast each single one.</summary>
+/// <summary>
+/// Renews the token in a node's peer entry, so that the node's connections stay authorized when a token expires.
+/// </summary>
 /// <remarks>
-/// A new token is asked for when half of the last one's time is over, and after a failure again and again. The last one stays for up
-/// to a minute beside it, for peers whose clocks are behind. Tickets that others have added are left alone.
+/// A new token is requested halfway through the current token's lifetime, and failed requests are retried. The previous
+/// token stays published for up to a minute, for peers whose clocks are behind. Other tickets of the node are not
+/// affected.
 /// </remarks>
 public sealed class JwtRenewal : IAsyncDisposable
 {
@@ -29,12 +32,15 @@ public sealed class JwtRenewal : IAsyncDisposable
         _loop = _node.Scheduler.Start(() => RunAsync(ticket, end));
     }
 
-    /// <summary>Gives a node its first token, and further ones until this is disposed or the node ends.</summary>
+    /// <summary>Publishes a node's first token, and renews it until the result is disposed or the node stops.</summary>
     /// <param name="network">The node.</param>
-    /// <param name="getToken">Gets a token for it, within a minute. What it throws the first time is thrown here, and logged later.</param>
-    /// <param name="cancellationToken">Ends the wait for the first one.</param>
-    /// <returns>What ends the renewing.</returns>
-    /// <exception cref="FormatException">The first token is none, or has expired.</exception>
+    /// <param name="getToken">
+    /// Obtains a token for the node, with a timeout of one minute. An exception from the first call is thrown to the
+    /// caller, and later exceptions are logged.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait for the first token.</param>
+    /// <returns>An object that stops the renewal when it is disposed.</returns>
+    /// <exception cref="FormatException">The first token is malformed or has expired.</exception>
     public static async Task<JwtRenewal> StartAsync(
         Network network, Func<CancellationToken, Task<string>> getToken, CancellationToken cancellationToken = default)
     {
@@ -44,8 +50,8 @@ public sealed class JwtRenewal : IAsyncDisposable
         return new JwtRenewal(network, getToken, ticket, end);
     }
 
-    /// <summary>Renews no more. The last token stays until it ends.</summary>
-    /// <returns>A task for that.</returns>
+    /// <summary>Stops the renewal. The current token remains valid until it expires.</summary>
+    /// <returns>A task that completes when the renewal has stopped.</returns>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
@@ -63,10 +69,10 @@ public sealed class JwtRenewal : IAsyncDisposable
             time, Longest, "Getting a token", null, token => new ValueTask<string>(getToken(token).WaitAsync(token)), cancellationToken).ConfigureAwait(false);
         var ticket = Jwt.TicketOf(text);
         if (!SignedToken.TryRead(ticket.Data.Span, out var read) || !read.TryGetTime("exp", out var end))
-            throw new FormatException("The exp of the token is no whole number of seconds since 1970.");
+            throw new FormatException("The token's exp claim is not an integer number of seconds since 1970.");
         var now = time.GetUtcNow();
         if (end <= now)
-            throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"The token has expired at {end:u}, and it is {now:u} here."));
+            throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"The token expired at {end:u} (this node's time is {now:u})."));
         network.Discovery.AddTicket(ticket);
         return (ticket, end is { } at ? Expiration.At(at) : Expiration.Never);
     }

@@ -7,10 +7,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tickets;
 
-/// <summary>Lets in nodes that have a token which one of some keys has signed for them. Immutable and thread-safe.</summary>
+/// <summary>
+/// Admits nodes that present a JSON Web Token issued for them and signed with a trusted key. This type is immutable and
+/// thread-safe.
+/// </summary>
 /// <remarks>
-/// All settings but <see cref="AcceptIf"/> and the clock enter the ids of groups, lists in their order, as those of Rust's <c>Jwt</c> do.
-/// Each node judges by its own clock, in whole seconds and without leeway.
+/// All properties except <see cref="AcceptIf"/> and <see cref="TimeProvider"/> are part of the id of a group that uses
+/// the validator, including the order of list items, as with <c>Jwt</c> in Rust mosaik. Each node validates times
+/// against its own clock, in whole seconds and with no allowance for clock skew.
 /// </remarks>
 public sealed record JwtValidator : ITicketValidator
 {
@@ -20,17 +24,20 @@ public sealed record JwtValidator : ITicketValidator
     private readonly IdentityProvider? _provider;
     private readonly (string Name, string Value)[] _claims = [];
 
-    /// <summary>A validator with keys of its own.</summary>
-    /// <param name="keys">One or more; a token is signed by any of them.</param>
+    /// <summary>Creates a validator with a fixed set of keys.</summary>
+    /// <param name="keys">One or more keys. A token may be signed with any of them.</param>
     public JwtValidator(params IReadOnlyList<JwtKey> keys)
     {
         OptionCheck.NoNulls(keys);
-        OptionCheck.Require(keys.Count > 0, nameof(keys), "is empty; name a key that tokens are signed with");
+        OptionCheck.Require(keys.Count > 0, nameof(keys), "must contain at least one key to verify tokens with");
         _keys = [.. keys];
     }
 
-    /// <summary>A validator with the keys that a provider has at the time. Its issuer enters the ids of groups, its keys do not.</summary>
-    /// <param name="provider">The provider, which is the one of <see cref="Issuers"/> too.</param>
+    /// <summary>
+    /// Creates a validator that uses the current keys of an identity provider. The provider's issuer is part of group
+    /// ids, but its keys are not.
+    /// </summary>
+    /// <param name="provider">The identity provider. Its issuer becomes the only item in <see cref="Issuers"/>.</param>
     public JwtValidator(IdentityProvider provider)
     {
         ArgumentNullException.ThrowIfNull(provider);
@@ -38,44 +45,60 @@ public sealed record JwtValidator : ITicketValidator
         Issuers = [provider.Issuer];
     }
 
-    /// <summary>If there are any, <c>iss</c> must be one of them.</summary>
+    /// <summary>The accepted values of the <c>iss</c> claim. An empty list accepts any issuer.</summary>
     public IReadOnlyList<string> Issuers { get; init => field = Copy(value, nameof(Issuers)); } = [];
 
-    /// <summary>If there are any, <c>aud</c> must name one of them.</summary>
+    /// <summary>
+    /// The accepted audiences. The <c>aud</c> claim must contain one of them. An empty list (the default) accepts any
+    /// audience.
+    /// </summary>
     public IReadOnlyList<string> Audiences { get; init => field = Copy(value, nameof(Audiences)); } = [];
 
     /// <summary>
-    /// What <c>sub</c> must be instead of the node's id. Without <see cref="NodeClaim"/> <b>any node can copy such a token</b> from the
-    /// entry of another one, and is let in.
+    /// The required value of the <c>sub</c> claim. Null (the default) requires the node's id, unless
+    /// <see cref="NodeClaim"/> is set. If you set this without <see cref="NodeClaim"/>, <b>any node can copy the
+    /// token</b> from another node's peer entry and be admitted.
     /// </summary>
     public string? Subject { get; init; }
 
     /// <summary>
-    /// The claim that has the node's id where <c>sub</c> names a person or a service, such as <c>nonce</c> or <c>aud</c>. Rust nodes
-    /// do not know this setting.
+    /// The name of the claim that contains the node's id, such as <c>nonce</c> or <c>aud</c>, for tokens whose
+    /// <c>sub</c> identifies a user or a service. The default is null. Rust nodes do not support this option.
     /// </summary>
     public string? NodeClaim { get; init; }
 
-    /// <summary>Claims that a token must have with exactly these values; copied. Numbers are integers.</summary>
+    /// <summary>
+    /// The claims that a token must contain, with exactly these values. The object is copied, and its numbers must be
+    /// integers.
+    /// </summary>
     public JsonObject Claims
     {
         get => CompactJson.ToObject(_claims);
         init => _claims = CompactJson.OfClaims(value, nameof(Claims));
     }
 
-    /// <summary>Whether tokens without <c>exp</c> are accepted; by default not.</summary>
+    /// <summary>Whether tokens without an <c>exp</c> claim are accepted. The default is false.</summary>
     public bool AllowNonExpiring { get; init; }
 
-    /// <summary>Refuses tokens that have longer to live than this; by default none.</summary>
+    /// <summary>
+    /// The maximum remaining lifetime of a token. Tokens that expire later are rejected. Null (the default) means no
+    /// limit.
+    /// </summary>
     public TimeSpan? MaxLifetime { get; init => field = Seconds(value, nameof(MaxLifetime)); }
 
-    /// <summary>Refuses tokens whose <c>iat</c> is missing or longer ago than this; by default none.</summary>
+    /// <summary>
+    /// The maximum age of a token. Tokens whose <c>iat</c> claim is older or missing are rejected. Null (the default)
+    /// means no limit.
+    /// </summary>
     public TimeSpan? MaxAge { get; init => field = Seconds(value, nameof(MaxAge)); }
 
-    /// <summary>A last rule for tokens that have passed all others, such as a role in a list. Quick and thread-safe.</summary>
+    /// <summary>
+    /// An optional final check for tokens that pass all other checks, for example that a list contains a role. It must
+    /// be fast and thread-safe.
+    /// </summary>
     public Func<JsonWebToken, bool>? AcceptIf { get; init; }
 
-    /// <summary>The clock.</summary>
+    /// <summary>The source of the current time. The default is the system clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
     /// <inheritdoc/>
@@ -115,7 +138,7 @@ public sealed record JwtValidator : ITicketValidator
 
     private static TimeSpan? Seconds(TimeSpan? time, string property)
     {
-        OptionCheck.Require(time is not { TotalSeconds: < 1 }, property, "must be a second or more, or null");
+        OptionCheck.Require(time is not { TotalSeconds: < 1 }, property, "must be at least one second, or null");
         return time - TimeSpan.FromTicks(time?.Ticks % TimeSpan.TicksPerSecond ?? 0);
     }
 
@@ -132,7 +155,7 @@ public sealed record JwtValidator : ITicketValidator
         ArgumentNullException.ThrowIfNull(peer);
         expiration = default;
         if (!SignedToken.TryRead(ticket, out var token))
-            return "is no signed JSON Web Token";
+            return "is not a signed JSON Web Token";
         return CheckSignature(token) ?? CheckNames(token, peer.Id.ToString(null, CultureInfo.InvariantCulture)) ?? CheckTimes(token, out expiration) ?? CheckClaims(token);
     }
 
@@ -140,7 +163,7 @@ public sealed record JwtValidator : ITicketValidator
     {
         // RFC 7515 §4.1.11: what a token calls critical has to be understood, and no such extension is.
         if (token.Token.TryGetHeaderValue<object>("crit", out _))
-            return "has an extension in its header that is not known here";
+            return "has an unsupported critical extension (crit) in its header";
         var (algorithm, id) = (token.Token.Alg, token.Token.Kid);
         var keys = _provider?.Keys ?? _keys;
         var fitting = keys.Where(key => key.Algorithm == algorithm).ToList();
@@ -150,19 +173,19 @@ public sealed record JwtValidator : ITicketValidator
             _provider.RefreshSoon(); // it may have a new key
         return fitting.Count == 0
             ? $"is not signed with {string.Join(" or ", keys.Select(static key => key.Algorithm).Distinct(StringComparer.Ordinal))}"
-            : "is not signed by a key that is trusted here";
+            : "is not signed by a key that this node trusts";
     }
 
     private string? CheckNames(SignedToken token, string node)
     {
         if (Issuers.Count > 0 && !Issuers.Contains(token.Text("iss"), StringComparer.Ordinal))
-            return $"has {Quote(token, "iss")}, and {string.Join(" or ", Issuers)} is wanted";
+            return $"has {Quote(token, "iss")}, but {string.Join(" or ", Issuers)} is required";
         if (Subject is not null && token.Text("sub") != Subject)
-            return $"has {Quote(token, "sub")}, and another subject is wanted";
+            return $"has {Quote(token, "sub")}, but a different subject is required";
         if (NodeClaim is not null ? !token.Names(NodeClaim, node) : Subject is null && token.Text("sub") != node)
-            return $"has {Quote(token, NodeClaim ?? "sub")}, where the id of its node is wanted";
+            return $"has {Quote(token, NodeClaim ?? "sub")}, but the id of the node that presents it is required";
         return Audiences.Count > 0 && !Audiences.Any(audience => token.Names("aud", audience))
-            ? $"has {Quote(token, "aud")}, and {string.Join(" or ", Audiences)} is wanted"
+            ? $"has {Quote(token, "aud")}, but {string.Join(" or ", Audiences)} is required"
             : null;
     }
 
@@ -170,20 +193,20 @@ public sealed record JwtValidator : ITicketValidator
     {
         expiration = default;
         if (!token.TryGetTime("nbf", out var begin) || !token.TryGetTime("exp", out var end) || !token.TryGetTime("iat", out var issued))
-            return "has a time that is no whole number of seconds since 1970";
+            return "has a time claim that is not an integer number of seconds since 1970";
         var now = DateTimeOffset.FromUnixTimeSeconds(TimeProvider.GetUtcNow().ToUnixTimeSeconds());
         if (begin > now)
-            return Say($"is good from {begin:u} on, and it is {now:u} here");
+            return Say($"is not valid before {begin:u} (this node's time is {now:u})");
         if (end is null && !AllowNonExpiring)
-            return "has no exp, and one that ends is wanted";
+            return "has no exp claim, but an expiration is required";
         if (end <= now)
-            return Say($"has expired at {end:u}, and it is {now:u} here");
+            return Say($"expired at {end:u} (this node's time is {now:u})");
         if (end - now > MaxLifetime)
-            return Say($"lasts until {end:u}, which is longer than the {MaxLifetime} that are allowed");
+            return Say($"is valid until {end:u}, which exceeds the maximum lifetime of {MaxLifetime}");
         if (MaxAge is not null && issued is null)
-            return "has no iat, and its age is limited";
+            return "has no iat claim, which MaxAge requires";
         if (now - issued > MaxAge)
-            return Say($"was issued at {issued:u}, which is longer ago than the {MaxAge} that are allowed");
+            return Say($"was issued at {issued:u}, which exceeds the maximum age of {MaxAge}");
 
         // A link ends when its token has grown too old, without waiting for the next entry of its peer.
         if (MaxAge is { } age && issued is { } start && age < (end ?? DateTimeOffset.MaxValue) - start - TimeSpan.FromSeconds(1))
@@ -197,9 +220,9 @@ public sealed record JwtValidator : ITicketValidator
         foreach (var (name, wanted) in _claims)
         {
             if (!token.Claims.TryGetProperty(name, out var value) || CompactJson.Of(value) != wanted)
-                return $"has {Quote(token, name)}, and another value is wanted";
+                return $"has {Quote(token, name)}, but a different value is required";
         }
 
-        return AcceptIf?.Invoke(token.Token) == false ? "has claims that the rule of the application refuses" : null;
+        return AcceptIf?.Invoke(token.Token) == false ? "has claims that the application's AcceptIf rule rejects" : null;
     }
 }

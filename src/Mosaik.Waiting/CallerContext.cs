@@ -1,27 +1,28 @@
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// Leaves the <see cref="ExecutionContext"/> of a caller behind while something is started that outlives the call.
+/// Suppresses the flow of the caller's <see cref="ExecutionContext"/> into work that outlives the call.
 /// </summary>
 /// <remarks>
-/// Tasks, timers, threads and event handlers keep the context in which they are made, and with it every
-/// <see cref="AsyncLocal{T}"/> value of the caller: the web request that happens to open a node would live as long as
-/// the node.
+/// Tasks, timers, threads and event handlers capture the context in which they are created, including every
+/// <see cref="AsyncLocal{T}"/> value. Without suppression, a web request that happens to start a node would stay in
+/// memory as long as the node.
 /// </remarks>
 public static class CallerContext
 {
-    /// <summary>From here to the end of the <c>using</c> block, on this thread, nothing takes the context over.</summary>
-    /// <returns>What ends it. There must be no <c>await</c> before.</returns>
+    /// <summary>Suppresses execution context flow on this thread until the end of the <c>using</c> block.</summary>
+    /// <returns>A scope that restores the flow when it is disposed. Do not <c>await</c> inside the scope.</returns>
     public static Absence Leave() => new(ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow());
 
     /// <summary>
-    /// <see cref="TimeProvider.CreateTimer"/>, whose callbacks run without the context of whoever makes the timer.
+    /// Creates a timer like <see cref="TimeProvider.CreateTimer"/>, but does not capture the caller's execution
+    /// context.
     /// </summary>
     /// <param name="timeProvider">The clock.</param>
-    /// <param name="callback">What to run.</param>
-    /// <param name="state">Its argument.</param>
-    /// <param name="dueTime">When to run it first.</param>
-    /// <param name="period">How often afterwards.</param>
+    /// <param name="callback">The method to call when the timer fires.</param>
+    /// <param name="state">The argument for the callback.</param>
+    /// <param name="dueTime">The delay before the first call.</param>
+    /// <param name="period">The interval between later calls.</param>
     /// <returns>The timer.</returns>
     public static ITimer StartTimer(
         this TimeProvider timeProvider, TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
@@ -31,14 +32,14 @@ public static class CallerContext
             return timeProvider.CreateTimer(callback, state, dueTime, period);
     }
 
-    /// <summary>The time during which the context is left behind.</summary>
+    /// <summary>A scope in which execution context flow is suppressed.</summary>
     public readonly ref struct Absence
     {
         private readonly AsyncFlowControl? _flow;
 
         internal Absence(AsyncFlowControl? flow) => _flow = flow;
 
-        /// <summary>The context flows again.</summary>
+        /// <summary>Restores execution context flow.</summary>
         public void Dispose() => _flow?.Undo();
     }
 }

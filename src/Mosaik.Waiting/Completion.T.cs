@@ -1,9 +1,12 @@
 namespace Mosaik.Waiting;
 
-/// <summary>A value that arrives once. Any number of waits, before and after.</summary>
+/// <summary>
+/// Holds a result that is set once, like a <see cref="TaskCompletionSource{TResult}"/>. Any number of callers can await
+/// it, before or after it completes.
+/// </summary>
 /// <remarks>
-/// Continuations are posted to the scheduler given at construction, in the order in which the waits began. An
-/// exception nobody waits for is not reported anywhere: the owner logs what deserves it.
+/// Continuations are posted to the scheduler passed to the constructor, in the order in which the waits started.
+/// Unobserved exceptions are not reported, so the owner must log them if necessary.
 /// </remarks>
 /// <typeparam name="T">The type of the value.</typeparam>
 public sealed class Completion<T>
@@ -16,44 +19,45 @@ public sealed class Completion<T>
     private Task<T>? _failure;
     private volatile bool _completed;
 
-    /// <summary>Makes a completion without a value.</summary>
+    /// <summary>Creates a pending completion.</summary>
     /// <param name="scheduler">Where continuations run; <see cref="TaskScheduler.Default"/> if null.</param>
     public Completion(TaskScheduler? scheduler = null) => _scheduler = scheduler ?? TaskScheduler.Default;
 
-    /// <summary>True once it has a value, an exception or was cancelled.</summary>
+    /// <summary>Whether the completion has succeeded, failed or been canceled.</summary>
     public bool IsCompleted => _completed;
 
-    /// <summary>True once it has a value.</summary>
+    /// <summary>Whether the completion has a result.</summary>
     public bool IsCompletedSuccessfully => _completed && _error is null;
 
     /// <summary>
-    /// The exception it ended with, if any; for a cancellation an <see cref="OperationCanceledException"/>.
+    /// The exception that the completion failed with, or null if it has not failed. Cancellation produces an
+    /// <see cref="OperationCanceledException"/>.
     /// </summary>
     public Exception? Error => _completed ? _error : null;
 
-    /// <summary>Sets the value.</summary>
+    /// <summary>Tries to set the result.</summary>
     /// <param name="result">The value.</param>
-    /// <returns>False if it had ended before.</returns>
+    /// <returns>False if it was already completed.</returns>
     public bool TrySetResult(T result) => TryEnd(result, null);
 
-    /// <summary>Ends it with an exception.</summary>
-    /// <param name="error">What every wait throws.</param>
-    /// <returns>False if it had ended before.</returns>
+    /// <summary>Tries to fail the completion with an exception.</summary>
+    /// <param name="error">The exception that every wait throws.</param>
+    /// <returns>False if it was already completed.</returns>
     public bool TrySetException(Exception error)
     {
         ArgumentNullException.ThrowIfNull(error);
         return TryEnd(default, error);
     }
 
-    /// <summary>Ends it as cancelled.</summary>
-    /// <param name="cancellationToken">The token that the exception names.</param>
-    /// <returns>False if it had ended before.</returns>
+    /// <summary>Tries to cancel the completion.</summary>
+    /// <param name="cancellationToken">The token to store in the exception.</param>
+    /// <returns>False if it was already completed.</returns>
     public bool TrySetCanceled(CancellationToken cancellationToken = default) =>
         TryEnd(default, new OperationCanceledException(cancellationToken));
 
-    /// <summary>The value, if it is there.</summary>
+    /// <summary>Gets the result without waiting.</summary>
     /// <param name="result">The value.</param>
-    /// <returns>False while there is no value, also after an exception.</returns>
+    /// <returns>False if the completion is pending, has failed or was canceled.</returns>
     public bool TryGetResult(out T? result)
     {
         var there = IsCompletedSuccessfully;
@@ -61,8 +65,8 @@ public sealed class Completion<T>
         return there;
     }
 
-    /// <summary>Waits for the value.</summary>
-    /// <param name="cancellationToken">Ends this wait only.</param>
+    /// <summary>Waits for the result.</summary>
+    /// <param name="cancellationToken">Cancels only this wait.</param>
     /// <returns>The value.</returns>
     public ValueTask<T> WaitAsync(CancellationToken cancellationToken = default)
     {

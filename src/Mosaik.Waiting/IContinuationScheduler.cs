@@ -1,12 +1,12 @@
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// A <see cref="TaskScheduler"/> that takes the continuations of waits as they are, in line with its tasks, so that
-/// none needs a task of its own.
+/// Lets a <see cref="TaskScheduler"/> queue continuations directly, in order with its tasks, so that a continuation
+/// does not need to allocate a task.
 /// </summary>
 public interface IContinuationScheduler
 {
-    /// <summary>Has a continuation run where tasks run, after everything that was queued before.</summary>
-    /// <param name="continuation">Runs once; does not throw.</param>
+    /// <summary>Queues a continuation to run on the scheduler after all previously queued work.</summary>
+    /// <param name="continuation">The continuation. It runs once and must not throw.</param>
     void Post(IThreadPoolWorkItem continuation);
 }

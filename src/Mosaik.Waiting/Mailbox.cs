@@ -4,15 +4,22 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// A bounded queue with many writers and a single reader: how everybody talks to the one loop that owns a state.
+/// A bounded queue with multiple writers and a single reader, for sending messages to an event loop that owns some
+/// state.
 /// </summary>
 /// <remarks>
-/// <para>Items come out in the order in which they went in. While the mailbox is full, <see cref="PostAsync"/> waits
-/// in a first-in-first-out line, and nobody overtakes it: <see cref="TryPost"/> fails as long as somebody waits.</para>
-/// <para>Continuations of every wait are posted to the scheduler given at construction, never run inside a call of
-/// this type and never anywhere else, whatever the flags of the await say. In steady state neither an item nor a wait
-/// allocates when the scheduler is <see cref="TaskScheduler.Default"/>.</para>
-/// <para>All members are thread-safe; at most one read wait may be pending at a time.</para>
+/// <para>
+/// Items are read in first-in, first-out order. While the mailbox is full, <see cref="PostAsync"/> callers wait in
+/// order, and <see cref="TryPost"/> fails as long as any of them is waiting.
+/// </para>
+/// <para>
+/// Continuations are always posted to the scheduler passed to the constructor. They never run inline in a call to this
+/// type, and <c>ConfigureAwait</c> does not affect them. With <see cref="TaskScheduler.Default"/>, posting and waiting
+/// do not allocate in steady state.
+/// </para>
+/// <para>
+/// All members are thread-safe, but only one read may be pending at a time.
+/// </para>
 /// </remarks>
 /// <typeparam name="T">The type of an item.</typeparam>
 public sealed class Mailbox<T>
@@ -34,8 +41,8 @@ public sealed class Mailbox<T>
     private bool _closed;
     private Exception? _error;
 
-    /// <summary>Makes an empty mailbox.</summary>
-    /// <param name="capacity">How many items may wait to be read; at least 1.</param>
+    /// <summary>Creates an empty mailbox.</summary>
+    /// <param name="capacity">The maximum number of queued items. It must be at least 1.</param>
     /// <param name="scheduler">Where continuations run; <see cref="TaskScheduler.Default"/> if null.</param>
     public Mailbox(int capacity, TaskScheduler? scheduler = null)
     {
@@ -53,10 +60,10 @@ public sealed class Mailbox<T>
         ForItem,
     }
 
-    /// <summary>How many items may wait to be read.</summary>
+    /// <summary>The maximum number of queued items.</summary>
     public int Capacity { get; }
 
-    /// <summary>How many items wait to be read now.</summary>
+    /// <summary>The current number of queued items.</summary>
     public int Count
     {
         get
@@ -66,7 +73,7 @@ public sealed class Mailbox<T>
         }
     }
 
-    /// <summary>True once <see cref="Complete"/> was called and everything posted before was read.</summary>
+    /// <summary>Whether <see cref="Complete"/> was called and all items have been read.</summary>
     public bool IsCompleted
     {
         get
@@ -76,9 +83,9 @@ public sealed class Mailbox<T>
         }
     }
 
-    /// <summary>Posts an item if there is room now.</summary>
+    /// <summary>Posts an item if the mailbox has free capacity.</summary>
     /// <param name="item">The item.</param>
-    /// <returns>False if the mailbox is full, somebody is waiting for room, or it was completed.</returns>
+    /// <returns>False if the mailbox is full or completed, or if other writers are waiting.</returns>
     public bool TryPost(T item)
     {
         if (!TryAccept(item, out var woken))
@@ -88,16 +95,16 @@ public sealed class Mailbox<T>
     }
 
     /// <summary>
-    /// The same by a loop that is about to wait again: a reader that waits for the item continues on this thread when
-    /// the loop does so, instead of being queued for another thread of the pool.
+    /// Posts an item like <see cref="TryPost"/>, for a caller that is about to await. A waiting reader then continues
+    /// on the caller's thread, instead of being queued to the thread pool.
     /// </summary>
     /// <remarks>
-    /// The reader must not be kept waiting: what the caller still does before its next await is short. Where the caller
-    /// was not itself continued by a wait of this library, and on other schedulers than the default, nothing is
-    /// different.
+    /// The caller must do little work before its next await, because that work delays the reader. The method behaves
+    /// like <see cref="TryPost"/> if the caller was not resumed by a wait from this library, or if the scheduler is not
+    /// the default one.
     /// </remarks>
     /// <param name="item">The item.</param>
-    /// <returns>False if the mailbox is full, somebody is waiting for room, or it was completed.</returns>
+    /// <returns>False if the mailbox is full or completed, or if other writers are waiting.</returns>
     public bool TryPostLast(T item)
     {
         if (!TryAccept(item, out var woken))
@@ -110,8 +117,8 @@ public sealed class Mailbox<T>
     }
 
     /// <summary>
-    /// Posts an item although the mailbox may be full, for a writer that must not be kept waiting and bounds by other means
-    /// how much it posts. Writers in line go on waiting until there is room again.
+    /// Posts an item even if the mailbox is full. Use this for a writer that must not wait and limits its items by
+    /// other means. Waiting writers continue to wait until there is free capacity.
     /// </summary>
     /// <param name="item">The item.</param>
     /// <returns>False if the mailbox was completed.</returns>
@@ -129,10 +136,10 @@ public sealed class Mailbox<T>
         return true;
     }
 
-    /// <summary>Posts an item, waiting in line while the mailbox is full.</summary>
+    /// <summary>Posts an item, and waits while the mailbox is full.</summary>
     /// <param name="item">The item.</param>
-    /// <param name="cancellationToken">Ends the wait; the item is then not posted.</param>
-    /// <returns>True if the item was posted, false if the mailbox was completed before there was room.</returns>
+    /// <param name="cancellationToken">Cancels the wait, in which case the item is not posted.</param>
+    /// <returns>True if the item was posted; false if the mailbox was completed first.</returns>
     public ValueTask<bool> PostAsync(T item, CancellationToken cancellationToken = default)
     {
         if (cancellationToken.IsCancellationRequested)
@@ -180,7 +187,7 @@ public sealed class Mailbox<T>
         return true;
     }
 
-    /// <summary>Looks at the oldest item if there is one; it stays.</summary>
+    /// <summary>Returns the oldest item, if there is one, without removing it.</summary>
     /// <param name="item">The item.</param>
     /// <returns>False if the mailbox is empty.</returns>
     public bool TryPeek([MaybeNullWhen(false)] out T item)
@@ -193,7 +200,7 @@ public sealed class Mailbox<T>
     }
 
     /// <summary>Waits until an item can be read.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>True if there is an item; false if the mailbox was completed and is empty.</returns>
     /// <exception cref="InvalidOperationException">Another read wait is pending.</exception>
     public ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken = default)
@@ -215,7 +222,7 @@ public sealed class Mailbox<T>
     }
 
     /// <summary>Reads the oldest item, waiting while the mailbox is empty.</summary>
-    /// <param name="cancellationToken">Ends the wait; no item is lost.</param>
+    /// <param name="cancellationToken">Cancels the wait. No item is lost.</param>
     /// <returns>The item.</returns>
     /// <exception cref="MailboxCompletedException">The mailbox was completed without an error and is empty.</exception>
     /// <exception cref="InvalidOperationException">Another read wait is pending.</exception>
@@ -254,8 +261,8 @@ public sealed class Mailbox<T>
         return _item.Task;
     }
 
-    /// <summary>Reads everything until the mailbox is completed.</summary>
-    /// <param name="cancellationToken">Ends the enumeration with an exception.</param>
+    /// <summary>Reads all items until the mailbox is completed.</summary>
+    /// <param name="cancellationToken">Cancels the enumeration.</param>
     /// <returns>The items in order.</returns>
     public async IAsyncEnumerable<T> ReadAllAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
@@ -267,11 +274,9 @@ public sealed class Mailbox<T>
         }
     }
 
-    /// <summary>
-    /// Takes no more items. What was posted can still be read; writers that wait for room get false.
-    /// </summary>
-    /// <param name="error">If given, read waits fail with it once the mailbox is empty.</param>
-    /// <returns>False if the mailbox was completed before.</returns>
+    /// <summary>Stops accepting items. Queued items can still be read, and waiting writers receive false.</summary>
+    /// <param name="error">An optional exception that reads throw once the mailbox is empty.</param>
+    /// <returns>False if the mailbox was already completed.</returns>
     public bool Complete(Exception? error = null)
     {
         Writer? writers;
@@ -337,7 +342,8 @@ public sealed class Mailbox<T>
     private void StartReading(Reading reading)
     {
         if (_reading != Reading.Nobody || _readiness.Busy || _item.Busy)
-            throw new InvalidOperationException("Another read is waiting already. Let it end before the next one begins.");
+            throw new InvalidOperationException(
+                "Another read is already pending. Await it before you start the next read.");
         _reading = reading;
         if (reading == Reading.ForItem)
             _item.Busy = true;

@@ -1,23 +1,25 @@
 namespace Mosaik.Waiting;
 
-/// <summary>A read from a <see cref="Mailbox{T}"/> that was completed and is empty.</summary>
+/// <summary>
+/// The exception that is thrown when reading from a <see cref="Mailbox{T}"/> that is completed and empty.
+/// </summary>
 public sealed class MailboxCompletedException : InvalidOperationException
 {
-    /// <summary>Makes the exception with its usual text.</summary>
+    /// <summary>Creates the exception with the default message.</summary>
     public MailboxCompletedException()
         : base("The mailbox was completed and is empty.")
     {
     }
 
-    /// <summary>Makes the exception with another text.</summary>
-    /// <param name="message">The text.</param>
+    /// <summary>Creates the exception with a message.</summary>
+    /// <param name="message">The error message.</param>
     public MailboxCompletedException(string message)
         : base(message)
     {
     }
 
-    /// <summary>Makes the exception with another text and a cause.</summary>
-    /// <param name="message">The text.</param>
+    /// <summary>Creates the exception with a message and an inner exception.</summary>
+    /// <param name="message">The error message.</param>
     /// <param name="innerException">The cause.</param>
     public MailboxCompletedException(string message, Exception innerException)
         : base(message, innerException)

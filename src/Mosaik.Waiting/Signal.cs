@@ -1,13 +1,13 @@
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// An auto-reset event that is awaited: "something changed, look again". Sets that nobody has taken yet coalesce
-/// into one; at most one wait may be pending.
+/// An awaitable auto-reset event. Multiple calls to <see cref="Set"/> before a wait coalesce into one. Only one wait
+/// may be pending at a time.
 /// </summary>
 /// <remarks>
-/// A set is never lost: it either ends the pending wait or makes the next one return at once. Continuations are posted
-/// to the scheduler given at construction, also on cancellation and deadline. A wait does not allocate in steady state:
-/// the deadline uses one timer for the life of the signal, which is stopped whenever no wait is pending.
+/// A signal is never lost: it completes either the pending wait or the next one. Continuations are posted to the
+/// scheduler passed to the constructor, including on cancellation and timeout. Waiting does not allocate in steady
+/// state, because all timeouts reuse one timer, which is stopped while no wait is pending.
 /// </remarks>
 public sealed class Signal
 {
@@ -27,16 +27,16 @@ public sealed class Signal
     private long _startedAt;
     private TimeSpan _timeout;
 
-    /// <summary>Makes a signal that is not set.</summary>
+    /// <summary>Creates a signal that is not set.</summary>
     /// <param name="scheduler">Where continuations run; <see cref="TaskScheduler.Default"/> if null.</param>
-    /// <param name="timeProvider">The clock of deadlines; <see cref="TimeProvider.System"/> if null.</param>
+    /// <param name="timeProvider">The clock for timeouts; <see cref="TimeProvider.System"/> if null.</param>
     public Signal(TaskScheduler? scheduler = null, TimeProvider? timeProvider = null)
     {
         _timeProvider = timeProvider ?? TimeProvider.System;
         _waiter = new Waiter(this, scheduler ?? TaskScheduler.Default);
     }
 
-    /// <summary>Ends the pending wait, or lets the next one return at once.</summary>
+    /// <summary>Completes the pending wait or, if there is none, makes the next wait complete immediately.</summary>
     public void Set()
     {
         if (TryEndWait())
@@ -50,20 +50,20 @@ public sealed class Signal
             _waiter.SucceedBehind(true);
     }
 
-    /// <summary>Waits for a set.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <summary>Waits until the signal is set.</summary>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>Always true.</returns>
     /// <exception cref="InvalidOperationException">Another wait is pending.</exception>
     public ValueTask<bool> WaitAsync(CancellationToken cancellationToken = default) =>
         WaitAsync(Timeout.InfiniteTimeSpan, cancellationToken);
 
-    /// <summary>Waits for a set or a deadline.</summary>
+    /// <summary>Waits until the signal is set or a timeout elapses.</summary>
     /// <param name="timeout">
-    /// How long to wait; zero or less takes a set that is there and does not wait;
-    /// <see cref="Timeout.InfiniteTimeSpan"/> waits without deadline.
+    /// How long to wait. <see cref="Timeout.InfiniteTimeSpan"/> waits indefinitely. Zero or any other negative value
+    /// consumes a signal that is already set, without waiting.
     /// </param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>True if the signal was set, false if the deadline came first.</returns>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>True if the signal was set; false if the timeout elapsed first.</returns>
     /// <exception cref="InvalidOperationException">Another wait is pending.</exception>
     public ValueTask<bool> WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default)
     {
@@ -73,7 +73,8 @@ public sealed class Signal
         lock (_lock)
         {
             if (_busy)
-                throw new InvalidOperationException("Somebody is waiting already. Let that wait end before the next one begins.");
+                throw new InvalidOperationException(
+                    "Another wait on this signal is already pending. Await it before you start the next wait.");
             if (_set)
             {
                 _set = false;

@@ -1,8 +1,8 @@
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// How loops are started so that they stay on their scheduler, without the context of whoever starts them
-/// (<see cref="CallerContext"/>).
+/// Starts async loops that stay on a given scheduler and do not capture the caller's execution context (see
+/// <see cref="CallerContext"/>).
 /// </summary>
 public static class TaskSchedulerExtensions
 {
@@ -15,25 +15,25 @@ public static class TaskSchedulerExtensions
         TaskCreationOptions.DenyChildAttach | TaskCreationOptions.HideScheduler;
 
     /// <summary>
-    /// Starts an async method on a scheduler. All of it stays there as long as it awaits only
+    /// Starts an async method on a scheduler. The method stays on that scheduler as long as it awaits only
     /// <see cref="Mailbox{T}"/>, <see cref="Signal"/>, <see cref="Completion{T}"/>, timers of its time provider, and
-    /// async methods that do the same. <see cref="TaskScheduler.Current"/> is the default one inside: what is started
-    /// there names its scheduler.
+    /// async methods that do the same. Inside the method, <see cref="TaskScheduler.Current"/> is the default scheduler,
+    /// so new tasks must specify their scheduler explicitly.
     /// </summary>
-    /// <param name="scheduler">Where it runs.</param>
+    /// <param name="scheduler">The scheduler to run the method on.</param>
     /// <param name="body">The method.</param>
-    /// <returns>A task that ends like the method's. The caller owns and awaits it.</returns>
+    /// <returns>A task that represents the method. The caller must await it.</returns>
     public static Task Start(this TaskScheduler scheduler, Func<Task> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
         return Launch(scheduler, body).Unwrap();
     }
 
-    /// <summary>The same for a method with a result.</summary>
+    /// <summary>Starts an async method that returns a result on a scheduler, like the non-generic overload.</summary>
     /// <typeparam name="T">The type of the result.</typeparam>
-    /// <param name="scheduler">Where it runs.</param>
+    /// <param name="scheduler">The scheduler to run the method on.</param>
     /// <param name="body">The method.</param>
-    /// <returns>A task that ends like the method's. The caller owns and awaits it.</returns>
+    /// <returns>A task that represents the method. The caller must await it.</returns>
     public static Task<T> Start<T>(this TaskScheduler scheduler, Func<Task<T>> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
@@ -41,9 +41,9 @@ public static class TaskSchedulerExtensions
     }
 
     /// <summary>
-    /// Starts an async method that tells its owner by itself when it ends, and never fails: there is no task to await.
+    /// Starts an async method without returning a task. The method must not throw, and must report its own completion.
     /// </summary>
-    /// <param name="scheduler">Where it runs.</param>
+    /// <param name="scheduler">The scheduler to run the method on.</param>
     /// <param name="body">The method.</param>
     public static void Post(this TaskScheduler scheduler, Func<Task> body)
     {

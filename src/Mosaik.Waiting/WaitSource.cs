@@ -131,7 +131,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
         if (previous is null)
             return;
         if (!ReferenceEquals(previous, Ended))
-            throw new InvalidOperationException("A wait can be awaited only once.");
+            throw new InvalidOperationException("The ValueTask can be awaited only once.");
         Volatile.Write(ref _continuation, continuation);
         Post();
     }
@@ -204,7 +204,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     {
         CheckVersion(token);
         if (Volatile.Read(ref _continuation) is null || !_ended)
-            throw new InvalidOperationException("The wait has not ended; await it instead of blocking on it.");
+            throw new InvalidOperationException("The ValueTask has not completed. Await it instead of blocking on it.");
         var result = _result!; // set by Succeed, unused when _error is set
         var error = _error;
         // Never waits for a callback that is running: such a callback may be waiting for the owner's lock.
@@ -227,6 +227,6 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     private void CheckVersion(short token)
     {
         if (token != _version)
-            throw new InvalidOperationException("This wait was awaited before.");
+            throw new InvalidOperationException("The ValueTask has already been awaited.");
     }
 }

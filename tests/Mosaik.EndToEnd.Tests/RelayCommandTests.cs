@@ -63,7 +63,7 @@ public sealed class RelayCommandTests
 
         await using var second = ToolProcess.Mosaik("relay", "--no-stun", "--listen", url.Authority);
         Assert.Equal(1, await second.ExitAsync());
-        Assert.Equal($"mosaik relay: The relay cannot listen on {url.Authority} (TCP). Another program uses the port: end that one, or choose another port.", second.Errors);
+        Assert.Equal($"mosaik relay: The relay cannot listen on {url.Authority} (TCP). Another program is using the port. Stop that program, or choose another port.", second.Errors);
 
         relay.Interrupt();
         Assert.Equal(0, await relay.ExitAsync());

@@ -218,7 +218,7 @@ public sealed class CoreTests
         Assert.True(RelayServerCore.TryTake(stuck.Client!, relay.Now, out var message)); // connected; being written, and no end
         message.Release();
         relay.Run(TimeSpan.FromSeconds(4));
-        Assert.Equal(["it has taken nothing for 2 s"], stuck.Aborted);
+        Assert.Equal(["it has not accepted any data for 2 s"], stuck.Aborted);
     }
 
     [Fact]

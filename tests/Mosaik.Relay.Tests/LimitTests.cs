@@ -18,7 +18,7 @@ public sealed class LimitTests
         await asked.WaitAsync();
         clock.Advance(RelayClientCore.ConnectTimeout);
         var state = await node.Inbox.UntilAsync<RelayClientState.Connecting>(node.Client, static s => s.Failure is not null);
-        Assert.Equal("it has not answered within 10 s", state.Failure);
+        Assert.Equal("it did not respond within 10 s", state.Failure);
 
         async ValueTask<WebSocket> NeverAsync(RelayClientOptions options, CancellationToken cancellationToken)
         {

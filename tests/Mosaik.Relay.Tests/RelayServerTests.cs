@@ -114,9 +114,9 @@ public sealed class RelayServerTests
         await using var relay = await RelayServer.StartAsync(Options with { AccessToken = "open sesame\n" });
         await using var one = await new Node(1, UrlOf(relay), static o => o with { AccessToken = " open sesame" }).ConnectedAsync();
         await using var other = new Node(2, UrlOf(relay));
-        Assert.Contains("wants an access token", (await other.Inbox.UntilAsync<RelayClientState.Refused>(other.Client)).Reason, StringComparison.Ordinal);
+        Assert.Contains("requires an access token", (await other.Inbox.UntilAsync<RelayClientState.Refused>(other.Client)).Reason, StringComparison.Ordinal);
         await using var third = new Node(3, UrlOf(relay), static o => o with { AccessToken = "x" });
-        Assert.Contains("does not take", (await third.Inbox.UntilAsync<RelayClientState.Refused>(third.Client)).Reason, StringComparison.Ordinal);
+        Assert.Contains("rejected the access token", (await third.Inbox.UntilAsync<RelayClientState.Refused>(third.Client)).Reason, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -299,7 +299,7 @@ public sealed class RelayServerTests
         using var log = new Warnings();
         await using var relay = await RelayServer.StartAsync(
             Options with { CertificateFile = certificate, KeyFile = key, TimeProvider = clock, LoggerFactory = log });
-        Assert.StartsWith("The certificate ends at ", await log.NextAsync(), StringComparison.Ordinal);
+        Assert.StartsWith("The certificate expires at ", await log.NextAsync(), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -320,13 +320,13 @@ public sealed class RelayServerTests
         await using var relay = await RelayServer.StartAsync(Options);
         (RelayServerOptions Options, string Problem)[] wrong =
         [
-            (Options with { Listen = relay.EndPoints }, "Another program uses the port"),
-            (Options with { Listen = [] }, "names no address"),
-            (Options with { AllowedPeers = ["nobody"] }, "\"nobody\", which is no id"),
+            (Options with { Listen = relay.EndPoints }, "Another program is using the port"),
+            (Options with { Listen = [] }, "must contain at least one address"),
+            (Options with { AllowedPeers = ["nobody"] }, "\"nobody\", which is not a node id"),
             (Options with { CertificateFile = "/no/such.pem" }, "cannot be read"),
             (Options with { KeyFile = "/no/such.pem" }, "CertificateFile is missing"),
-            (Options with { AccessToken = " " }, "is empty"),
-            (Options with { AccessToken = "schlüssel" }, "no header of HTTP can carry"),
+            (Options with { AccessToken = " " }, "must not be empty"),
+            (Options with { AccessToken = "schlüssel" }, "not valid in an HTTP header"),
             (Options with { MaxBytesPerSecond = 1000 }, "at least 65536"),
         ];
         foreach (var (options, problem) in wrong)

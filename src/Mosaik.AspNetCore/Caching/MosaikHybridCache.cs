@@ -148,7 +148,8 @@ internal sealed class MosaikHybridCache : HybridCache, IAsyncDisposable
 
     /// <summary>Carries a value past the inner cache, for one caller: it may be an object that can be changed.</summary>
     [SuppressMessage("Design", "CA1064", Justification = "it never leaves this class")]
-    private sealed class OutdatedException<T>(T value) : Exception("The entry was removed while its value was being made.")
+    private sealed class OutdatedException<T>(T value) : Exception(
+        "The cache entry was removed while its value factory was running.")
     {
         private int _isTaken;
 

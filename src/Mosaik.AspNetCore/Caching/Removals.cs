@@ -158,9 +158,13 @@ internal sealed partial class Removals : IAsyncDisposable
         }
     }
 
-    [LoggerMessage(7201, LogLevel.Warning, "{Cache} may have missed removals of {Peer:N}, and forgets all its entries within {Time}.")]
+    [LoggerMessage(7201, LogLevel.Warning,
+        "{Cache} may have missed invalidations from peer {Peer:N}. To avoid stale values, it invalidates all its "
+        + "entries within {Time}.")]
     private static partial void Forgets(ILogger logger, string cache, Primitives.PeerId peer, TimeSpan time);
 
-    [LoggerMessage(7202, LogLevel.Warning, "{Cache} has failed to carry out a removal of another server; its second level may have an old value.")]
+    [LoggerMessage(7202, LogLevel.Warning,
+        "{Cache} failed to apply an invalidation from another server. Its L2 (distributed) cache may hold a stale "
+        + "value.")]
     private static partial void Failed(ILogger logger, Exception error, string cache);
 }

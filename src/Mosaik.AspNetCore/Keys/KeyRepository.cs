@@ -136,14 +136,14 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         var options = MosaikBuilder.OptionsOf(starter, name, configure);
         if (starter.Options?.DataDirectory is null && options.IsStored != false)
         {
-            throw starter.Section.Wrong("DataDirectory", "is missing: the keys of Data Protection need a disk, or a restart of all servers logs "
-                + $"everybody out. Where that does not matter, set Mosaik:Collections:{name}:Stored to false");
+            throw starter.Section.Wrong("DataDirectory", "is missing. Data Protection keys must be persisted, or a restart of all servers signs out "
+                + $"all users. Set a data directory or, if that is acceptable, set Mosaik:Collections:{name}:Stored to false");
         }
 
         if (starter.Options?.Key is null && options is { Secret: null, Tickets.Count: 0 } && Management.XmlEncryptor is null)
         {
-            throw starter.Section.Wrong("Key", "is missing: whoever knows the network's name could read the keys of Data Protection, and forge "
-                + $"cookies. Set it, or Mosaik:Collections:{name}:Secret, or call ProtectKeysWithCertificate");
+            throw starter.Section.Wrong("Key", "is missing. Anyone who knows the network name could read the Data Protection keys and forge "
+                + $"cookies. Set a network key, set Mosaik:Collections:{name}:Secret, or call ProtectKeysWithCertificate");
         }
 
         var map = network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard });
@@ -161,7 +161,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
             if (NodeHealth.IsAwaitingReplicas(map))
                 throw new KeysUnavailableException($"The map \"{name}\" has no Data Protection keys, because too few replicas have opened it: {map.MissingVoters}.");
             if (TimeProvider.System.GetElapsedTime(start) >= _patience)
-                throw new TimeoutException($"The map \"{name}\" has no keys of Data Protection, and has had no leader for {_patience}. {map.MissingVoters}".TrimEnd());
+                throw new TimeoutException($"The map \"{name}\" contains no Data Protection keys and has had no leader for {_patience}. {map.MissingVoters}".TrimEnd());
             using var pause = new CancellationTokenSource(LookInterval, TimeProvider.System);
             try
             {
@@ -218,7 +218,9 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     /// <summary>The old source is not disposed: key rings hold its token, and it has no timer.</summary>
     private void TellChange() => Interlocked.Exchange(ref _changed, new CancellationTokenSource()).Cancel();
 
-    [LoggerMessage(7203, LogLevel.Warning, "The entry {Key} of the map \"{Map}\" is no XML (at position {Position}), and is left out of the key ring.")]
+    [LoggerMessage(7203, LogLevel.Warning,
+        "Entry {Key} of the map \"{Map}\" is not valid XML (error at position {Position}). "
+        + "It is excluded from the Data Protection key ring.")]
     private static partial void NoXml(ILogger logger, string map, string key, int position);
 
     private sealed class Entry(string text, XElement element) : IDeletableElement

@@ -31,11 +31,12 @@ internal sealed partial class Arbiter(
     {
         if ((group.IsOnline || !_hasWaitedInVain) && TryAdd(take) is var (batch, index))
             return (await batch.Decisions.WaitAsync(cancellationToken).ConfigureAwait(false))?[index].Reply;
-        TellAlone(group.IsOnline ? "too many requests wait for the leader" : "there is no leader");
+        TellAlone(group.IsOnline ? "too many requests are waiting for the leader" : "there is no leader");
         return null;
     }
 
-    [LoggerMessage(7551, LogLevel.Warning, "Rate limits: this server decides alone, so that each server may give the full limit: {Reason}")]
+    [LoggerMessage(7551, LogLevel.Warning,
+        "This server is enforcing rate limits locally, so each server may grant the full limit. Reason: {Reason}")]
     private static partial void DecidesAlone(ILogger logger, string reason);
 
     private (Batch, int)? TryAdd(Take take)
@@ -80,7 +81,7 @@ internal sealed partial class Arbiter(
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException or ObjectDisposedException)
         {
-            TellAlone(error is OperationCanceledException ? "no leader has answered in time" : error.Message);
+            TellAlone(error is OperationCanceledException ? "no leader responded in time" : error.Message);
         }
         finally
         {

@@ -88,7 +88,8 @@ internal sealed class SharedLimiter : RateLimiter
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         if (permits > _limit.Permits)
-            throw new ArgumentOutOfRangeException(nameof(permits), permits, $"The limit never has more than {_limit.Permits} permits.");
+            throw new ArgumentOutOfRangeException(nameof(permits), permits,
+                $"The permit count must not exceed the limit of {_limit.Permits} permits.");
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]

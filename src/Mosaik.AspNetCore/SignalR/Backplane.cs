@@ -66,8 +66,8 @@ internal sealed class Backplane : IAsyncDisposable
             if (Questions.SilentAmong(question, Servers) is not [var silent, ..])
                 return false; // they have left
             throw new TimeoutException(
-                $"The server {silent:N} has not said within {_responseTimeout} whether it has the connection '{datum.Targets[0]}'. "
-                + "If it has, and is back soon, it will still do what was asked.",
+                $"Server {silent:N} did not report within {_responseTimeout} whether it has the connection '{datum.Targets[0]}'. "
+                + "If it has the connection and becomes reachable again soon, it will still perform the operation.",
                 error);
         }
     }
@@ -154,7 +154,8 @@ internal sealed class Backplane : IAsyncDisposable
                     Questions.OnAnswer(from, datum);
                 break;
             default:
-                throw new InvalidDataException($"No server says {datum.Kind} with {datum.Targets.Count} targets.");
+                throw new InvalidDataException(
+                    $"Received an invalid backplane message of kind {datum.Kind} with {datum.Targets.Count} targets.");
         }
     }
 
@@ -168,7 +169,7 @@ internal sealed class Backplane : IAsyncDisposable
         var invocation = new Invocation(client, typeof(RawResult), asker, result =>
             Answer(asker, call, HubDatumKind.Result, result is null ? [] : [new(protocol.Name, protocol.GetMessageBytes(result))]));
         if (!_invocations.TryAdd(id, invocation))
-            invocation.End(CompletionMessage.WithError(id, $"The server of the connection waits for {Invocations.Capacity} results already."));
+            invocation.End(CompletionMessage.WithError(id, $"The connection's server has reached its limit of {Invocations.Capacity} pending client results."));
         else if (!client.Post(HubClients.MessageOf(datum.Payloads), datum.Payloads))
             _invocations.Take(id)?.End(null);
     }

@@ -28,7 +28,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
             throw new IOException($"Connection '{connectionId}' disconnected.");
         return answer.HasResult
             ? (T)answer.Result! // null where the client has said so
-            : throw new HubException(answer.Error ?? $"The client has answered '{methodName}' without a result.");
+            : throw new HubException(answer.Error ?? $"The client completed '{methodName}' without a result.");
     }
 
     public override bool TryGetReturnType(string invocationId, [NotNullWhen(true)] out Type? type) =>
@@ -39,7 +39,8 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         if (result.InvocationId is not { } id || _invocations.Find(id) is not { } invocation)
             return Task.CompletedTask; // it was cancelled
         if (invocation.Client.Id != connectionId)
-            throw new InvalidOperationException($"The connection '{connectionId}' has answered the invocation '{id}', which is another one's.");
+            throw new InvalidOperationException(
+                $"Connection '{connectionId}' sent a result for invocation '{id}', which belongs to another connection.");
         _invocations.Take(id)?.End(result);
         return Task.CompletedTask;
     }
@@ -49,7 +50,9 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
     {
         var (id, answer) = (Backplane.InvocationIdOf(Backplane.Questions.NextCall()), new Completion<CompletionMessage?>());
         if (!_invocations.TryAdd(id, new Invocation(client, type, Asker: null, result => answer.TrySetResult(result))))
-            throw new InvalidOperationException($"This server waits for {Invocations.Capacity} results of clients already. Cancel those that take long.");
+            throw new InvalidOperationException(
+                $"This server has reached its limit of {Invocations.Capacity} pending client results. "
+                + "Cancel invocations that take too long.");
         try
         {
             await client.Connection.WriteAsync(new InvocationMessage(id, method, args), cancellationToken).ConfigureAwait(false);
@@ -89,11 +92,12 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         {
             return protocol is not null && protocol.TryParseMessage(ref bytes, new ResultBinder(type), out var message) && message is CompletionMessage answer
                 ? answer
-                : throw new HubException($"The client's result is no answer in the hub protocol {result.Protocol}, as this server knows it.");
+                : throw new HubException("This server cannot parse the client's result as a completion message of the "
+                    + $"hub protocol {result.Protocol}.");
         }
         catch (InvalidDataException error)
         {
-            throw new HubException($"The client's result is no {type.Name}.", error);
+            throw new HubException($"The client's result cannot be deserialized as {type.Name}.", error);
         }
     }
 
@@ -101,8 +105,10 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
     {
         public Type GetReturnType(string invocationId) => type;
 
-        public IReadOnlyList<Type> GetParameterTypes(string methodName) => throw new InvalidDataException("It is an invocation.");
+        public IReadOnlyList<Type> GetParameterTypes(string methodName) => throw new InvalidDataException(
+            "Expected a completion message, but received an invocation.");
 
-        public Type GetStreamItemType(string streamId) => throw new InvalidDataException("It is an item of a stream.");
+        public Type GetStreamItemType(string streamId) => throw new InvalidDataException(
+            "Expected a completion message, but received a stream item.");
     }
 }

@@ -30,8 +30,9 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         settings.Validate();
         var network = (settings.NodeKey is { } key ? services.GetKeyedService<Network>(key) : services.GetService<Network>())
             ?? throw new InvalidOperationException(settings.NodeKey is null
-                ? "AddSignalR().AddMosaik() needs a node: add builder.Services.AddMosaik(\"name of the network\")."
-                : $"MosaikSignalROptions.NodeKey names no node: add builder.Services.AddKeyedMosaik(\"{settings.NodeKey}\").");
+                ? "AddSignalR().AddMosaik() requires a Mosaik node. Call builder.Services.AddMosaik(\"network name\")."
+                : "MosaikSignalROptions.NodeKey does not match a registered node. "
+                    + $"Call builder.Services.AddKeyedMosaik(\"{settings.NodeKey}\").");
         string[] names = [.. thisHub.Value.SupportedProtocols ?? allHubs.Value.SupportedProtocols ?? []];
         _protocols = [.. names.Select(name => protocols.GetProtocol(name, names)).OfType<IHubProtocol>().Distinct()];
         (_maxBytesPerClient, _logger) = (settings.MaxBytesPerClient, loggers.CreateLogger("Mosaik.SignalR"));

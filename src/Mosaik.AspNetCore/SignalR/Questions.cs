@@ -24,7 +24,9 @@ internal sealed class Questions(ulong lastCall)
         lock (_lock)
         {
             if (_open.Count == Capacity)
-                throw new InvalidOperationException($"{Capacity} calls wait for other servers already. Await them, or cancel them.");
+                throw new InvalidOperationException(
+                    $"The limit of {Capacity} pending calls to other servers was reached. "
+                    + "Await or cancel earlier calls before you make more.");
             _open.Add(question.Call, question);
             if (question.Silent.Count == 0 || _isClosed)
                 question.IsTaken.TrySetResult(false);

@@ -33,9 +33,11 @@ internal sealed partial class ContactService(MosaikResource resource, ResourceNo
         }
     }
 
-    [LoggerMessage(7701, LogLevel.Information, "To look into the network, with the parameter {Key} in MOSAIK_KEY: mosaik ui -n {Network} -p {Address}")]
+    [LoggerMessage(7701, LogLevel.Information,
+        "To inspect the network, set MOSAIK_KEY to the value of the parameter {Key} and run: "
+        + "mosaik ui -n {Network} -p {Address}")]
     private static partial void LogStarted(ILogger logger, string key, string network, string address);
 
-    [LoggerMessage(7702, LogLevel.Error, "The first contact cannot start: {Problem}")]
+    [LoggerMessage(7702, LogLevel.Error, "The seed node of the network failed to start: {Problem}")]
     private static partial void LogFailed(ILogger logger, string problem);
 }

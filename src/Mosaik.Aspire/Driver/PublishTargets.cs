@@ -11,7 +11,7 @@ internal static class PublishTargets
     {
         var targets = resources.Select(static resource => resource.GetType().Name).ToHashSet(StringComparer.Ordinal);
         if (targets.Contains("AzureContainerAppEnvironmentResource") || targets.Contains("AzureAppServiceEnvironmentResource"))
-            yield return "Azure Container Apps and App Service carry no UDP between replicas, so the replicas will not find each other. Publish to Kubernetes or Compose";
+            yield return "Azure Container Apps and App Service do not support UDP between replicas, so the replicas will not find each other. Publish to Kubernetes or Compose";
         if (targets.Contains("DockerComposeEnvironmentResource") && network.Replicas > network.Members.Count)
         {
             yield return $"the Compose publisher ignores WithReplicas, and groups need {network.Replicas} running replicas. "

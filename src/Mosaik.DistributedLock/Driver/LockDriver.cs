@@ -68,7 +68,8 @@ internal sealed class LockDriver : IAsyncDisposable
     }
 
     public static InvalidOperationException Full() =>
-        new($"{LockTableCore.Capacity} locks are held or waited for already. Is every handle disposed?");
+        new($"The limit of {LockTableCore.Capacity} held or awaited locks was reached. "
+            + "Make sure that every lock handle is disposed.");
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -80,7 +81,8 @@ internal sealed class LockDriver : IAsyncDisposable
     }
 
     private InvalidOperationException Ended() =>
-        new("This server has no locks any more: it has left their group, or that has failed here.", _end);
+        new("This server can no longer acquire locks, because it has left the lock group or the group has failed on "
+            + "this server.", _end);
 
     private async Task WatchAsync()
     {

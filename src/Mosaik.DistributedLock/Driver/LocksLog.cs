@@ -5,19 +5,22 @@ namespace Mosaik.DistributedLock.Driver;
 /// <summary>Log messages of locks; event ids 78xx.</summary>
 internal static partial class LocksLog
 {
-    [LoggerMessage(7801, LogLevel.Warning, "The lock {Name} is lost: this server could not renew its lease of {Lease} with a majority of the others.")]
+    [LoggerMessage(7801, LogLevel.Warning,
+        "Lost the lock {Name}: this server could not reach a quorum to renew its lease of {Lease}. "
+        + "Another server may acquire the lock.")]
     public static partial void Lost(ILogger logger, string name, TimeSpan lease);
 
     [LoggerMessage(7802, LogLevel.Warning,
-        "The lock {Name} was not taken, because no majority of the servers has answered within {Time}. Do as many run as Mosaik:Replicas says?")]
+        "Could not acquire the lock {Name}: no quorum responded within {Time}. "
+        + "Check that the number of running servers matches Mosaik:Replicas.")]
     public static partial void NoAnswer(ILogger logger, string name, TimeSpan time);
 
-    [LoggerMessage(7803, LogLevel.Warning, "A callback of the lost lock {Name} has failed.")]
+    [LoggerMessage(7803, LogLevel.Warning, "A HandleLostToken callback of the lock {Name} threw an exception.")]
     public static partial void CallbackFailed(ILogger logger, Exception error, string name);
 
-    [LoggerMessage(7804, LogLevel.Debug, "Commands about locks are sent again: {Problem}")]
+    [LoggerMessage(7804, LogLevel.Debug, "Retrying lock commands after a failure: {Problem}")]
     public static partial void Repeated(ILogger logger, string problem);
 
-    [LoggerMessage(7805, LogLevel.Debug, "The lock {Name} is given back as soon as a majority of the servers answers, or ends with the lease.")]
+    [LoggerMessage(7805, LogLevel.Debug, "The lock {Name} will be released when a quorum responds or when the lease expires.")]
     public static partial void NotReleasedYet(ILogger logger, string name);
 }

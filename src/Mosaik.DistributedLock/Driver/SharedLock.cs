@@ -25,10 +25,10 @@ internal sealed class SharedLock(LockDriver driver, string name) : IDistributedL
 
     public async ValueTask<IDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         await TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false)
-        ?? throw new TimeoutException($"The lock \"{name}\" was not taken within {timeout}: "
-            + (driver.Group.IsOnline ? "another holds it."
-                : driver.Group.IsAwaitingReplicas ? $"too few replicas run a release with locks ({driver.Group.MissingVoters})."
-                : "this server reaches no majority of the others."));
+        ?? throw new TimeoutException($"The lock \"{name}\" was not acquired within {timeout}: "
+            + (driver.Group.IsOnline ? "another caller holds it."
+                : driver.Group.IsAwaitingReplicas ? $"too few replicas run an application version that uses locks ({driver.Group.MissingVoters})."
+                : "this server cannot reach a quorum."));
 
     public async ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default)
     {

@@ -91,7 +91,9 @@ internal sealed class MembershipTable(TableGroup group) : IMembershipTable
         var write = new TableCommand.Write(RowOf(entry), revision, version.Version, RevisionOf(version.VersionEtag));
         var reply = await group.ExecuteAsync(write, cancellationToken).ConfigureAwait(false);
         return reply == TableReply.Full
-            ? throw new InvalidOperationException($"The table of members has {TableMachine.Capacity} silos that are not dead, and takes no more.")
+            ? throw new InvalidOperationException(
+                $"The membership table is full: it has reached its limit of {TableMachine.Capacity} silos that are not "
+                + "marked as dead.")
             : reply == TableReply.Done;
     }
 }

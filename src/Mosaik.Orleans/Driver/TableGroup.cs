@@ -30,9 +30,11 @@ internal sealed class TableGroup : IAsyncDisposable
         var node = network.Groups.Context;
         var safety = options.Safety ?? node.DefaultSafety;
         if (safety == Safety.Available)
-            throw Invalid(nameof(options.Safety), "has to be a majority, or each side of a split would be a cluster: set Mosaik:Replicas to the number of silos");
+            throw Invalid(nameof(options.Safety),
+                "must be Majority or Strict, or each side of a network partition would form its own cluster. "
+                + "Set Mosaik:Replicas to the number of silos");
         if (options.Timeout <= TimeSpan.Zero || options.Timeout > TimeSpan.FromDays(1))
-            throw Invalid(nameof(options.Timeout), "must be longer than zero, and at most a day");
+            throw Invalid(nameof(options.Timeout), "must be greater than zero and at most one day");
         (_scheduler, _time, _timeout, ClusterId) = (node.Scheduler, node.TimeProvider, options.Timeout, cluster.ClusterId);
         var name = UniqueId.From("mosaik.net/orleans").Derive(cluster.ServiceId).Derive(cluster.ClusterId);
         _group = network.Groups.Join(
@@ -64,8 +66,9 @@ internal sealed class TableGroup : IAsyncDisposable
         var options = services.GetRequiredService<IOptions<MosaikClusteringOptions>>().Value;
         var network = (options.NodeKey is { } key ? services.GetKeyedService<Network>(key) : services.GetService<Network>())
             ?? throw new InvalidOperationException(options.NodeKey is null
-                ? "UseMosaikClustering() needs a node: add builder.Services.AddMosaik(\"name of the network\")."
-                : $"MosaikClusteringOptions.NodeKey names no node: add builder.Services.AddKeyedMosaik(\"{options.NodeKey}\").");
+                ? "UseMosaikClustering() requires a Mosaik node. Call builder.Services.AddMosaik(\"network name\")."
+                : "MosaikClusteringOptions.NodeKey does not match a registered node. "
+                    + $"Call builder.Services.AddKeyedMosaik(\"{options.NodeKey}\").");
         return new TableGroup(network, services.GetRequiredService<IOptions<ClusterOptions>>().Value, options, role);
     }
 
@@ -111,7 +114,8 @@ internal sealed class TableGroup : IAsyncDisposable
         catch (OperationCanceledException error) when (!cancellationToken.IsCancellationRequested)
         {
             throw new TimeoutException(
-                $"No majority of the silos that keep the table of members has answered within {_timeout}. Do as many run as Mosaik:Replicas says?", error);
+                $"No quorum of the silos that store the membership table responded within {_timeout}. "
+                + "Check that the number of running silos matches Mosaik:Replicas.", error);
         }
     }
 }

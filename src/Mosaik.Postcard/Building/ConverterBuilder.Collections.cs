@@ -13,11 +13,11 @@ internal sealed partial class ConverterBuilder
         IEnumerableTypeShape<TEnumerable, TElement> enumerableShape, object? state = null)
     {
         if (enumerableShape.Rank > 1)
-            throw Refuse<TEnumerable>("arrays of more than one dimension have no postcard image");
+            throw Refuse<TEnumerable>("multidimensional arrays are not supported");
         if (enumerableShape.IsAsyncEnumerable)
-            throw Refuse<TEnumerable>("asynchronous sequences have no postcard image");
+            throw Refuse<TEnumerable>("asynchronous sequences are not supported");
         if (IsStack(typeof(TEnumerable)))
-            throw Refuse<TEnumerable>("it would come back reversed; use Stack<T> or a list");
+            throw Refuse<TEnumerable>("its elements would be deserialized in reverse order; use Stack<T> or a list");
 
         var element = enumerableShape.IsSetType
             ? ConverterOf(enumerableShape.ElementType)
@@ -37,7 +37,7 @@ internal sealed partial class ConverterBuilder
         if (typeof(TEnumerable).IsDefined(typeof(InlineArrayAttribute), inherit: false))
             return new InlineArrayConverter<TEnumerable, TElement>(element);
         if (enumerableShape.ConstructionStrategy == CollectionConstructionStrategy.None)
-            throw Refuse<TEnumerable>("there is no way to construct it");
+            throw Refuse<TEnumerable>("it has no usable constructor or factory method");
 
         var isOrdered = enumerableShape.SupportedComparer == CollectionComparerOptions.Comparer;
         if (!enumerableShape.IsSetType)
@@ -56,7 +56,7 @@ internal sealed partial class ConverterBuilder
         if (typeof(TDictionary) == typeof(Dictionary<TKey, TValue>))
             return new DictionaryConverter<TKey, TValue>(key, value);
         if (dictionaryShape.ConstructionStrategy == CollectionConstructionStrategy.None)
-            throw Refuse<TDictionary>("there is no way to construct it");
+            throw Refuse<TDictionary>("it has no usable constructor or factory method");
 
         var order = dictionaryShape.SupportedComparer == CollectionComparerOptions.Comparer ? MapOrder.Keys
             : typeof(TDictionary).IsAssignableTo(typeof(OrderedDictionary<TKey, TValue>)) ? MapOrder.Own
@@ -97,7 +97,8 @@ internal sealed partial class ConverterBuilder
     {
         if (!typeof(IComparable<T>).IsAssignableFrom(typeof(T)) && !typeof(IComparable).IsAssignableFrom(typeof(T))
             && Nullable.GetUnderlyingType(typeof(T)) is null)
-            throw Refuse<TCollection>($"{typeof(T)} is not comparable, so an ordered collection of it has no order");
+            throw Refuse<TCollection>(
+                $"{typeof(T)} is not comparable, so a sorted collection cannot order its elements");
     }
 
     private static bool IsStack(Type type) =>

@@ -15,9 +15,10 @@ internal sealed partial class ConverterBuilder
         if (IsOptional(typeof(T)))
             return objectShape.Properties.Single(p => p.Name == nameof(Optional<int>.Value)).Accept(this, OptionalValue);
         if (IsUnmapped(typeof(T)))
-            throw Refuse<T>("postcard has no form for this type");
+            throw Refuse<T>("the postcard format has no representation for this type");
         if (objectShape.Constructor is not { } constructor)
-            throw Refuse<T>("it has no public constructor, none with [ConstructorShape], and no declared variants");
+            throw Refuse<T>("it has no public constructor, no constructor with [ConstructorShape], and no declared "
+                + "derived types");
 
         var parameters = constructor.Parameters;
         foreach (var parameter in parameters.Where(static p => p.Kind == ParameterKind.MethodParameter))
@@ -36,13 +37,13 @@ internal sealed partial class ConverterBuilder
             if (member is null && HiddenState.IsHeldBy(property))
                 throw RefuseMember<T>(property.Name);
             if (member is not null && !property.HasGetter)
-                throw Refuse<T>($"the member '{property.Name}' can be set but not read");
+                throw Refuse<T>($"the member '{property.Name}' has a setter but no getter");
             if (member is { Parameter: null, IsLate: false } && parameters.Count > 0)
                 throw Refuse<T>($"the member '{property.Name}' cannot be set while the object is constructed");
         }
 
         if (members.Count == 0 && !ReferenceEquals(state, Variant) && HiddenState.IsIn(typeof(T)))
-            throw Refuse<T>("nothing that it holds can be read and set from outside, so it would arrive empty");
+            throw Refuse<T>("none of its state is publicly readable and settable, so it would be deserialized empty");
         var converter = (PostcardConverter<T>)constructor.Accept(this, members)!; // VisitConstructor returns one
         GetterProbe<T>[] probes =
         [
@@ -102,7 +103,7 @@ internal sealed partial class ConverterBuilder
 
         // A converter of the program's own knows what it does with null.
         if (converter.GetType().Assembly == typeof(PostcardConverter).Assembly && annotations.Unsupported is { } nullable)
-            throw Refuse<TDeclaringType>($"elements of '{propertyShape.Name}' may be null, which postcard writes only for strings and "
+            throw Refuse<TDeclaringType>($"elements of '{propertyShape.Name}' may be null, which postcard supports only for strings and "
                 + $"Optional<{nullable.Name}>");
         var member = (WireMember)state!; // given by VisitConstructor
         var isOption = IsOption(propertyShape);

@@ -53,7 +53,7 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         foreach (var unionCase in unionShape.UnionCases)
         {
             if (unionCase.Tag is < 0 or > MaxUnionTag || !tags.Add(unionCase.Tag))
-                throw Refuse<TUnion>($"the tag {unionCase.Tag} of {unionCase.Name} is used twice or not within 0 to {MaxUnionTag}");
+                throw Refuse<TUnion>($"the tag {unionCase.Tag} of {unionCase.Name} is a duplicate or is outside the range 0 to {MaxUnionTag}");
             cases[unionCase.Index] = (UnionCase<TUnion>)unionCase.Accept(this)!; // VisitUnionCase returns one
         }
 
@@ -72,7 +72,7 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
 
     public override object? VisitFunction<TFunction, TArgumentState, TResult>(
         IFunctionTypeShape<TFunction, TArgumentState, TResult> functionShape, object? state = null) =>
-        throw Refuse<TFunction>("delegates have no postcard image");
+        throw Refuse<TFunction>("delegates are not supported");
 
     private const int MaxUnionTag = ushort.MaxValue;
 
@@ -84,13 +84,13 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         (PostcardConverter<T>)self.Invoke(shape, this)!; // the cache and the builder only hold converters of T for T
 
     private NotSupportedException RefuseMember<T>(string member) => new(
-        $"{typeof(T)} cannot be encoded as postcard{Place()}: its member '{member}' cannot be set from outside, so it would "
-        + "arrive empty. Give it a public 'set' or 'init' or a constructor parameter of the same name and type, put "
-        + "[PropertyShape] or [JsonInclude] on it to have a private 'set' used, or leave it out with [PropertyShape(Ignore = true)].");
+        $"{typeof(T)} cannot be encoded as postcard{Place()}: its member '{member}' has no public setter, so it would "
+        + "be deserialized empty. Add a public 'set' or 'init' accessor or a constructor parameter of the same name and type, add "
+        + "[PropertyShape] or [JsonInclude] to use a private setter, or exclude the member with [PropertyShape(Ignore = true)].");
 
     private string Place() => _path.Count == 0 ? "" : $" (reached through {string.Join(" → ", _path.Reverse())})";
 
     private NotSupportedException Refuse<T>(string reason) => new(
-        $"{typeof(T)} cannot be encoded as postcard{Place()}: {reason}. Use a JSON codec instead, give the serializer a "
-        + "PostcardConverter for the type, or use a type of your own that names one with PostcardConverterAttribute.");
+        $"{typeof(T)} cannot be encoded as postcard{Place()}: {reason}. Use a JSON codec instead, register a "
+        + "PostcardConverter for the type with the serializer, or use your own type with a PostcardConverterAttribute.");
 }

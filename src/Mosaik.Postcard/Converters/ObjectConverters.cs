@@ -69,8 +69,8 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
     }
 
     private static void RefuseSubclass(Type type) => PostcardWriter.Refuse(
-        $"A {type} was given where {typeof(T)} is written, and would arrive as its base class. Put [DerivedTypeShape(typeof("
-        + $"{type.Name}), Tag = …)] on {typeof(T).Name} for each class that is sent in its place.");
+        $"A {type} was serialized as {typeof(T)} and would be deserialized as that base class. Add [DerivedTypeShape(typeof("
+        + $"{type.Name}), Tag = …)] to {typeof(T).Name} for each derived class that you serialize.");
 
     private bool TryReadAtEnd<TOwner>(ref PostcardReader reader, MemberReader<TOwner> member, int index, ref TOwner owner)
     {

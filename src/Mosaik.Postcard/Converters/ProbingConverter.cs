@@ -40,9 +40,9 @@ internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProb
         if (inner.TryDecode(image, out var copy).IsSuccess && probe.SizeIn(copy!) < size) // there is one on success
         {
             PostcardWriter.Refuse(
-                $"The member '{probe.Name}' of {typeof(T)} shows a private field and cannot be set from outside, so what it holds would "
-                + "not arrive. Give it 'init' or a constructor parameter of the same name and type, put [PropertyShape] on the field to "
-                + "have that sent, or leave it out with [PropertyShape(Ignore = true)].");
+                $"The member '{probe.Name}' of {typeof(T)} exposes a private field and has no public setter, so its value would "
+                + "be lost. Add an 'init' accessor or a constructor parameter of the same name and type, add [PropertyShape] to the field to "
+                + "serialize the field, or exclude the member with [PropertyShape(Ignore = true)].");
         }
 
         probe.Proven = size;

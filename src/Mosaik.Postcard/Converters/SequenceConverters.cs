@@ -184,7 +184,7 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
         }
 
         if (written != count)
-            PostcardWriter.Refuse("The collection changed while it was written.");
+            PostcardWriter.Refuse("The collection was modified during serialization.");
         writer.Leave();
     }
 

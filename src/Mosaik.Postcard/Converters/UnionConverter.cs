@@ -53,7 +53,7 @@ internal sealed class UnionConverter<TUnion>(Getter<TUnion, int> getCaseIndex, U
             Null.Refuse<TUnion>();
         var index = getCaseIndex(ref System.Runtime.CompilerServices.Unsafe.AsRef(in value));
         if ((uint)index >= (uint)cases.Length)
-            PostcardWriter.Refuse($"{value.GetType()} is not a declared variant of {typeof(TUnion)}.");
+            PostcardWriter.Refuse($"{value.GetType()} is not a declared derived type (union case) of {typeof(TUnion)}.");
         var unionCase = cases[index];
         writer.WriteVariant(unionCase.Tag);
         unionCase.Write(ref writer, in value);

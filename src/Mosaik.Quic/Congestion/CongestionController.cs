@@ -91,7 +91,7 @@ internal abstract class CongestionController
     {
         BytesInFlight -= size;
         if (BytesInFlight < 0)
-            throw new InvalidOperationException("more bytes were removed than were in flight");
+            throw new InvalidOperationException("More bytes were removed than were in flight.");
     }
 
     /// <summary>

@@ -15,7 +15,7 @@ internal readonly record struct SourceKey(ulong Value, bool IsIpv6)
     {
         Span<byte> bytes = stackalloc byte[16];
         if (!address.TryWriteBytes(bytes, out var length))
-            throw new ArgumentException("Neither an IPv4 nor an IPv6 address.", nameof(address));
+            throw new ArgumentException("The address must be an IPv4 or IPv6 address.", nameof(address));
         return address.AddressFamily == AddressFamily.InterNetworkV6 && length == 16
             ? new SourceKey(BinaryPrimitives.ReadUInt64BigEndian(bytes), IsIpv6: true)
             : new SourceKey(BinaryPrimitives.ReadUInt32BigEndian(bytes), IsIpv6: false);

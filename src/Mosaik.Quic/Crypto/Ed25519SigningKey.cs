@@ -7,8 +7,8 @@ namespace Mosaik.Quic.Crypto;
 /// An Ed25519 private key, expanded once, so that a signature costs one base-point multiplication (RFC 8032 §5.1.6).
 /// </summary>
 /// <remarks>
-/// The public key is derived here and cannot be given from outside: signing with a foreign public key would reveal the
-/// private key. Signing is thread-safe; disposing zeroes the key and must not race with it.
+/// The public key is always derived from the private key, because signing with a mismatched public key would reveal the
+/// private key. Signing is thread-safe. Disposing zeroes the key and must not run concurrently with signing.
 /// </remarks>
 public sealed class Ed25519SigningKey : IDisposable
 {
@@ -27,7 +27,7 @@ public sealed class Ed25519SigningKey : IDisposable
         Ed25519Curve.Encode(Ed25519BasePoint.Multiply(Scalar), _publicKey);
     }
 
-    /// <summary>Expands the 32-byte seed of RFC 8032.</summary>
+    /// <summary>Creates a signing key from a 32-byte seed (RFC 8032).</summary>
     /// <exception cref="ArgumentOutOfRangeException">The seed does not have 32 bytes.</exception>
     public static Ed25519SigningKey FromSeed(ReadOnlySpan<byte> seed)
     {
@@ -35,10 +35,10 @@ public sealed class Ed25519SigningKey : IDisposable
         return new Ed25519SigningKey(seed);
     }
 
-    /// <summary>The 32 bytes of the public key.</summary>
+    /// <summary>The 32-byte public key.</summary>
     public ReadOnlyMemory<byte> PublicKey => _publicKey;
 
-    /// <summary>Signs a message; <paramref name="signature"/> takes the 64 bytes.</summary>
+    /// <summary>Signs a message and writes the 64-byte signature to <paramref name="signature"/>.</summary>
     public void Sign(ReadOnlySpan<byte> message, Span<byte> signature)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);

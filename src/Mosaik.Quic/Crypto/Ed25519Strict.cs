@@ -4,35 +4,33 @@ using Org.BouncyCastle.Math.EC.Rfc8032;
 namespace Mosaik.Quic.Crypto;
 
 /// <summary>
-/// Ed25519 with strict verification, as other implementations have it: the one wrapper for every signature of the product.
+/// Provides Ed25519 signing and strict verification. Mosaik uses this class for all its Ed25519 signatures.
 /// </summary>
 /// <remarks>
 /// <para>
-/// Verification refuses S ≥ L, keys that are not canonical, not on the curve or not of prime order, and every R that is
-/// not byte for byte the canonical encoding of R' = S·B − k·A. This is the plain equation of RFC 8032 §5.1.7,
-/// without the cofactor. A and B have prime order, so R' has it as well or is the neutral element,
-/// which is refused: an R with a part of small order, or written in another way, cannot be equal. R itself need not be
-/// decompressed.
+/// Verification rejects S ≥ L, keys that are not canonical, not on the curve or not of prime order, and any R that
+/// differs from the canonical encoding of R' = S·B − k·A. This is the cofactorless equation of RFC 8032 §5.1.7. A and B
+/// have prime order, so R' either has prime order or is the neutral element, which is rejected. An R with a small-order
+/// component or a non-canonical encoding therefore never matches, and R does not need to be decompressed.
 /// </para>
 /// <para>
-/// The full check of A and the multiples of −A cost more than a verification; both are made once per key and
-/// remembered in a table of fixed size, replaced by position. An entry is immutable and published by one reference
-/// write, so any number of threads may use the table without a lock; a lost race costs a repeated check, nothing else.
-/// Keys that fail are not remembered.
+/// Validating A and precomputing the multiples of −A cost more than a verification, so the results are cached per key
+/// in a fixed-size, direct-mapped table. Entries are immutable and published with a single reference write, so the
+/// table needs no lock; a lost race only repeats the work. Invalid keys are not cached.
 /// </para>
 /// <para>
-/// Verification takes variable time: key, message and signature are public. Signing does not.
+/// Verification takes variable time, because the key, message and signature are public. Signing takes constant time.
 /// </para>
 /// </remarks>
 public static class Ed25519Strict
 {
-    /// <summary>Length of a private seed.</summary>
+    /// <summary>The length of a private seed, in bytes.</summary>
     public const int SeedLength = 32;
 
-    /// <summary>Length of a public key.</summary>
+    /// <summary>The length of a public key, in bytes.</summary>
     public const int PublicKeyLength = 32;
 
-    /// <summary>Length of a signature.</summary>
+    /// <summary>The length of a signature, in bytes.</summary>
     public const int SignatureLength = 64;
 
     // Two places per key. 2048 entries of 3.5 KiB: enough for every peer of a large network, under eight MiB.
@@ -46,7 +44,7 @@ public static class Ed25519Strict
 
     private static readonly CheckedKey?[] Cache = new CheckedKey?[CacheSets * CacheWays];
 
-    /// <summary>Writes the public key of a seed.</summary>
+    /// <summary>Derives the public key from a seed.</summary>
     public static void GetPublicKey(ReadOnlySpan<byte> seed, Span<byte> publicKey)
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(seed.Length, SeedLength, nameof(seed));
@@ -55,7 +53,7 @@ public static class Ed25519Strict
     }
 
     /// <summary>
-    /// Signs with a bare seed. A node that signs often keeps an <see cref="Ed25519SigningKey"/>, which is twice as
+    /// Signs a message with a seed. To sign repeatedly, keep an <see cref="Ed25519SigningKey"/>, which is twice as
     /// fast.
     /// </summary>
     public static void Sign(ReadOnlySpan<byte> seed, ReadOnlySpan<byte> message, Span<byte> signature)
@@ -66,7 +64,8 @@ public static class Ed25519Strict
     }
 
     /// <summary>
-    /// Whether the signature is valid under the strict rule. False for any input of a wrong length; never throws.
+    /// Returns whether a signature passes strict verification. Inputs of the wrong length return false, and the method
+    /// never throws.
     /// </summary>
     public static bool Verify(ReadOnlySpan<byte> publicKey, ReadOnlySpan<byte> message, ReadOnlySpan<byte> signature)
     {
@@ -83,12 +82,10 @@ public static class Ed25519Strict
         return r.SequenceEqual(expected) && !r.SequenceEqual(NeutralElement);
     }
 
-    /// <summary>
-    /// Whether the bytes decompress to a curve point: what the parser of a peer id asks.
-    /// </summary>
+    /// <summary>Returns whether the bytes decompress to a curve point. Peer ids are parsed with this check.</summary>
     /// <remarks>
-    /// As lenient as the parser of Rust peers (curve25519-dalek): y is taken modulo p, and points of small order pass.
-    /// Such a key is a name under which nothing ever verifies.
+    /// The check is as lenient as that of Rust peers (curve25519-dalek): y is reduced modulo p, and small-order points
+    /// are accepted. No signature ever verifies with such a key.
     /// </remarks>
     public static bool IsValidPoint(ReadOnlySpan<byte> publicKey)
     {

@@ -58,7 +58,7 @@ internal sealed class P256Exchange : KeyExchange
         {
             CryptographicOperations.ZeroMemory(privateKey);
         }
-        throw new CryptographicException("The random source yields no valid P-256 key.");
+        throw new CryptographicException("The random source did not produce a valid P-256 key.");
     }
 
     /// <summary>Takes a given private key: test vectors.</summary>

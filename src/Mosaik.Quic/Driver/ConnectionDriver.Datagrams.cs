@@ -25,7 +25,7 @@ internal sealed partial class ConnectionDriver
     public ValueTask<byte[]> ReceiveDatagramAsync(CancellationToken cancellationToken)
     {
         if (!Driver.ExchangesDatagrams)
-            throw new InvalidOperationException($"{nameof(QuicOptions)}.{nameof(QuicOptions.DatagramQueueLength)} is 0: no datagrams are received.");
+            throw new InvalidOperationException($"{nameof(QuicOptions)}.{nameof(QuicOptions.DatagramQueueLength)} is 0, so receiving datagrams is disabled.");
         return cancellationToken.IsCancellationRequested
             ? ValueTask.FromCanceled<byte[]>(cancellationToken)
             : Driver.Start(new ReceiveDatagramOperation(this), cancellationToken);

@@ -16,7 +16,7 @@ internal sealed partial class ConnectionDriver
     public ValueTask<bool> TryMoveAsync(IPEndPoint remote, CancellationToken cancellationToken)
     {
         if (!IsClient)
-            throw new InvalidOperationException("Only the side that dialled can move a connection; the other one follows.");
+            throw new InvalidOperationException("Only the client side of a connection can migrate it to another path.");
         return cancellationToken.IsCancellationRequested
             ? ValueTask.FromCanceled<bool>(cancellationToken)
             : Driver.Start(new MoveOperation(this, remote), cancellationToken);

@@ -106,7 +106,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output)
     {
         if (label.Length is 0 or > 249)
-            throw new ArgumentException("A label has 1 to 249 bytes.", nameof(label));
+            throw new ArgumentException("The label must be 1 to 249 bytes long.", nameof(label));
         bool exported;
         Driver.Turns.Enter();
         try

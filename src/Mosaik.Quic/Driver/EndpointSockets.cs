@@ -126,7 +126,7 @@ internal sealed class EndpointSockets
     {
         if (!Side.HasRoomFor(remote))
         {
-            Log.NoSideSocket(_logger, remote, $"{SideSockets.MaxCount} peers have one, which is the limit");
+            Log.NoSideSocket(_logger, remote, $"the limit of {SideSockets.MaxCount} per-peer sockets was reached");
             return;
         }
 
@@ -265,9 +265,9 @@ internal sealed class EndpointSockets
         {
             throw new QuicException(
                 QuicErrorKind.ConnectFailed,
-                $"No socket could be opened at {local.Address} for the connection with {remote}: {e.Message} While TLS "
-                + "secrets are logged, every dialled connection has a socket of its own; raise the limit of open files, "
-                + "or log no secrets.",
+                $"Could not open a socket on {local.Address} for the connection to {remote}: {e.Message} While TLS "
+                + "key logging is enabled, each outgoing connection uses its own socket. Raise the open file limit, "
+                + "or disable key logging.",
                 e);
         }
     }

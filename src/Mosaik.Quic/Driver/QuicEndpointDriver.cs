@@ -193,7 +193,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         _sockets.CloseDial(path.DialSocket);
         throw new QuicException(
             QuicErrorKind.ConnectFailed,
-            "The endpoint has as many connections as its options allow.",
+            "The endpoint has reached its connection limit (MaxConnections).",
             new QuicCloseInfo(QuicCloseKind.Transport, IsRemote: false, (ulong)QuicError.ConnectionRefused, ""));
     }
 
@@ -300,7 +300,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         else if (_sockets.OnFailed(socket, exception, Now))
             Turns.Request();
         else
-            LoseSocket(socket, "its successors ended as well.");
+            LoseSocket(socket, "the replacement sockets failed too.");
     }
 
     private void AbortDialled(int dialSocket)
@@ -329,7 +329,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         Log.SocketLost(_logger, socket.Local, failure);
         Collapse(new QuicException(
             QuicErrorKind.EndpointClosed,
-            $"The system ended the socket {socket.Local} ({failure.Message}), and none could take its place: {why}",
+            $"The operating system closed socket {socket.Local} ({failure.Message}), and it could not be replaced: {why}",
             failure));
     }
 

@@ -60,13 +60,13 @@ internal sealed class StreamDriver
     public ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken)
     {
         if (!CanRead)
-            throw new InvalidOperationException("A unidirectional stream of ours cannot be read.");
+            throw new InvalidOperationException("An outgoing unidirectional stream cannot be read.");
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled<int>(cancellationToken);
         if (destination.IsEmpty)
             return new ValueTask<int>(0);
         if (Interlocked.Exchange(ref _reading, 1) != 0)
-            throw new InvalidOperationException("Another read of this stream is under way.");
+            throw new InvalidOperationException("Another read on this stream is in progress.");
 
         var operation = _read;
         if (_turns.TryEnter())
@@ -115,11 +115,11 @@ internal sealed class StreamDriver
     public ValueTask WriteAsync(ReadOnlyMemory<byte> data, bool complete, CancellationToken cancellationToken)
     {
         if (!CanWrite)
-            throw new InvalidOperationException("A unidirectional stream of the peer cannot be written.");
+            throw new InvalidOperationException("An incoming unidirectional stream cannot be written to.");
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
         if (Interlocked.Exchange(ref _writing, 1) != 0)
-            throw new InvalidOperationException("Another write of this stream is under way.");
+            throw new InvalidOperationException("Another write on this stream is in progress.");
 
         var operation = _write;
         var length = data.Length;
@@ -167,7 +167,7 @@ internal sealed class StreamDriver
     {
         RequireWritable();
         if (Volatile.Read(ref _writing) != 0)
-            throw new InvalidOperationException("A write of this stream is under way.");
+            throw new InvalidOperationException("A write on this stream is still in progress.");
         _turns.Run(static stream => stream.Core.Finish(stream.Id), this);
     }
 
@@ -183,7 +183,7 @@ internal sealed class StreamDriver
     public void StopSending(ulong code)
     {
         if (!CanRead)
-            throw new InvalidOperationException("A unidirectional stream of ours cannot be read.");
+            throw new InvalidOperationException("An outgoing unidirectional stream cannot be read.");
         CheckCode(code);
         _turns.Run(static state => state.Stream.EndReading(state.Code), (Stream: this, Code: code));
     }
@@ -315,12 +315,13 @@ internal sealed class StreamDriver
     private QuicException Stopped(ulong code) =>
         new(QuicErrorKind.StreamStopped, $"The peer stopped reading stream {Id} with code {code}.", code);
 
-    private QuicException Ended() => new(QuicErrorKind.StreamEnded, $"This direction of stream {Id} has ended.");
+    private QuicException Ended() => new(QuicErrorKind.StreamEnded,
+        $"This direction of stream {Id} is already closed.");
 
     private void RequireWritable()
     {
         if (!CanWrite)
-            throw new InvalidOperationException("A unidirectional stream of the peer cannot be written.");
+            throw new InvalidOperationException("An incoming unidirectional stream cannot be written to.");
     }
 
     private static void CheckCode(ulong code) => ArgumentOutOfRangeException.ThrowIfGreaterThan(code, (1UL << 62) - 1);

@@ -18,7 +18,8 @@ internal sealed class TimerHeap
     public TimeSpan? Next => _count == 0 ? null : _heap[0].Hooks.Deadline;
 
     /// <summary>The connection with the earliest deadline. Only when <see cref="Count"/> is not 0.</summary>
-    public QuicConnectionCore First => _count > 0 ? _heap[0] : throw new InvalidOperationException("the heap is empty");
+    public QuicConnectionCore First => _count > 0 ? _heap[0] : throw new InvalidOperationException(
+        "The timer heap is empty.");
 
     /// <summary>Inserts, moves or (with null) removes a connection.</summary>
     public void Set(QuicConnectionCore connection, TimeSpan? deadline)

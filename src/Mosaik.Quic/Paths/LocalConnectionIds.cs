@@ -61,7 +61,7 @@ internal sealed class LocalConnectionIds
     public ulong Add(in ConnectionId id, in StatelessResetToken token)
     {
         if (_count == MaxActive)
-            throw new InvalidOperationException("the peer holds as many connection ids as it may");
+            throw new InvalidOperationException("The peer already holds the maximum number of connection ids.");
         _active[_count++] = new Entry { Sequence = _nextSequence, Id = id, Token = token, MustSend = true };
         _pending++;
         return _nextSequence++;

@@ -80,7 +80,7 @@ internal sealed class RemoteConnectionIds
     public void SetInitial(in ConnectionId id)
     {
         if (_spareCount > 0 || _current.Sequence != 0)
-            throw new InvalidOperationException("the handshake is over");
+            throw new InvalidOperationException("The handshake has already completed.");
         _current = _current with { Id = id };
     }
 

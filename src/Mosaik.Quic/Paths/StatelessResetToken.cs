@@ -25,7 +25,7 @@ internal readonly struct StatelessResetToken : IEquatable<StatelessResetToken>
     public StatelessResetToken(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length != Length)
-            throw new ArgumentException("a stateless reset token has 16 bytes", nameof(bytes));
+            throw new ArgumentException("A stateless reset token must be 16 bytes long.", nameof(bytes));
         _value = MemoryMarshal.Read<UInt128>(bytes);
     }
 

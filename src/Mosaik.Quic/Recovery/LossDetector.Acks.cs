@@ -68,7 +68,7 @@ internal sealed partial class LossDetector
     /// <summary>One range of the frame, the newest first.</summary>
     public QuicError? AckRange(ulong smallest, ulong largest)
     {
-        var s = _ackSpace ?? throw new InvalidOperationException("BeginAck comes first");
+        var s = _ackSpace ?? throw new InvalidOperationException("BeginAck must be called first.");
         if (smallest > largest || largest >= _ackBelow)
             return QuicError.FrameEncodingError;
         _ackBelow = smallest;
@@ -95,7 +95,7 @@ internal sealed partial class LossDetector
     /// </summary>
     public void EndAck(TimeSpan now, EcnCounts? ecn = null)
     {
-        var s = _ackSpace ?? throw new InvalidOperationException("BeginAck comes first");
+        var s = _ackSpace ?? throw new InvalidOperationException("BeginAck must be called first.");
         _ackSpace = null;
         var isNewest = s.LargestAcknowledged is null || _ackLargest > s.LargestAcknowledged;
         if (isNewest)

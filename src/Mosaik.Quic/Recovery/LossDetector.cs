@@ -171,7 +171,7 @@ internal sealed partial class LossDetector
     {
         var s = this[space];
         if (s.IsDiscarded)
-            throw new InvalidOperationException("the packet number space was discarded");
+            throw new InvalidOperationException("The packet number space was discarded.");
         var packetNumber = s.TakePacketNumber(ackEliciting);
         s.Sent.Add(packetNumber, now, size, ackEliciting, inFlight, Congestion, ref frames);
         if (IsMarking)

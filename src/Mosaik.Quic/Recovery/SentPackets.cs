@@ -79,7 +79,7 @@ internal sealed class SentPackets
         ref SentFrameList frames)
     {
         if (packetNumber < End)
-            throw new ArgumentOutOfRangeException(nameof(packetNumber), "a packet number is used once");
+            throw new ArgumentOutOfRangeException(nameof(packetNumber), "A packet number must not be reused.");
         if (Count == 0)
             First = packetNumber;
         while (packetNumber - First >= (ulong)_ring.Length)
@@ -111,7 +111,7 @@ internal sealed class SentPackets
     {
         ref var slot = ref this[packetNumber];
         if (slot.State != SentPacketState.Outstanding)
-            throw new InvalidOperationException("a packet is settled once");
+            throw new InvalidOperationException("The packet was already acknowledged or declared lost.");
         slot.State = fate;
         slot.Frames.Release();
         Count--;

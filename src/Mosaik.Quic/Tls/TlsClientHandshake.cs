@@ -43,7 +43,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
     internal override void Start()
     {
         if (_state != State.Created)
-            throw new InvalidOperationException("The handshake was started before.");
+            throw new InvalidOperationException("The handshake has already been started.");
         _state = State.ServerHello;
         _settings.Random.Fill(ClientRandom);
         _exchange = CreateExchange(_settings.Groups[0]);

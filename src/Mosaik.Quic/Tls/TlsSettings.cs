@@ -52,21 +52,23 @@ internal abstract record TlsSettings
     internal static void Validate(TlsSettings settings)
     {
         if (settings.CipherSuites.Count == 0 || !settings.CipherSuites.All(suite => suite.IsKnown))
-            throw new ArgumentException("Cipher suites must be some of the three of TLS 1.3.", nameof(settings));
+            throw new ArgumentException(
+                "The cipher suites must be a subset of the three supported TLS 1.3 suites.", nameof(settings));
         if (settings.Groups.Count == 0
             || !settings.Groups.All(group => group is NamedGroup.X25519 or NamedGroup.P256))
         {
-            throw new ArgumentException("Groups must be X25519, P-256 or both.", nameof(settings));
+            throw new ArgumentException("The key exchange groups must be X25519, P-256 or both.", nameof(settings));
         }
         if (settings.Alpn.Count == 0)
-            throw new ArgumentException("At least one application protocol is needed.", nameof(settings));
+            throw new ArgumentException("At least one application protocol (ALPN) is required.", nameof(settings));
         foreach (var name in settings.Alpn)
         {
             if (Encoding.UTF8.GetByteCount(name) is 0 or > byte.MaxValue)
-                throw new ArgumentException("An application protocol has 1 to 255 bytes.", nameof(settings));
+                throw new ArgumentException(
+                    "An application protocol name must be 1 to 255 bytes long.", nameof(settings));
         }
         if (settings is TlsClientSettings { ExpectedPeerKey.Length: not Ed25519Strict.PublicKeyLength, IsAnonymous: false, TakesAnyKey: false })
-            throw new ArgumentException("A peer key has 32 bytes.", nameof(settings));
+            throw new ArgumentException("The peer key must be 32 bytes long.", nameof(settings));
     }
 }
 

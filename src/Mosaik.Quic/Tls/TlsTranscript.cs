@@ -19,7 +19,7 @@ internal sealed class TlsTranscript : IDisposable
     internal int HashLength => Selected.HashLengthInBytes;
 
     private IncrementalHash Selected =>
-        _hash ?? throw new InvalidOperationException("The hash of the transcript is not selected.");
+        _hash ?? throw new InvalidOperationException("The transcript hash algorithm has not been selected yet.");
 
     /// <summary>Adds the first ClientHello of a client; the bytes are kept until the hash is selected.</summary>
     internal void AppendBeforeSelection(ReadOnlyMemory<byte> message) => _waiting = message;

@@ -30,7 +30,7 @@ internal readonly struct ConnectionId : IEquatable<ConnectionId>
     public ConnectionId(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length > MaxLength)
-            throw new ArgumentException("A connection id has at most 20 bytes.", nameof(bytes));
+            throw new ArgumentException("A connection id must be at most 20 bytes long.", nameof(bytes));
         Span<byte> padded = stackalloc byte[24];
         padded.Clear();
         bytes.CopyTo(padded);

@@ -56,7 +56,7 @@ internal static class QuicAddressQuestion
 
             if (!chain.Build(own))
                 return $"its certificate is not trusted: {string.Join(", ", chain.ChainStatus.Select(static s => s.Status))}";
-            return own.MatchesHostname(host) ? null : $"its certificate is not for {host}";
+            return own.MatchesHostname(host) ? null : $"its certificate is not valid for {host}";
         }
         finally
         {

@@ -38,7 +38,7 @@ internal sealed class RelayCertificate
         catch (Exception error) when (IsExpected(error))
         {
             throw new RelayServerException(
-                $"The certificate in {file}{(keyFile is null ? "" : $" with the key in {keyFile}")} cannot be read: {CureOf(file, keyFile) ?? error.Message + " Two PEM files are wanted, or one with both."}",
+                $"The certificate in {file}{(keyFile is null ? "" : $" with the key in {keyFile}")} cannot be read: {CureOf(file, keyFile) ?? error.Message + " Provide the certificate and the key as two PEM files, or as one PEM file that contains both."}",
                 error);
         }
     }
@@ -104,12 +104,13 @@ internal sealed class RelayCertificate
             foreach (var path in keyFile is null ? [file] : (string[])[file, keyFile])
             {
                 if (new FileInfo(path).Length > Enough)
-                    return $"{path} is too large for one.";
+                    return $"{path} is too large to be a certificate or key file.";
                 var text = File.ReadAllText(path);
                 if (text.Contains("ENCRYPTED", StringComparison.Ordinal))
-                    return $"the key in {path} is encrypted. openssl pkey -in {path} -out NEW takes the password away.";
+                    return $"the key in {path} is encrypted. Remove the password with: openssl pkey -in {path} -out NEW";
                 if (!text.Contains("-----BEGIN ", StringComparison.Ordinal))
-                    return $"{path} is no PEM file. openssl x509 -inform der -in {path} -out NEW makes one of a DER file, openssl pkcs12 -nodes -in {path} -out NEW of a PFX file.";
+                    return $"{path} is not a PEM file. Convert a DER file with 'openssl x509 -inform der -in {path} "
+                        + $"-out NEW', or a PFX file with 'openssl pkcs12 -nodes -in {path} -out NEW'.";
             }
         }
         catch (Exception error) when (IsExpected(error))

@@ -31,15 +31,16 @@ internal static class RelayDialer
             await socket.ConnectAsync(RelayUrl.SocketOf(options.Relay), cancellationToken).ConfigureAwait(false);
             return socket.SubProtocol == Protocol
                 ? socket
-                : throw new WebSocketException("It is no relay: it does not speak " + Protocol);
+                : throw new WebSocketException(
+                    "The server is not a relay: it does not support the protocol " + Protocol);
         }
         catch (WebSocketException) when (socket.HttpStatusCode is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden)
         {
             var status = (int)socket.HttpStatusCode;
             socket.Dispose();
             throw new RelayRefusedException(options.AccessToken is null
-                ? $"it wants an access token (HTTP {status})"
-                : $"it does not take the access token (HTTP {status})");
+                ? $"it requires an access token (HTTP {status})"
+                : $"it rejected the access token (HTTP {status})");
         }
         catch
         {

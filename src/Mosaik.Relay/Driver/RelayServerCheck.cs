@@ -16,21 +16,21 @@ internal static class RelayServerCheck
     public static HashSet<RelayId>? Check(RelayServerOptions options)
     {
         if (options.Listen is not { Count: > 0 })
-            throw Wrong(nameof(options.Listen), "names no address");
+            throw Wrong(nameof(options.Listen), "must contain at least one address");
         if (options.KeyFile is not null && options.CertificateFile is null)
-            throw Wrong(nameof(options.KeyFile), "is the key of a certificate: CertificateFile is missing");
+            throw Wrong(nameof(options.KeyFile), "is set, but CertificateFile is missing");
         if (options.AccessToken is { } token && string.IsNullOrWhiteSpace(token))
-            throw Wrong(nameof(options.AccessToken), "is empty; leave it out for an open relay");
+            throw Wrong(nameof(options.AccessToken), "must not be empty. Omit it to run a relay without a token");
         if (options.AccessToken?.Trim().All(static c => c is >= ' ' and < '\x7f') == false)
-            throw Wrong(nameof(options.AccessToken), "has characters that no header of HTTP can carry: use letters without accents, digits and signs");
+            throw Wrong(nameof(options.AccessToken), "contains characters that are not valid in an HTTP header. Use only printable ASCII characters");
         if (options.QuicAddressPort is < 0 or > ushort.MaxValue)
-            throw Wrong(nameof(options.QuicAddressPort), "is no port");
+            throw Wrong(nameof(options.QuicAddressPort), "must be a port number between 0 and 65535");
         if (options.AddressPort is < 0 or > ushort.MaxValue)
-            throw Wrong(nameof(options.AddressPort), "is no port");
+            throw Wrong(nameof(options.AddressPort), "must be a port number between 0 and 65535");
         if (options.MaxConnections < 1 || options.MaxConnectionsPerAddress < 1)
-            throw Wrong(nameof(options.MaxConnections), "and MaxConnectionsPerAddress are at least 1");
+            throw Wrong(nameof(options.MaxConnections), "and MaxConnectionsPerAddress must be at least 1");
         if (options.MaxBytesPerSecond < SmallestRate)
-            throw Wrong(nameof(options.MaxBytesPerSecond), string.Create(CultureInfo.InvariantCulture, $"is at least {SmallestRate}"));
+            throw Wrong(nameof(options.MaxBytesPerSecond), string.Create(CultureInfo.InvariantCulture, $"must be at least {SmallestRate}"));
         return options.AllowedPeers?.Select(Parse).ToHashSet();
     }
 
@@ -45,11 +45,13 @@ internal static class RelayServerCheck
         {
             var hint = error.SocketErrorCode switch
             {
-                SocketError.AddressAlreadyInUse => "Another program uses the port: end that one, or choose another port.",
-                SocketError.AccessDenied when OperatingSystem.IsWindows() => "Another program has the port for itself, or Windows has reserved it "
+                SocketError.AddressAlreadyInUse => "Another program is using the port. "
+                    + "Stop that program, or choose another port.",
+                SocketError.AccessDenied when OperatingSystem.IsWindows() => "Another program has exclusive use of the port, or Windows has reserved it "
                     + $"(see 'netsh int ipv4 show excludedportrange {protocol.ToLowerInvariant()}'): choose another port.",
-                SocketError.AccessDenied => "Ports below 1024 are for administrators: choose another port, or give the program the right to use it.",
-                SocketError.AddressNotAvailable => "The machine has no such address.",
+                SocketError.AccessDenied => "Ports below 1024 require elevated privileges. "
+                    + "Choose another port, or grant the process permission to bind it.",
+                SocketError.AddressNotAvailable => "The address is not assigned to this host.",
                 _ => error.Message,
             };
             throw new RelayServerException($"The relay cannot listen on {endPoint} ({protocol}). {hint}", error);
@@ -61,7 +63,7 @@ internal static class RelayServerCheck
         var id = new byte[RelayFrame.IdLength];
         return peer is { Length: 2 * RelayFrame.IdLength } && Convert.FromHexString(peer, id, out _, out _) == System.Buffers.OperationStatus.Done
             ? RelayId.Of(id)
-            : throw Wrong(nameof(RelayServerOptions.AllowedPeers), $"contains \"{peer}\", which is no id of a node: 64 hexadecimal digits are wanted");
+            : throw Wrong(nameof(RelayServerOptions.AllowedPeers), $"contains \"{peer}\", which is not a node id. A node id has 64 hexadecimal digits");
     }
 
     private static RelayServerException Wrong(string option, string problem) => new($"{option} {problem}.");

@@ -164,7 +164,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
         var client = server.Add(id, knowsStatus, this);
         RelayServerLog.Connected(server.Logger, id, address);
         var writing = RelayServerDriver.Scheduler.Start(() => WriteAsync(webSocket, client));
-        var reason = "it has closed the connection";
+        var reason = "it closed the connection";
         try
         {
             await ReadAsync(webSocket, client).ConfigureAwait(false);

@@ -176,7 +176,8 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         }
         catch (TimeoutException)
         {
-            Read((_, _) => _connections.Keys.ToArray()).ToList().ForEach(static c => c.Abort("the relay ends"));
+            Read((_, _) => _connections.Keys.ToArray()).ToList().ForEach(static c => c.Abort(
+                "the relay is shutting down"));
         }
 
         _wake.Set();

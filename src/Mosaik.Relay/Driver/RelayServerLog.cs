@@ -7,45 +7,55 @@ namespace Mosaik.Relay.Driver;
 /// <summary>Log messages of relays, event ids 6100–6199.</summary>
 internal static partial class RelayServerLog
 {
-    [LoggerMessage(6101, LogLevel.Debug, "The relay listens on {EndPoint}")]
+    [LoggerMessage(6101, LogLevel.Debug, "The relay is listening on {EndPoint}")]
     public static partial void Listens(ILogger logger, IPEndPoint endPoint);
 
-    [LoggerMessage(6102, LogLevel.Debug, "Node {Node} has connected from {Address}")]
+    [LoggerMessage(6102, LogLevel.Debug, "Node {Node} connected from {Address}")]
     public static partial void Connected(ILogger logger, RelayId node, IPAddress address);
 
-    [LoggerMessage(6103, LogLevel.Debug, "Node {Node} has left: {Reason}; {Dropped} datagrams for it were dropped, because they had to wait")]
+    [LoggerMessage(6103, LogLevel.Debug, "Node {Node} disconnected: {Reason}; {Dropped} datagrams were dropped from its send queue")]
     public static partial void Left(ILogger logger, RelayId node, string reason, long dropped);
 
-    [LoggerMessage(6104, LogLevel.Debug, "Node {Node} from {Address} is not in the list of allowed ones")]
+    [LoggerMessage(6104, LogLevel.Debug, "Rejected node {Node} from {Address}: it is not in the list of allowed peers")]
     public static partial void NotAllowed(ILogger logger, RelayId node, IPAddress address);
 
-    [LoggerMessage(6105, LogLevel.Debug, "The connection from {Address} has ended before it was one of a node: {Reason}")]
+    [LoggerMessage(6105, LogLevel.Debug,
+        "The connection from {Address} closed before the client authenticated: {Reason}")]
     public static partial void Failed(ILogger logger, IPAddress address, string reason);
 
-    [LoggerMessage(6106, LogLevel.Warning, "Too many connections: that of {Address} is refused, and others may be")]
+    [LoggerMessage(6106, LogLevel.Warning,
+        "Too many connections: rejected a connection from {Address}. Further connections may also be rejected")]
     public static partial void Full(ILogger logger, IPAddress address);
 
-    [LoggerMessage(6107, LogLevel.Warning, "No connection can be accepted: {Reason}. It is tried again")]
+    [LoggerMessage(6107, LogLevel.Warning, "Failed to accept a connection: {Reason}. The relay keeps retrying")]
     public static partial void CannotAccept(ILogger logger, string reason);
 
-    [LoggerMessage(6108, LogLevel.Information, "The certificate was read again; it is valid until {End}")]
+    [LoggerMessage(6108, LogLevel.Information, "Reloaded the certificate. It is valid until {End}")]
     public static partial void NewCertificate(ILogger logger, DateTime end);
 
-    [LoggerMessage(6109, LogLevel.Warning, "The certificate has changed and cannot be read: {Reason}. The old one is used")]
+    [LoggerMessage(6109, LogLevel.Warning,
+        "The certificate file changed but cannot be read: {Reason}. The previous certificate remains in use")]
     public static partial void BadCertificate(ILogger logger, string reason);
 
-    [LoggerMessage(6110, LogLevel.Warning, "UDP port {Port} tells no public addresses any more: {Reason}. Start the relay again")]
+    [LoggerMessage(6110, LogLevel.Warning,
+        "The STUN service on UDP port {Port} has stopped: {Reason}. Nodes cannot learn their public address from it "
+        + "until you restart the relay")]
     public static partial void NoAddresses(ILogger logger, int port, string reason);
 
-    [LoggerMessage(6111, LogLevel.Debug, "UDP port {Port} is not the relay's: {Reason}. If nobody answers there, nodes of iroh start 3 s late")]
+    [LoggerMessage(6111, LogLevel.Debug,
+        "Cannot bind UDP port {Port} for QUIC address discovery: {Reason}. Unless another program responds on that "
+        + "port, iroh nodes start 3 s late")]
     public static partial void NoQuicAddressPort(ILogger logger, int port, string reason);
 
-    [LoggerMessage(6112, LogLevel.Debug, "A node from {Address} is refused: it has another token than this relay, or none")]
+    [LoggerMessage(6112, LogLevel.Debug, "Rejected a node from {Address}: its access token is wrong or missing")]
     public static partial void WrongToken(ILogger logger, IPAddress address);
 
-    [LoggerMessage(6113, LogLevel.Warning, "The certificate is not valid yet: until {Begin} nodes refuse this relay")]
+    [LoggerMessage(6113, LogLevel.Warning,
+        "The certificate is not valid yet. Nodes will reject this relay until {Begin}")]
     public static partial void EarlyCertificate(ILogger logger, DateTimeOffset begin);
 
-    [LoggerMessage(6114, LogLevel.Warning, "The certificate ends at {End}; from then on nodes refuse this relay. Renew it: the file is read again")]
+    [LoggerMessage(6114, LogLevel.Warning,
+        "The certificate expires at {End}, after which nodes will reject this relay. "
+        + "Renew it; the relay reloads the file automatically")]
     public static partial void OldCertificate(ILogger logger, DateTimeOffset end);
 }

@@ -12,15 +12,16 @@ internal sealed class RelayServerMeter : IDisposable
     public RelayServerMeter(RelayServerDriver server)
     {
         _meter.CreateObservableUpDownCounter(
-            "mosaik.relay.connections", () => server.Read(static (_, a) => a.Count), "{connection}", "Connections, also those that are not admitted yet");
+            "mosaik.relay.connections", () => server.Read(static (_, a) => a.Count), "{connection}", "Open connections, including those that are not yet authenticated");
         _meter.CreateObservableUpDownCounter(
-            "mosaik.relay.nodes", () => server.Read(static (c, _) => c.Nodes), "{node}", "Nodes that are connected");
+            "mosaik.relay.nodes", () => server.Read(static (c, _) => c.Nodes), "{node}",
+                "Nodes that are connected to the relay");
         _meter.CreateObservableCounter(
-            "mosaik.relay.frames", () => server.Read(static (c, _) => c.Counters.Frames), "{frame}", "Frames of one or more datagrams that were passed on");
+            "mosaik.relay.frames", () => server.Read(static (c, _) => c.Counters.Frames), "{frame}", "Frames forwarded, each with one or more datagrams");
         _meter.CreateObservableCounter(
-            "mosaik.relay.bytes", () => server.Read(static (c, _) => c.Counters.Bytes), "By", "Their bytes");
-        _meter.CreateObservableCounter("mosaik.relay.dropped", () => server.Read(static (c, _) => Dropped(c.Counters)), "{frame}", "Frames that were not");
-        _meter.CreateObservableCounter("mosaik.relay.addresses", () => server.AddressesTold, "{request}", "Requests for a public address that were answered");
+            "mosaik.relay.bytes", () => server.Read(static (c, _) => c.Counters.Bytes), "By", "Bytes in forwarded frames");
+        _meter.CreateObservableCounter("mosaik.relay.dropped", () => server.Read(static (c, _) => Dropped(c.Counters)), "{frame}", "Frames dropped instead of forwarded");
+        _meter.CreateObservableCounter("mosaik.relay.addresses", () => server.AddressesTold, "{request}", "Public address requests answered");
     }
 
     /// <inheritdoc/>

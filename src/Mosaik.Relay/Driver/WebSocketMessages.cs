@@ -54,7 +54,7 @@ internal static class WebSocketMessages
                     skipped += length;
                     length = 0;
                     if (skipped > MaxMessage)
-                        throw new WebSocketException($"A message has more than {MaxMessage} bytes.");
+                        throw new WebSocketException($"A WebSocket message exceeds the limit of {MaxMessage} bytes.");
                 }
                 else
                 {

@@ -19,7 +19,7 @@ internal sealed class RelayClientHandshake(Ed25519SigningKey key)
     public byte[]? Receive(ReadOnlySpan<byte> message)
     {
         if (!RelayFrame.TryRead(message, out var frame))
-            return Fail("it sends what is no frame");
+            return Fail("it sent a malformed frame");
         switch (frame.Type)
         {
             case RelayFrameType.ServerChallenge when !_isChallenged:
@@ -35,7 +35,7 @@ internal sealed class RelayClientHandshake(Ed25519SigningKey key)
             case RelayFrameType.Unknown or RelayFrameType.Health or RelayFrameType.Status:
                 return null;
             default:
-                return Fail($"it sends {frame.Type} during the authentication");
+                return Fail($"it sent an unexpected {frame.Type} frame during authentication");
         }
     }
 

@@ -28,7 +28,7 @@ internal static class RelayFrameWriter
     {
         var text = Encoding.UTF8.GetBytes(reason);
         if (text.Length > MaxReasonLength)
-            throw new ArgumentException($"A reason has at most {MaxReasonLength} bytes.", nameof(reason));
+            throw new ArgumentException($"The reason must be at most {MaxReasonLength} bytes long.", nameof(reason));
         return [(byte)RelayFrameType.ServerDeniesAuth, (byte)text.Length, .. text];
     }
 

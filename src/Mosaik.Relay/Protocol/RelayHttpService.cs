@@ -33,7 +33,7 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
                 : new RelayHttpAnswer("200 OK", "", ForEverybody),
             "/generate_204" => Generate204(request["X-Iroh-Challenge"]),
             "/healthz" => new RelayHttpAnswer("200 OK", health(), ("Content-Type", "application/json"), ("Cache-Control", "no-store")),
-            "/" or "/index.html" => new RelayHttpAnswer("200 OK", "A relay for nodes of Mosaik and iroh. They connect to /relay.\n", Text),
+            "/" or "/index.html" => new RelayHttpAnswer("200 OK", "This is a relay for Mosaik and iroh nodes. Nodes connect to /relay.\n", Text),
             "/robots.txt" => new RelayHttpAnswer("200 OK", "User-agent: *\nDisallow: /\n", Text),
             _ => new RelayHttpAnswer("404 Not Found", "There is nothing here.\n", Text),
         };
@@ -49,7 +49,7 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
 
         if (!IsAllowed(request))
         {
-            return new RelayHttpAnswer("401 Unauthorized", "This relay wants an access token.\n", Text, ("WWW-Authenticate", "Bearer"))
+            return new RelayHttpAnswer("401 Unauthorized", "This relay requires an access token.\n", Text, ("WWW-Authenticate", "Bearer"))
             {
                 IsWrongToken = true,
             };
@@ -59,7 +59,7 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
         var protocol = offered.Contains(Newest) ? Newest : offered.Contains(Oldest) ? Oldest : null;
         var key = request["Sec-WebSocket-Key"];
         if (protocol is null || !Convert.TryFromBase64String(key, new byte[16], out var length) || length != 16)
-            return new RelayHttpAnswer("400 Bad Request", $"A key and one of the protocols {Newest} and {Oldest} are wanted.\n", Text);
+            return new RelayHttpAnswer("400 Bad Request", $"A WebSocket key and the subprotocol {Newest} or {Oldest} are required.\n", Text);
         return new RelayHttpAnswer(
             "101 Switching Protocols", null, ("Connection", "Upgrade"), ("Upgrade", "websocket"), ("Sec-WebSocket-Accept", AcceptOf(key)),
             ("Sec-WebSocket-Protocol", protocol))

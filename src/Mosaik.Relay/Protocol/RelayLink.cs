@@ -35,7 +35,7 @@ internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, T
     public string? HandleTimeout(TimeSpan now)
     {
         if (now >= _writtenBy)
-            return $"it has taken nothing for {writeTimeout.TotalSeconds} s";
+            return $"it has not accepted any data for {writeTimeout.TotalSeconds} s";
         if (now >= _answerBy)
             return $"it has not answered a ping for {PongTimeout.TotalSeconds} s";
         if (_answerBy is null && now >= _pingAt)

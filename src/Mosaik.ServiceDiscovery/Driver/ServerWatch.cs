@@ -81,7 +81,7 @@ internal sealed partial class ServerWatch(Network network, PeerId peer, Action c
         var task = step.AsTask();
         await ((Task)task).WaitAsync(Patience, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!task.IsCompleted)
-            Note(isAlive: false, "It does not answer.");
+            Note(isAlive: false, "It is not responding.");
         return await task.ConfigureAwait(false);
     }
 
@@ -99,9 +99,10 @@ internal sealed partial class ServerWatch(Network network, PeerId peer, Action c
         changed();
     }
 
-    [LoggerMessage(7601, LogLevel.Information, "The server {Peer:N} is left out: {Reason}")]
+    [LoggerMessage(7601, LogLevel.Information, "Server {Peer:N} is excluded from service discovery: {Reason}")]
     private static partial void LogLeftOut(ILogger logger, PeerId peer, string reason);
 
-    [LoggerMessage(7602, LogLevel.Information, "The server {Peer:N} answers again")]
+    [LoggerMessage(7602, LogLevel.Information,
+        "Server {Peer:N} is responding again and is included in service discovery")]
     private static partial void LogBack(ILogger logger, PeerId peer);
 }

@@ -55,6 +55,6 @@ internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<Se
     {
         var addresses = provider.GetService<IServer>()?.Features.Get<IServerAddressesFeature>()?.Addresses ?? [];
         return addresses.Select(ServiceOffer.ReadUrl).OfType<Uri>().ToArray() is { Length: > 0 } urls ? urls : throw new MosaikConfigurationException(
-            $"The service \"{offer.Name}\"", "has no address: no web server of this host listens on a port. Give its URL to AddMosaikServiceAnnouncement");
+            $"The service \"{offer.Name}\"", "has no address, because no web server of this application listens on a port. Pass its URL to AddMosaikServiceAnnouncement");
     }
 }

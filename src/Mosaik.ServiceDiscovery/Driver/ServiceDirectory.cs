@@ -40,7 +40,8 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
             _tasks.Add(following);
     }
 
-    public static InvalidOperationException NoNode() => new("Service discovery over Mosaik needs a node: call AddMosaik(\"name\"), before or after.");
+    public static InvalidOperationException NoNode() => new(
+        "Mosaik service discovery requires a Mosaik node. Call services.AddMosaik(\"network name\").");
 
     public bool TryCreateProvider(ServiceEndpointQuery query, [NotNullWhen(true)] out IServiceEndpointProvider? provider)
     {

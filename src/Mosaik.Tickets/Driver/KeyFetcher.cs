@@ -26,15 +26,17 @@ internal sealed class KeyFetcher(Uri issuer, HttpClient? shared) : IDisposable
         var page = new Uri(expected + "/.well-known/openid-configuration");
         var settings = await GetAsync(page, cancellationToken).ConfigureAwait(false);
         if (Text(settings, "issuer") is not { } name || !Uri.TryCreate(name, UriKind.Absolute, out var named))
-            throw new IdentityProviderException(page, "names no issuer.");
+            throw new IdentityProviderException(page, "does not specify an issuer.");
         if (named.AbsoluteUri.TrimEnd('/') != expected)
-            throw new IdentityProviderException(page, $"is the page of the issuer {named.AbsoluteUri}. Name that one, if it is meant.");
+            throw new IdentityProviderException(page,
+                $"belongs to a different issuer, {named.AbsoluteUri}. If that is the intended provider, use its URL as "
+                + "the issuer.");
         if (!Uri.TryCreate(Text(settings, "jwks_uri"), UriKind.Absolute, out var address) || !IsSafe(address) || (address.IsLoopback && !issuer.IsLoopback))
-            throw new IdentityProviderException(page, "names no jwks_uri with https.");
+            throw new IdentityProviderException(page, "does not specify a jwks_uri that uses https.");
         var set = await GetAsync(address, cancellationToken).ConfigureAwait(false);
         return set.TryGetProperty("keys", out var keys) && keys.ValueKind == JsonValueKind.Array
             ? (name, [.. keys.EnumerateArray().Select(KeyOf).OfType<JwtKey>().Take(MaxKeys)])
-            : throw new IdentityProviderException(address, "is no set of JSON Web Keys.");
+            : throw new IdentityProviderException(address, "did not return a JSON Web Key Set.");
     }
 
     /// <inheritdoc/>
@@ -80,18 +82,19 @@ internal sealed class KeyFetcher(Uri issuer, HttpClient? shared) : IDisposable
             using var response = await _http.GetAsync(address, HttpCompletionOption.ResponseHeadersRead, deadline.Token).ConfigureAwait(false);
             var status = (int)response.StatusCode;
             if (!response.IsSuccessStatusCode)
-                throw new IdentityProviderException(address, $"answers with the status {status}.", isTransient: status is 429 or >= 500);
+                throw new IdentityProviderException(address,
+                    $"responded with HTTP status {status}.", isTransient: status is 429 or >= 500);
             await response.Content.LoadIntoBufferAsync(MaxBytes, deadline.Token).ConfigureAwait(false);
             var json = JsonElement.Parse(await response.Content.ReadAsStringAsync(deadline.Token).ConfigureAwait(false));
-            return json.ValueKind == JsonValueKind.Object ? json : throw new JsonException("An object is wanted.");
+            return json.ValueKind == JsonValueKind.Object ? json : throw new JsonException("Expected a JSON object.");
         }
         catch (JsonException e)
         {
-            throw new IdentityProviderException(address, "does not answer with a JSON object.", cause: e);
+            throw new IdentityProviderException(address, "did not return a JSON object.", cause: e);
         }
         catch (Exception e) when (e is not IdentityProviderException && !cancellationToken.IsCancellationRequested)
         {
-            var problem = deadline.IsExpired ? "does not answer within 30 s." : $"cannot be read: {e.Message}";
+            var problem = deadline.IsExpired ? "did not respond within 30 s." : $"cannot be read: {e.Message}";
             throw new IdentityProviderException(address, problem, isTransient: true, e);
         }
     }

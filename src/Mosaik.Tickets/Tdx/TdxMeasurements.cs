@@ -4,26 +4,28 @@ using Mosaik.Primitives;
 namespace Mosaik.Tickets.Tdx;
 
 /// <summary>
-/// What runs in a trust domain, each register as 96 hexadecimal digits. A quote has all of them; a validator names those that it
-/// cares about.
+/// The measurement registers that identify the software in an Intel TDX trust domain, each as 96 hexadecimal digits. A
+/// quote contains all registers. For a validator, set only the registers to check.
 /// </summary>
 public sealed record TdxMeasurements
 {
     internal const int Bytes = 48;
 
-    /// <summary>The image that the domain was built from: its firmware.</summary>
+    /// <summary>The MRTD register, which measures the initial image (the firmware) of the trust domain.</summary>
     public string? Mrtd { get; init => field = Checked(value, nameof(Mrtd)); }
 
-    /// <summary>Usually the configuration of the firmware.</summary>
+    /// <summary>The RTMR0 register, which usually measures the firmware configuration.</summary>
     public string? Rtmr0 { get; init => field = Checked(value, nameof(Rtmr0)); }
 
-    /// <summary>Usually the kernel.</summary>
+    /// <summary>The RTMR1 register, which usually measures the kernel.</summary>
     public string? Rtmr1 { get; init => field = Checked(value, nameof(Rtmr1)); }
 
-    /// <summary>Usually its command line and initial file system.</summary>
+    /// <summary>
+    /// The RTMR2 register, which usually measures the kernel command line and the initial file system.
+    /// </summary>
     public string? Rtmr2 { get; init => field = Checked(value, nameof(Rtmr2)); }
 
-    /// <summary>What the application has measured.</summary>
+    /// <summary>The RTMR3 register, which holds measurements made by the application.</summary>
     public string? Rtmr3 { get; init => field = Checked(value, nameof(Rtmr3)); }
 
     internal UniqueId Signature => Registers.Aggregate(

@@ -3,7 +3,10 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Mosaik.Tickets.Tdx;
 
-/// <summary>A quote of Intel TDX, version 4 or 5, with a key of P-256. <b>Parsed, not verified.</b></summary>
+/// <summary>
+/// An Intel TDX attestation quote, version 4 or 5, with a P-256 attestation key. <b>The quote is parsed, but not
+/// verified.</b>
+/// </summary>
 public sealed class TdxQuote
 {
     private const int HeaderBytes = 48, BodyBytes = 584, Body15Bytes = 648, SignatureBytes = 64, KeyBytes = 64;
@@ -28,40 +31,46 @@ public sealed class TdxQuote
         string Register(int at) => Convert.ToHexStringLower(_body.Span.Slice(at, TdxMeasurements.Bytes));
     }
 
-    /// <summary>All of it, as a library for verification takes it.</summary>
+    /// <summary>The complete quote, to pass to a verification library.</summary>
     public ReadOnlyMemory<byte> Bytes { get; }
 
-    /// <summary>4 or 5.</summary>
+    /// <summary>The version of the quote format: 4 or 5.</summary>
     public int Version => BinaryPrimitives.ReadUInt16LittleEndian(Bytes.Span);
 
-    /// <summary>What it says that runs.</summary>
+    /// <summary>The measurements of the software that the quote claims is running.</summary>
     public TdxMeasurements Measurements { get; }
 
-    /// <summary>The 64 bytes that the domain has asked to be quoted with.</summary>
+    /// <summary>The 64 bytes of report data that the trust domain supplied when it requested the quote.</summary>
     public ReadOnlyMemory<byte> ReportData => _body.Slice(ReportDataAt, 64);
 
-    /// <summary>Whether an attribute says that the host can look into the domain, or change it.</summary>
+    /// <summary>Whether the trust domain has a debug attribute that lets its host inspect or modify it.</summary>
     public bool IsDebug => _body.Span[AttributesAt] != 0;
 
-    /// <summary>What <see cref="Signature"/> covers: header and body.</summary>
+    /// <summary>The bytes that <see cref="Signature"/> covers: the header and the body.</summary>
     public ReadOnlyMemory<byte> SignedBytes { get; }
 
-    /// <summary>ECDSA with SHA-256, r ‖ s.</summary>
+    /// <summary>The ECDSA signature with SHA-256, as r followed by s.</summary>
     public ReadOnlyMemory<byte> Signature { get; }
 
-    /// <summary>The key that has signed, x ‖ y. <see cref="Certification"/> says whose it is.</summary>
+    /// <summary>
+    /// The public key that signed the quote, as x followed by y. <see cref="Certification"/> establishes who owns the
+    /// key.
+    /// </summary>
     public ReadOnlyMemory<byte> AttestationKey { get; }
 
-    /// <summary>Usually 6: the report of the quoting enclave, its signature, and the chain of certificates up to Intel's root.</summary>
+    /// <summary>
+    /// The type of the <see cref="Certification"/> data. It is usually 6: the quoting enclave's report, its signature,
+    /// and the certificate chain to Intel's root.
+    /// </summary>
     public int CertificationType { get; }
 
-    /// <summary>The data of that type.</summary>
+    /// <summary>The certification data, in the format that <see cref="CertificationType"/> specifies.</summary>
     public ReadOnlyMemory<byte> Certification { get; }
 
-    /// <summary>Reads a quote; what follows it, such as the rest of a buffer, is kept and not looked at.</summary>
-    /// <param name="bytes">From a stranger; copied.</param>
-    /// <param name="quote">The quote.</param>
-    /// <returns>False if it is none of this kind, or a length in it reaches beyond its end.</returns>
+    /// <summary>Parses a quote. Trailing bytes, such as the rest of a buffer, are kept but not examined.</summary>
+    /// <param name="bytes">The bytes to parse, which may be untrusted. They are copied.</param>
+    /// <param name="quote">The parsed quote, or null if parsing failed.</param>
+    /// <returns>False if the bytes are not a supported quote or are truncated.</returns>
     public static bool TryParse(ReadOnlySpan<byte> bytes, [NotNullWhen(true)] out TdxQuote? quote)
     {
         const int fixedProof = SignatureBytes + KeyBytes + 6;

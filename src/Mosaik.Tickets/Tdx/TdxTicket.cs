@@ -7,53 +7,59 @@ using ZstdSharp;
 
 namespace Mosaik.Tickets.Tdx;
 
-/// <summary>A quote, and what its report data bind it to: a node, a network and a time (docs/tickets.md#intel-tdx).</summary>
+/// <summary>
+/// A ticket with a TDX attestation quote whose report data binds it to a node, a network and a time. See
+/// docs/tickets.md#intel-tdx.
+/// </summary>
 public sealed class TdxTicket
 {
     private const int MaxBytes = 64 * 1024, CompressionLevel = 3;
 
     private TdxTicket(TdxQuote quote, Binding binding) => (Quote, Bound) = (quote, binding);
 
-    /// <summary>The class of such tickets.</summary>
+    /// <summary>The ticket class of all TDX tickets.</summary>
     public static TicketClass Class { get; } = "mosaik.tee.tdx.ticket.v1";
 
-    /// <summary>The quote, not verified.</summary>
+    /// <summary>The attestation quote, which has not been verified.</summary>
     public TdxQuote Quote { get; }
 
-    /// <summary>The node that runs in the domain.</summary>
+    /// <summary>The id of the node that runs in the trust domain.</summary>
     public PeerId PeerId => Bound.Peer;
 
-    /// <summary>Its network.</summary>
+    /// <summary>The id of the node's network.</summary>
     public NetworkId NetworkId => Bound.Network;
 
-    /// <summary>When it was started, in whole seconds.</summary>
+    /// <summary>The time at which the node started, in whole seconds.</summary>
     public DateTimeOffset StartedAt => Bound.StartedAt;
 
-    /// <summary>When it has asked for the quote, by its own clock.</summary>
+    /// <summary>The time at which the node requested the quote, according to its own clock.</summary>
     public DateTimeOffset QuotedAt => Bound.QuotedAt;
 
-    /// <summary>Until when it wants the ticket to count.</summary>
+    /// <summary>The expiration that the node chose for the ticket.</summary>
     public Expiration Expiration => Bound.Expiration;
 
     private Binding Bound { get; }
 
-    /// <summary>Makes the ticket of a node that runs in a trust domain.</summary>
-    /// <param name="node">Its entry.</param>
+    /// <summary>Creates a ticket for a node that runs in a trust domain.</summary>
+    /// <param name="node">The node's peer entry.</param>
     /// <param name="now">The current time.</param>
-    /// <param name="expiration">Until when the ticket counts.</param>
-    /// <param name="getQuote">Asks the platform for a quote with these 64 bytes as its report data.</param>
+    /// <param name="expiration">When the ticket expires.</param>
+    /// <param name="getQuote">Requests a quote from the platform, with the given 64 bytes as its report data.</param>
     /// <returns>The ticket, for <see cref="NetworkDiscovery.ReplaceTicket"/>.</returns>
-    /// <exception cref="FormatException">What the platform gave is no such quote.</exception>
+    /// <exception cref="FormatException">
+    /// The callback did not return a supported quote with that report data.
+    /// </exception>
     public static Ticket Create(PeerEntry node, DateTimeOffset now, Expiration expiration, Func<byte[], byte[]> getQuote)
     {
         ArgumentNullException.ThrowIfNull(node);
         ArgumentNullException.ThrowIfNull(getQuote);
         if (expiration.IsExpired(now))
-            throw new ArgumentOutOfRangeException(nameof(expiration), "The ticket would have expired already.");
+            throw new ArgumentOutOfRangeException(nameof(expiration), "The expiration must be in the future.");
         var binding = new Binding(node.Id, node.NetworkId, node.StartedAt, now, expiration);
         var bytes = getQuote([.. binding.Digest.AsSpan(), .. new byte[UniqueId.Length]]);
         if (bytes is not { Length: < MaxBytes - 256 } || !TdxQuote.TryParse(bytes, out var quote) || !binding.IsIn(quote))
-            throw new FormatException("The callback gave no TDX quote of version 4 or 5 with the report data that it was given.");
+            throw new FormatException(
+                "The callback did not return a version 4 or 5 TDX quote that contains the requested report data.");
         var writer = new PostcardWriter(new byte[MaxBytes]);
         writer.WriteBytes(bytes);
         writer.WriteRaw(node.Id.AsSpan());
@@ -67,10 +73,13 @@ public sealed class TdxTicket
         return new Ticket(Class, compressor.Wrap(writer.Written));
     }
 
-    /// <summary>Reads the data of a ticket.</summary>
-    /// <param name="data">From a stranger.</param>
-    /// <param name="ticket">The ticket.</param>
-    /// <returns>False if it is none, is above 64 KiB when unpacked, or has a quote that was made for something else.</returns>
+    /// <summary>Parses the data of a TDX ticket.</summary>
+    /// <param name="data">The ticket data, which may be untrusted.</param>
+    /// <param name="ticket">The parsed ticket, or null if parsing failed.</param>
+    /// <returns>
+    /// False if the data is not a TDX ticket, exceeds 64 KiB when decompressed, or contains a quote for different
+    /// report data.
+    /// </returns>
     public static bool TryParse(ReadOnlySpan<byte> data, [NotNullWhen(true)] out TdxTicket? ticket)
     {
         ticket = null;

@@ -5,16 +5,24 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tickets.Tdx;
 
-/// <summary>Lets in nodes that run the expected software in a trust domain of Intel TDX. Immutable and thread-safe.</summary>
-/// <remarks>All settings but the callback and the clock enter the ids of groups, as those of Rust's <c>Tdx</c> do.</remarks>
+/// <summary>
+/// Admits nodes that run the expected software in an Intel TDX trust domain. This type is immutable and thread-safe.
+/// </summary>
+/// <remarks>
+/// All options except the callback and <see cref="TimeProvider"/> are part of the id of a group that uses the
+/// validator, as with <c>Tdx</c> in Rust mosaik.
+/// </remarks>
 public sealed record TdxValidator : ITicketValidator
 {
     private readonly Func<TdxQuote, bool> _isGenuine;
 
-    /// <summary>A validator that takes any software.</summary>
+    /// <summary>
+    /// Creates a validator that accepts any software until you set <see cref="Baseline"/> or <see cref="Variants"/>.
+    /// </summary>
     /// <param name="isGenuine">
-    /// Verifies a quote: its signature, the chain of its key up to Intel's root, and the state of its platform. <b>Nothing else
-    /// does.</b> Asked last, at every judgement of a peer and from any thread, so it keeps what it has found and does not wait.
+    /// Verifies a quote: its signature, the certificate chain to Intel's root, and the status of the platform.
+    /// <b>Mosaik does not verify these itself.</b> The callback is the last check each time a peer is evaluated, and
+    /// can run on any thread. It should cache its results and must not block.
     /// </param>
     public TdxValidator(Func<TdxQuote, bool> isGenuine)
     {
@@ -22,7 +30,7 @@ public sealed record TdxValidator : ITicketValidator
         _isGenuine = isGenuine;
     }
 
-    /// <summary>The registers that all nodes must have; by default none.</summary>
+    /// <summary>The register values that all nodes must have. By default no register is checked.</summary>
     public TdxMeasurements Baseline
     {
         get;
@@ -33,7 +41,10 @@ public sealed record TdxValidator : ITicketValidator
         }
     } = new();
 
-    /// <summary>If there are any, a node must have the registers of one of them, too: the old and the new version, for example.</summary>
+    /// <summary>
+    /// Alternative sets of register values, for example for the old and the new software version. If the list is not
+    /// empty, a node must match one of them in addition to <see cref="Baseline"/>.
+    /// </summary>
     public IReadOnlyList<TdxMeasurements> Variants
     {
         get;
@@ -44,16 +55,22 @@ public sealed record TdxValidator : ITicketValidator
         }
     } = [];
 
-    /// <summary>Refuses quotes that are older, or from the future; by default none.</summary>
+    /// <summary>
+    /// The maximum age of a quote. If it is set, quotes dated in the future are also rejected. Null (the default) means
+    /// no limit.
+    /// </summary>
     public TimeSpan? MaxAge { get; init; }
 
-    /// <summary>Refuses quotes from before this time; by default none.</summary>
+    /// <summary>The earliest accepted quote time. Null (the default) means no limit.</summary>
     public DateTimeOffset? NotBefore { get; init; }
 
-    /// <summary>Refuses tickets that count for longer after their quote, or for ever; by default none.</summary>
+    /// <summary>
+    /// The maximum time from a ticket's quote to its expiration. If it is set, tickets that never expire are also
+    /// rejected. Null (the default) means no limit.
+    /// </summary>
     public TimeSpan? MaxLifetime { get; init; }
 
-    /// <summary>The clock.</summary>
+    /// <summary>The source of the current time. The default is the system clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
     /// <inheritdoc/>
@@ -78,22 +95,22 @@ public sealed record TdxValidator : ITicketValidator
         ArgumentNullException.ThrowIfNull(peer);
         expiration = default;
         if (!TdxTicket.TryParse(data, out var ticket))
-            return "is no TDX quote with the report data of a ticket";
+            return "is not a TDX attestation quote with the report data of a ticket";
         var (quote, now) = (ticket.Quote, TimeProvider.GetUtcNow());
         if (ticket.PeerId != peer.Id || ticket.NetworkId != peer.NetworkId)
-            return "was made for another node or network";
+            return "was issued for a different node or network";
         if (quote.IsDebug)
-            return "is of a domain that its host can debug";
+            return "comes from a trust domain in debug mode, which its host can inspect";
         if (Baseline.DifferenceOf(quote.Measurements) is { } difference)
-            return $"has {difference}, and another value is wanted";
+            return $"has {difference}, but a different value is required";
         if (Variants.Count > 0 && Variants.All(variant => variant.DifferenceOf(quote.Measurements) is not null))
-            return "has the measurements of none of the variants";
+            return "has measurements that match none of the allowed variants";
         if (ticket.QuotedAt < NotBefore || (MaxAge is not null && (ticket.QuotedAt > now || now - ticket.QuotedAt > MaxAge)))
-            return Say($"was quoted at {ticket.QuotedAt:u}, which is not allowed at {now:u}");
+            return Say($"was quoted at {ticket.QuotedAt:u}, which violates NotBefore or MaxAge (this node's time is {now:u})");
         if (MaxLifetime is not null && (ticket.Expiration.Time is not { } end || end - ticket.QuotedAt > MaxLifetime))
-            return Say($"lasts longer than the {MaxLifetime} that are allowed");
+            return Say($"exceeds the maximum lifetime of {MaxLifetime}");
         if (ticket.Expiration.IsExpired(now))
-            return Say($"has expired at {ticket.Expiration.Time:u}, and it is {now:u} here");
+            return Say($"expired at {ticket.Expiration.Time:u} (this node's time is {now:u})");
         if (!_isGenuine(quote))
             return "has a quote that was not verified as genuine";
         expiration = ticket.Expiration;

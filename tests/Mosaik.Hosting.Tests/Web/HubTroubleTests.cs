@@ -75,7 +75,7 @@ public sealed class HubTroubleTests
         await using var server = await ChatServer.StartAsync(plain.NodeAddress);
         await using var client = await ChatClient.ConnectAsync(server.Url, speaksMessagePack: true);
         await plain.Hub.Clients.All.SendAsync("said", "only in JSON");
-        await server.Log.UntilAsync("does not have its hub protocol messagepack");
+        await server.Log.UntilAsync("does not support its hub protocol messagepack");
         await client.SayAsync("still here");
         Assert.Equal("still here", await client.NextAsync());
     }

@@ -36,7 +36,7 @@ public sealed class SharedLimiterTests : IDisposable
         var alone = await Task.WhenAll(PassingAsync(one, 20), PassingAsync(other, 20));
         Assert.Equal([6, 4], alone);
         Assert.InRange(_world.Time.GetElapsedTime(start).TotalSeconds, 0, 0.5);
-        Assert.Contains(_log.Alarms, static line => line.Contains("decides alone", StringComparison.Ordinal));
+        Assert.Contains(_log.Alarms, static line => line.Contains("enforcing rate limits locally", StringComparison.Ordinal));
         Assert.Null(one.Limiter.IdleDuration); // only it knows
 
         await _world.DelayAsync(TimeSpan.FromSeconds(61));

@@ -182,7 +182,7 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
             await farm.Http.GetStringAsync(new Uri(Servers[0].Url, "/fixed?user=carl"));
         Assert.Equal("ok", await farm.Http.GetStringAsync(new Uri(Servers[0].Url, "/named?user=carl")));
         Assert.False((await farm.Http.GetAsync(new Uri(Servers[0].Url, "/alike?user=carl"))).IsSuccessStatusCode);
-        Assert.Single(Servers[0].Log.Alarms, static line => line.Contains("Give each a name", StringComparison.Ordinal));
+        Assert.Single(Servers[0].Log.Alarms, static line => line.Contains("Name each limit", StringComparison.Ordinal));
     }
 
     [Fact]

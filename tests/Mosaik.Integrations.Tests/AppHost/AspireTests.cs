@@ -52,7 +52,7 @@ public sealed class AspireTests
     }
 
     [Theory]
-    [InlineData("compose", "Set deploy.replicas"), InlineData("kubernetes", "Add a headless Service"), InlineData("apps", "carry no UDP")]
+    [InlineData("compose", "Set deploy.replicas"), InlineData("kubernetes", "Add a headless Service"), InlineData("apps", "do not support UDP")]
     [InlineData("headless", null), InlineData("manifest", null)]
     public async Task Publishing_warns_of_what_the_target_lacks(string target, string? warning)
     {

@@ -48,7 +48,7 @@ public sealed class LockTests : IDisposable
         var servers = await StartAsync();
         var held = await servers[0].Locks.AcquireLockAsync("job");
         var error = await Assert.ThrowsAsync<TimeoutException>(async () => await servers[1].Locks.AcquireLockAsync("job", TimeSpan.FromSeconds(3)));
-        Assert.Contains("another holds it", error.Message);
+        Assert.Contains("another caller holds it", error.Message);
         using var cancel = new CancellationTokenSource(TimeSpan.FromSeconds(1), _world.Time);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await servers[2].Locks.AcquireLockAsync("job", null, cancel.Token));
         await WaitAsync(1);

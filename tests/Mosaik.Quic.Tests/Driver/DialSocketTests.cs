@@ -114,7 +114,7 @@ public sealed class DialSocketTests
             var e = await Assert.ThrowsAsync<QuicException>(async () => await DriverWorld.Connect(dialler, listener));
             Assert.Equal(QuicErrorKind.ConnectFailed, e.Kind);
             Assert.IsType<SocketException>(e.InnerException);
-            Assert.Contains("socket of its own", e.Message, StringComparison.Ordinal);
+            Assert.Contains("uses its own socket", e.Message, StringComparison.Ordinal);
             refuse = false;
             await DriverWorld.Connect(dialler, listener);
         });

@@ -118,7 +118,7 @@ public sealed class SimulationSchedulerTests
             _world.RunUntil(() => false, TimeSpan.FromSeconds(3), "a pig that flies"));
         Assert.Equal("a pig that flies", error.Awaited);
         Assert.Equal(TimeSpan.FromSeconds(3), error.At);
-        Assert.Contains("not reached within 3 s", error.Message, StringComparison.Ordinal);
+        Assert.Contains("timed out after 3 s", error.Message, StringComparison.Ordinal);
         Assert.Contains("node 1: asleep", error.Message, StringComparison.Ordinal);
         Assert.Contains("t=3600 s", error.Message, StringComparison.Ordinal);
         timer.Dispose();
@@ -130,7 +130,7 @@ public sealed class SimulationSchedulerTests
         var never = new Completion(_world);
         var error = Assert.Throws<SimulationException>(() =>
             _world.Run(() => never.WaitAsync().AsTask(), TimeSpan.FromHours(1)));
-        Assert.Contains("nothing is left to do", error.Message, StringComparison.Ordinal);
+        Assert.Contains("no task or timer is pending", error.Message, StringComparison.Ordinal);
         Assert.Contains("never.WaitAsync", error.Awaited, StringComparison.Ordinal);
     }
 

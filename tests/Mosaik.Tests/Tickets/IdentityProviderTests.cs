@@ -62,10 +62,10 @@ public sealed class IdentityProviderTests
     }
 
     [Theory]
-    [InlineData("{'issuer':'SELF','jwks_uri':'SELF/keys'}", 200, "has no public key")]
-    [InlineData("{'issuer':'SELF/other','jwks_uri':'SELF/keys'}", 200, "is the page of the issuer")]
-    [InlineData("{'issuer':'SELF','jwks_uri':'file:///keys'}", 200, "names no jwks_uri")]
-    [InlineData("<html>", 200, "does not answer with a JSON object")]
+    [InlineData("{'issuer':'SELF','jwks_uri':'SELF/keys'}", 200, "does not publish a supported public signing key")]
+    [InlineData("{'issuer':'SELF/other','jwks_uri':'SELF/keys'}", 200, "belongs to a different issuer")]
+    [InlineData("{'issuer':'SELF','jwks_uri':'file:///keys'}", 200, "does not specify a jwks_uri")]
+    [InlineData("<html>", 200, "did not return a JSON object")]
     [InlineData("LARGE", 200, "cannot be read")]
     [InlineData("{}", 404, "status 404")]
     public async Task A_provider_that_is_of_no_use_is_refused_with_the_reason(string page, int status, string reason)

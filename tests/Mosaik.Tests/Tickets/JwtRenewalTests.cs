@@ -45,8 +45,8 @@ public sealed class JwtRenewalTests
         Assert.Equal((0, 0), (producer.Consumers.Count, first.Bonds.Count));
         Assert.Equal(CloseCode.NotAllowed, (await link.Closed).Code);
         foreach (var id in new[] { 1302, 3030 })
-            Assert.Contains(w.Log.Lines, line => line.Id == id && line.Text.Contains("has expired at"));
-        Assert.Contains("has expired at", w.Client.Discovery.Me.Entry.ExplainTickets([members], w.World.Time.GetUtcNow()));
+            Assert.Contains(w.Log.Lines, line => line.Id == id && line.Text.Contains("expired at"));
+        Assert.Contains("expired at", w.Client.Discovery.Me.Entry.ExplainTickets([members], w.World.Time.GetUtcNow()));
     });
 
     [Fact]

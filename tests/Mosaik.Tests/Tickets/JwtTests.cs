@@ -77,10 +77,10 @@ public sealed class JwtTests
         Assert.Equal((algorithm, signer.Fingerprint), (checker.Algorithm, checker.Fingerprint));
         var token = new JwtIssuer(signer).IssueToken(Node.Id);
         Assert.Null(new JwtValidator(other, checker).Judge(token));
-        Assert.Equal("is not signed by a key that is trusted here", new JwtValidator(other).Judge(token));
+        Assert.Equal("is not signed by a key that this node trusts", new JwtValidator(other).Judge(token));
         Assert.NotNull(new JwtValidator(checker).Judge(token[..(token.LastIndexOf('.') + 21)]));
         if (checker != signer)
-            Assert.Contains("private half", Assert.Throws<InvalidOperationException>(() => new JwtIssuer(checker).Issue(Node.Id)).Message);
+            Assert.Contains("private key", Assert.Throws<InvalidOperationException>(() => new JwtIssuer(checker).Issue(Node.Id)).Message);
 
         JwtKey Make(byte fill) => algorithm switch
         {
@@ -110,25 +110,25 @@ public sealed class JwtTests
 
     [Theory]
     [InlineData("{'sub':'NODE','exp':@1,'nbf':@0}", null)]
-    [InlineData("{'sub':'NODE','exp':@0}", "has expired at 2026-01-02 03:04:05Z")]
-    [InlineData("{'sub':'NODE','exp':@60,'nbf':@1}", "is good from 2026-01-02 03:04:06Z")]
+    [InlineData("{'sub':'NODE','exp':@0}", "expired at 2026-01-02 03:04:05Z")]
+    [InlineData("{'sub':'NODE','exp':@60,'nbf':@1}", "is not valid before 2026-01-02 03:04:06Z")]
     [InlineData("{'sub':'NODE'}", "has no exp")]
     [InlineData("{'sub':'NODE','exp':1900000000.5}", "has a time")]
     [InlineData("{'sub':'NODE','exp':'1900000000'}", "has a time")]
     [InlineData("{'sub':'NODE','exp':@60,'iat':-1}", "has a time")]
-    [InlineData("{'sub':'somebody\u009b','exp':@60}", "has sub \"somebody?\", where the id of its node is wanted")]
+    [InlineData("{'sub':'somebody\u009b','exp':@60}", "has sub \"somebody?\", but the id of the node that presents it is required")]
     [InlineData("{'exp':@60}", "has no sub")]
-    [InlineData("{'sub':'somebody','sub':'NODE','exp':@60}", "is no signed")]
-    [InlineData("['NODE']", "is no signed")]
+    [InlineData("{'sub':'somebody','sub':'NODE','exp':@60}", "is not a signed")]
+    [InlineData("['NODE']", "is not a signed")]
     public void Subject_and_times_are_always_checked(string claims, string? reason) => AssertReason(reason, _plain.Judge(Sign(claims)));
 
     [Theory]
     [InlineData("'iss':'b','aud':'x','iat':@-60,'exp':@3600,'r':{'b':[1,null],'a':true}", null)]
     [InlineData("'iss':'a','aud':['y','x'],'iat':@5,'exp':@9,'r':{ 'a':true, 'b':[1,null] }", null)]
-    [InlineData("'iss':'c','aud':'x','iat':@0,'exp':@9", "has iss \"c\", and a or b is wanted")]
+    [InlineData("'iss':'c','aud':'x','iat':@0,'exp':@9", "has iss \"c\", but a or b is required")]
     [InlineData("'aud':'x','iat':@0,'exp':@9", "has no iss")]
-    [InlineData("'iss':'a','aud':['y'],'iat':@0,'exp':@9", "has aud [\"y\"], and x is wanted")]
-    [InlineData("'iss':'a','aud':'x','iat':@0,'exp':@3601", "lasts until")]
+    [InlineData("'iss':'a','aud':['y'],'iat':@0,'exp':@9", "has aud [\"y\"], but x is required")]
+    [InlineData("'iss':'a','aud':'x','iat':@0,'exp':@3601", "is valid until")]
     [InlineData("'iss':'a','aud':'x','iat':@-61,'exp':@9", "was issued at")]
     [InlineData("'iss':'a','aud':'x','exp':@9", "has no iat")]
     [InlineData("'iss':'a','aud':'x','iat':@0,'exp':@9", "has no r,")]
@@ -178,7 +178,7 @@ public sealed class JwtTests
         var claims = Sign(Good).Split('.')[1];
         Assert.NotNull(_plain.Judge($"{Part("{'alg':'none'}")}.{claims}."));
         AssertReason("is not signed with HS256", _plain.Judge(Sign(Good, "{'alg':'none'}")));
-        AssertReason("has an extension", _plain.Judge(Sign(Good, "{'alg':'HS256','crit':['b64']}")));
+        AssertReason("has an unsupported critical extension", _plain.Judge(Sign(Good, "{'alg':'HS256','crit':['b64']}")));
         var asSecret = new JwtIssuer(JwtKey.Hmac(Pair.PublicBytes.Span)).IssueToken(Node.Id);
         AssertReason("is not signed with ES256", new JwtValidator(Pair).Judge(asSecret));
     }

@@ -60,11 +60,11 @@ public sealed class TdxTests
         (TdxValidator Validator, string Reason)[] refusals =
         [
             (_any with { Baseline = new() { Rtmr3 = Hex(9) } }, $"has RTMR3 {Hex(5)}"),
-            (_any with { Variants = [new() { Rtmr1 = Hex(9) }] }, "none of the variants"),
+            (_any with { Variants = [new() { Rtmr1 = Hex(9) }] }, "none of the allowed variants"),
             (_any with { MaxAge = TimeSpan.FromSeconds(9) }, "was quoted at"),
             (_any with { NotBefore = Time }, "was quoted at"),
-            (_any with { MaxLifetime = TimeSpan.FromHours(1) }, "lasts longer"),
-            (_any with { TimeProvider = new Microsoft.Extensions.Time.Testing.FakeTimeProvider(Time.AddHours(1)) }, "has expired"),
+            (_any with { MaxLifetime = TimeSpan.FromHours(1) }, "exceeds the maximum lifetime"),
+            (_any with { TimeProvider = new Microsoft.Extensions.Time.Testing.FakeTimeProvider(Time.AddHours(1)) }, "expired at"),
             (new TdxValidator(static _ => false) { TimeProvider = Clock() }, "not verified"),
         ];
         Assert.All(refusals, refusal => Assert.Contains(refusal.Reason, refusal.Validator.Explain(ticket.Data.Span, Node)));
