@@ -9,44 +9,46 @@ namespace Mosaik.Hosting;
 public sealed partial class MosaikBuilder
 {
     /// <summary>Adds a replicated map, injected as <see cref="Map{TKey, TValue}"/>.</summary>
-    /// <param name="name">The collection's name, the same on all nodes.</param>
-    /// <param name="configure">Changes the options that the settings <c>Mosaik:Collections:NAME:Secret</c> and <c>Safety</c> gave.</param>
-    /// <typeparam name="TKey">The key.</typeparam>
-    /// <typeparam name="TValue">The value.</typeparam>
+    /// <param name="name">The collection's name, which must be the same on all nodes.</param>
+    /// <param name="configure">
+    /// Changes the options read from <c>Mosaik:Collections:NAME</c>. Null leaves them unchanged.
+    /// </param>
+    /// <typeparam name="TKey">The type of the keys.</typeparam>
+    /// <typeparam name="TValue">The type of the values.</typeparam>
     /// <returns>This builder.</returns>
     public MosaikBuilder AddMap<TKey, TValue>(string name, Func<CollectionOptions, CollectionOptions>? configure = null)
         where TKey : notnull =>
         AddCollection("map", name, configure, static (c, store, options) => c.Map<TKey, TValue>(store, options));
 
     /// <summary>Adds a replicated set, injected as <see cref="Set{T}"/>.</summary>
-    /// <typeparam name="T">The item.</typeparam>
+    /// <typeparam name="T">The type of the elements.</typeparam>
     /// <inheritdoc cref="AddMap{TKey, TValue}"/>
     public MosaikBuilder AddSet<T>(string name, Func<CollectionOptions, CollectionOptions>? configure = null)
         where T : notnull =>
         AddCollection("set", name, configure, static (c, store, options) => c.Set<T>(store, options));
 
-    /// <summary>Adds a replicated sequence, injected as <see cref="Vec{T}"/>.</summary>
-    /// <typeparam name="T">The item.</typeparam>
+    /// <summary>Adds a replicated list, injected as <see cref="Vec{T}"/>.</summary>
+    /// <typeparam name="T">The type of the elements.</typeparam>
     /// <inheritdoc cref="AddMap{TKey, TValue}"/>
     public MosaikBuilder AddVec<T>(string name, Func<CollectionOptions, CollectionOptions>? configure = null) =>
         AddCollection("vec", name, configure, static (c, store, options) => c.Vec<T>(store, options));
 
     /// <summary>Adds a replicated value, injected as <see cref="Register{T}"/>.</summary>
-    /// <typeparam name="T">The value.</typeparam>
+    /// <typeparam name="T">The type of the value.</typeparam>
     /// <inheritdoc cref="AddMap{TKey, TValue}"/>
     public MosaikBuilder AddRegister<T>(string name, Func<CollectionOptions, CollectionOptions>? configure = null) =>
         AddCollection("register", name, configure, static (c, store, options) => c.Register<T>(store, options));
 
-    /// <summary>Adds a value that is written once, injected as <see cref="Once{T}"/>.</summary>
-    /// <typeparam name="T">The value.</typeparam>
+    /// <summary>Adds a replicated write-once value, injected as <see cref="Once{T}"/>.</summary>
+    /// <typeparam name="T">The type of the value.</typeparam>
     /// <inheritdoc cref="AddMap{TKey, TValue}"/>
     public MosaikBuilder AddOnce<T>(string name, Func<CollectionOptions, CollectionOptions>? configure = null) =>
         AddCollection("once", name, configure, static (c, store, options) => c.Once<T>(store, options));
 
     /// <summary>Adds a replicated priority queue, injected as <see cref="PriorityQueue{TPriority, TKey, TValue}"/>.</summary>
-    /// <typeparam name="TPriority">The priority.</typeparam>
-    /// <typeparam name="TKey">The key.</typeparam>
-    /// <typeparam name="TValue">The value.</typeparam>
+    /// <typeparam name="TPriority">The type of the priorities.</typeparam>
+    /// <typeparam name="TKey">The type of the keys.</typeparam>
+    /// <typeparam name="TValue">The type of the values.</typeparam>
     /// <inheritdoc cref="AddMap{TKey, TValue}"/>
     public MosaikBuilder AddPriorityQueue<TPriority, TKey, TValue>(
         string name, Func<CollectionOptions, CollectionOptions>? configure = null)
@@ -54,11 +56,14 @@ public sealed partial class MosaikBuilder
         where TKey : notnull =>
         AddCollection("queue", name, configure, static (c, store, options) => c.PriorityQueue<TPriority, TKey, TValue>(store, options: options));
 
-    /// <summary>Adds a cache, injected as <see cref="Cache{TKey, TValue}"/>. The host is ready when it has copied what other nodes have.</summary>
-    /// <param name="name">The cache's name, the same on all nodes.</param>
-    /// <param name="configure">Changes the default options.</param>
-    /// <typeparam name="TKey">The key.</typeparam>
-    /// <typeparam name="TValue">The value.</typeparam>
+    /// <summary>
+    /// Adds a distributed cache, injected as <see cref="Cache{TKey, TValue}"/>. The node reports ready only after the
+    /// cache has copied the existing entries from other nodes.
+    /// </summary>
+    /// <param name="name">The cache's name, which must be the same on all nodes.</param>
+    /// <param name="configure">Changes the cache options. Null keeps the defaults.</param>
+    /// <typeparam name="TKey">The type of the keys.</typeparam>
+    /// <typeparam name="TValue">The type of the values.</typeparam>
     /// <returns>This builder.</returns>
     public MosaikBuilder AddCache<TKey, TValue>(string name, Func<CacheOptions, CacheOptions>? configure = null)
         where TKey : notnull =>

@@ -9,17 +9,26 @@ namespace Mosaik.Hosting;
 public sealed partial class MosaikBuilder
 {
     /// <summary>
-    /// Adds a replica of a state machine, injected as <see cref="Group{TCommand, TQuery, TResult}"/>. Its key and how safe it is are
-    /// the settings <c>Mosaik:Groups:NAME:Key</c> and <c>Safety</c> (<c>Available</c>, <c>Majority:3</c>); with <c>Mosaik:DataDirectory</c> it is
-    /// kept on disk.
+    /// Joins a Raft group that replicates a state machine, and registers it as
+    /// <see cref="Group{TCommand, TQuery, TResult}"/>. The settings <c>Mosaik:Groups:NAME:Key</c> and <c>Safety</c>
+    /// (<c>Available</c>, <c>Majority:3</c>) set its key and safety mode. The state is persisted if
+    /// <c>Mosaik:DataDirectory</c> is set.
     /// </summary>
-    /// <param name="name">Names the group in this program, its settings and <c>mosaik top</c>. It is part of the group's id only where it stands for a key.</param>
-    /// <param name="machine">Makes the machine in its initial state; called again when the state is rebuilt.</param>
-    /// <param name="configure">Changes the options that the settings gave; null = nothing.</param>
-    /// <param name="key">The group's key where the settings have none. With <c>Mosaik:Key</c> none is needed: the name stands for it.</param>
-    /// <typeparam name="TCommand">What changes the state.</typeparam>
-    /// <typeparam name="TQuery">A question.</typeparam>
-    /// <typeparam name="TResult">The answer.</typeparam>
+    /// <param name="name">
+    /// The group's name in this application, in its configuration and in <c>mosaik top</c>. The name is part of the
+    /// group id only if the group has no key of its own.
+    /// </param>
+    /// <param name="machine">
+    /// Creates the state machine in its initial state. It is called again whenever the state is rebuilt.
+    /// </param>
+    /// <param name="configure">Changes the options read from the configuration. Null leaves them unchanged.</param>
+    /// <param name="key">
+    /// The group key to use if the configuration has none. With <c>Mosaik:Key</c> it is optional, because the name is
+    /// used instead.
+    /// </param>
+    /// <typeparam name="TCommand">The type of the commands that change the state.</typeparam>
+    /// <typeparam name="TQuery">The type of the queries.</typeparam>
+    /// <typeparam name="TResult">The type of the query results.</typeparam>
     /// <returns>This builder.</returns>
     public MosaikBuilder AddGroup<TCommand, TQuery, TResult>(
         string name,
@@ -32,12 +41,13 @@ public sealed partial class MosaikBuilder
             Describe);
 
     /// <summary>
-    /// Adds a replica of a state machine that replies to its commands, injected as <see cref="Group{TCommand, TQuery, TResult, TReply}"/>.
+    /// Joins a Raft group whose state machine returns a reply for each command, and registers it as
+    /// <see cref="Group{TCommand, TQuery, TResult, TReply}"/>.
     /// </summary>
-    /// <typeparam name="TCommand">What changes the state.</typeparam>
-    /// <typeparam name="TQuery">A question.</typeparam>
-    /// <typeparam name="TResult">The answer.</typeparam>
-    /// <typeparam name="TReply">What becomes of a command.</typeparam>
+    /// <typeparam name="TCommand">The type of the commands that change the state.</typeparam>
+    /// <typeparam name="TQuery">The type of the queries.</typeparam>
+    /// <typeparam name="TResult">The type of the query results.</typeparam>
+    /// <typeparam name="TReply">The type of the replies to commands.</typeparam>
     /// <inheritdoc cref="AddGroup{TCommand, TQuery, TResult}(string, Func{IServiceProvider, IStateMachine{TCommand, TQuery, TResult}}, Func{GroupOptions, GroupOptions}?, GroupKey?)"/>
     public MosaikBuilder AddGroup<TCommand, TQuery, TResult, TReply>(
         string name,
@@ -49,10 +59,16 @@ public sealed partial class MosaikBuilder
             starter => starter.Network.Groups.Join(KeyOf(starter, name, key), () => machine(starter.Services), OptionsOf(starter, name, configure)),
             Describe);
 
-    /// <summary>Adds a group without state, whose members elect a leader and nothing else: for <see cref="AddLeaderOnly{TService}"/>.</summary>
-    /// <param name="name">Names the group in this program and its settings.</param>
-    /// <param name="configure">Changes the options that the settings gave; null = nothing.</param>
-    /// <param name="key">The group's key where the settings have none. With <c>Mosaik:Key</c> none is needed: the name stands for it.</param>
+    /// <summary>
+    /// Joins a group that has no state and is used only for leader election, for example with
+    /// <see cref="AddLeaderOnly{TService}"/>.
+    /// </summary>
+    /// <param name="name">The group's name in this application and in its configuration.</param>
+    /// <param name="configure">Changes the options read from the configuration. Null leaves them unchanged.</param>
+    /// <param name="key">
+    /// The group key to use if the configuration has none. With <c>Mosaik:Key</c> it is optional, because the name is
+    /// used instead.
+    /// </param>
     /// <returns>This builder.</returns>
     public MosaikBuilder AddGroup(string name, Func<GroupOptions, GroupOptions>? configure = null, GroupKey? key = null) =>
         Add("group", name, starter => starter.Network.Groups.Join(KeyOf(starter, name, key), OptionsOf(starter, name, configure)), Describe);
@@ -69,7 +85,8 @@ public sealed partial class MosaikBuilder
         SectionOf(starter, name).Value("Key", GroupKey.FromSecret, null) ?? key
         ?? (starter.Options?.Key is null ? null : GroupKey.FromSecret(UniqueId.Hash("mosaik.net/hosting/group/1"u8).Derive(name)))
         ?? throw SectionOf(starter, name).Wrong(
-            "Key", $"is missing: all members need the same; GroupKey.Generate().ToSecretText() makes one. Or set {RootSection}:Key, for the whole network");
+            "Key", "is missing. Set the same group key on all members (GroupKey.Generate().ToSecretText() creates one), "
+            + $"or set {RootSection}:Key for the whole network");
 
     private static GroupOptions OptionsOf(NodeStarter starter, string name, Func<GroupOptions, GroupOptions>? configure)
     {
@@ -96,7 +113,7 @@ public sealed partial class MosaikBuilder
     {
         var isStored = section.Value("Stored", static text => (bool?)SwitchText.Parse(text), null);
         return isStored == true && starter.Options is { DataDirectory: null }
-            ? throw section.Wrong("Stored", $"is true, so {RootSection}:DataDirectory has to be set")
+            ? throw section.Wrong("Stored", $"is true, so {RootSection}:DataDirectory must be set")
             : isStored;
     }
 

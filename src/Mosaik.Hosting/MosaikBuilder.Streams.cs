@@ -6,10 +6,10 @@ namespace Mosaik.Hosting;
 /// <content>Streams.</content>
 public sealed partial class MosaikBuilder
 {
-    /// <summary>Adds a stream that this node writes, injected as <see cref="Producer{T}"/>.</summary>
-    /// <param name="stream">The stream's name; null = from the wire name of <typeparamref name="T"/>.</param>
-    /// <param name="configure">Changes the default options; null = nothing.</param>
-    /// <typeparam name="T">The datum.</typeparam>
+    /// <summary>Adds a producer that publishes to a stream, injected as <see cref="Producer{T}"/>.</summary>
+    /// <param name="stream">The stream's name. Null derives it from the wire name of <typeparamref name="T"/>.</param>
+    /// <param name="configure">Changes the producer options. Null keeps the defaults.</param>
+    /// <typeparam name="T">The message type.</typeparam>
     /// <returns>This builder.</returns>
     public MosaikBuilder AddProducer<T>(string? stream = null, Func<ProducerOptions<T>, ProducerOptions<T>>? configure = null) =>
         Add("producer", stream ?? typeof(T).Name, starter =>
@@ -19,12 +19,12 @@ public sealed partial class MosaikBuilder
         });
 
     /// <summary>
-    /// Adds a stream that this node reads, injected as <see cref="Consumer{T}"/>. It is subscribed from the start of the host; a
-    /// program that does not read it loses datums.
+    /// Adds a consumer that subscribes to a stream, injected as <see cref="Consumer{T}"/>. The subscription starts with
+    /// the host, so the application loses messages if it does not read from the consumer.
     /// </summary>
-    /// <param name="stream">The stream's name; null = from the wire name of <typeparamref name="T"/>.</param>
-    /// <param name="configure">Changes the default options; null = nothing.</param>
-    /// <typeparam name="T">The datum.</typeparam>
+    /// <param name="stream">The stream's name. Null derives it from the wire name of <typeparamref name="T"/>.</param>
+    /// <param name="configure">Changes the consumer options. Null keeps the defaults.</param>
+    /// <typeparam name="T">The message type.</typeparam>
     /// <returns>This builder.</returns>
     public MosaikBuilder AddConsumer<T>(string? stream = null, Func<ConsumerOptions<T>, ConsumerOptions<T>>? configure = null) =>
         Add("consumer", stream ?? typeof(T).Name, starter =>

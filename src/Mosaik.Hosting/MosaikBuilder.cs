@@ -8,11 +8,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting;
 
-/// <summary>Adds to a host what its node takes part in: groups, collections and streams, which are then injected.</summary>
+/// <summary>Registers a node's groups, collections and streams for dependency injection.</summary>
 /// <remarks>
-/// All of it is opened when the host starts, so that a replica works before anybody asks for it. What has a name is also injected with
-/// <c>[FromKeyedServices("name")]</c>, which is needed when several have the same type. Where several nodes of a host have the same name,
-/// <c>"key:name"</c> is that of the node with this key.
+/// All of them are opened when the host starts, so a replica participates even before anything injects them. Each named
+/// service can also be injected with <c>[FromKeyedServices("name")]</c>, which is required if several have the same
+/// type. If several nodes in one host use the same name, <c>"key:name"</c> selects the service of the node with that
+/// key.
 /// </remarks>
 public sealed partial class MosaikBuilder
 {
@@ -22,7 +23,7 @@ public sealed partial class MosaikBuilder
 
     internal MosaikBuilder(IServiceCollection services, NodePlan plan) => (Services, _plan) = (services, plan);
 
-    /// <summary>The host's services.</summary>
+    /// <summary>The application's service collection.</summary>
     public IServiceCollection Services { get; }
 
     /// <summary>
@@ -56,14 +57,15 @@ public sealed partial class MosaikBuilder
     /// <code>builder.Services.AddMosaik("shop", options => options with { Replicas = 3 }).AddGroup("jobs").AddLeaderOnly&lt;NightlyReport&gt;("jobs");</code>
     /// </example>
     /// <param name="group">The name of the group, as given to <c>AddGroup</c>.</param>
-    /// <typeparam name="TService">The service, mostly a <see cref="BackgroundService"/>.</typeparam>
+    /// <typeparam name="TService">The type of the service, usually a <see cref="BackgroundService"/>.</typeparam>
     /// <returns>This builder.</returns>
     /// <exception cref="ArgumentException">No group has this name.</exception>
     public MosaikBuilder AddLeaderOnly<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TService>(string group)
         where TService : class, IHostedService
     {
         var part = _plan.Parts.FirstOrDefault(p => p.Lead is not null && p.Name == group)
-            ?? throw new ArgumentException($"No group is called \"{group}\". Add it first, with AddGroup.", nameof(group));
+            ?? throw new ArgumentException(
+                $"No group named \"{group}\" is registered. Call AddGroup first.", nameof(group));
         Services.TryAddKeyedSingleton(part, (provider, _) => new LeaderDuty(provider, part));
         Services.AddSingleton<IHostedService>(provider => new LeaderOnlyService(
             provider, part, typeof(TService).Name, static scope => ActivatorUtilities.CreateInstance<TService>(scope)));
@@ -71,12 +73,14 @@ public sealed partial class MosaikBuilder
     }
 
     /// <summary>
-    /// Adds the health check <c>mosaik-network</c>, with the tag <c>network</c>: it says of the whole network what <c>mosaik status</c> says.
-    /// Degraded is "everything works, but"; unhealthy is a group or stream that does not do its work, on whichever node.
+    /// Adds the health check <c>mosaik-network</c>, tagged <c>network</c>, which reports the health of the whole
+    /// network like <c>mosaik status</c>. Degraded means that everything works but needs attention. Unhealthy means
+    /// that a group or stream is failing on some node.
     /// </summary>
     /// <remarks>
-    /// It is for alerts, not for probes that restart or take out a replica. While it is asked, and for ten minutes after that, this node asks all
-    /// others twice a second: add it to one or two nodes of a large network. Its description names nodes and groups.
+    /// Use this check for alerts, not for liveness or readiness probes. While the check is being polled, and for ten
+    /// minutes afterwards, this node queries all other nodes twice a second, so add it to only one or two nodes of a
+    /// large network. Its description contains node and group names.
     /// </remarks>
     /// <returns>This builder.</returns>
     public MosaikBuilder AddNetworkHealthCheck()
@@ -105,7 +109,7 @@ public sealed partial class MosaikBuilder
         if (_plan.Key is not null)
             Services.TryAddKeyedSingleton(name, (provider, _) => Find(provider));
         Services.AddSingleton(provider => known.Length == 0 ? Find(provider) : throw new InvalidOperationException(
-            $"Several services are a {typeof(T).Name}: inject the one that is meant with [FromKeyedServices(\"its name\")]."));
+            $"More than one {typeof(T).Name} is registered. Select one with [FromKeyedServices(\"its name\")]."));
         var part = new NodePart(kind, name, typeof(T), Find);
         _plan.Add(describe?.Invoke(part, Find) ?? part);
         return this;

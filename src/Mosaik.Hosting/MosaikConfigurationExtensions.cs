@@ -7,16 +7,19 @@ using Mosaik.Hosting.Driver;
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130
 
-/// <summary>Settings and feature flags that change on all servers while they run.</summary>
+/// <summary>
+/// Adds a configuration source for settings and feature flags that change on all servers at run time.
+/// </summary>
 public static class MosaikConfigurationExtensions
 {
     /// <summary>
-    /// Adds the entries of a map of strings to the configuration, with keys such as <c>Checkout:IsNew</c>, and reloads it with each change. It
-    /// needs <c>services.AddMosaik("name")</c>, before or after.
+    /// Adds a replicated string map as a configuration source, with keys such as <c>Checkout:IsNew</c>. The
+    /// configuration reloads on every change. This requires a call to <c>services.AddMosaik("name")</c>, in any order.
     /// </summary>
     /// <remarks>
-    /// The host starts with the values of its other sources, and is not ready until it has applied those of the map. Keys below <c>Mosaik</c> are left
-    /// out. The map is changed by <c>mosaik map set</c>, or by a program that adds it with <c>AddMap&lt;string, string&gt;</c>.
+    /// The host starts with the values from its other sources, and does not report ready until it has applied the map's
+    /// values. Keys in the <c>Mosaik</c> section are ignored. Change the map with <c>mosaik map set</c>, or from an
+    /// application that registers it with <c>AddMap&lt;string, string&gt;</c>.
     /// </remarks>
     /// <example>
     /// <code>
@@ -25,10 +28,12 @@ public static class MosaikConfigurationExtensions
     /// builder.Services.Configure&lt;Checkout&gt;(builder.Configuration.GetSection("Checkout"));
     /// </code>
     /// </example>
-    /// <param name="configuration">The host's configuration. Sources that are added later win over this one.</param>
+    /// <param name="configuration">The configuration builder. Sources that are added later override this one.</param>
     /// <param name="name">The name of the map.</param>
-    /// <param name="configure">Changes the options that the settings <c>Mosaik:Collections:NAME</c> gave; null = nothing.</param>
-    /// <returns>The same configuration.</returns>
+    /// <param name="configure">
+    /// Changes the options read from <c>Mosaik:Collections:NAME</c>. Null leaves them unchanged.
+    /// </param>
+    /// <returns>The same builder, for chaining.</returns>
     public static IConfigurationBuilder AddMosaik(
         this IConfigurationBuilder configuration, string name = "settings", Func<CollectionOptions, CollectionOptions>? configure = null)
     {

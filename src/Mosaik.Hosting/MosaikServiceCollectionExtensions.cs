@@ -8,17 +8,22 @@ using Mosaik.Hosting.Driver;
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130
 
-/// <summary>Adds nodes of Mosaik networks to a host.</summary>
+/// <summary>Registers Mosaik nodes with the .NET Generic Host.</summary>
 public static class MosaikServiceCollectionExtensions
 {
     /// <summary>
-    /// Adds a node. It starts with the host, is injected as <see cref="Network"/>, and leaves its network when the host has stopped.
+    /// Registers a Mosaik node, injected as <see cref="Network"/>. The node starts with the host and leaves its network
+    /// after the host has stopped.
     /// </summary>
     /// <remarks>
-    /// <para>Settings come from the section <c>Mosaik</c> of the configuration. The start waits for nobody else: not for peers, relays or
-    /// names of hosts.</para>
-    /// <para>Two health checks are added: <c>mosaik</c> with the tag <c>live</c>, and <c>mosaik-ready</c> with the tag <c>ready</c>. Both
-    /// have the tag <c>mosaik</c>, too.</para>
+    /// <para>
+    /// The options are read from the <c>Mosaik</c> configuration section. Startup does not wait for peers, relays or
+    /// DNS lookups.
+    /// </para>
+    /// <para>
+    /// The method adds two health checks: <c>mosaik</c>, tagged <c>live</c>, and <c>mosaik-ready</c>, tagged
+    /// <c>ready</c>. Both are also tagged <c>mosaik</c>.
+    /// </para>
     /// </remarks>
     /// <example>
     /// <code>
@@ -27,23 +32,27 @@ public static class MosaikServiceCollectionExtensions
     /// app.MapPut("/stock/{item}", async (string item, int count, Map&lt;string, int&gt; stock) => { await stock.SetAsync(item, count); });
     /// </code>
     /// </example>
-    /// <param name="services">The services.</param>
-    /// <param name="network">The network's name, unless the setting <c>Mosaik:Network</c> names another one, as for staging or tests.</param>
-    /// <param name="configure">Changes the options that the settings gave; null = nothing.</param>
-    /// <returns>To add groups, collections and streams.</returns>
+    /// <param name="services">The service collection.</param>
+    /// <param name="network">
+    /// The network name. The setting <c>Mosaik:Network</c> overrides it, for example in staging or tests.
+    /// </param>
+    /// <param name="configure">Changes the options read from the configuration. Null leaves them unchanged.</param>
+    /// <returns>A builder for adding groups, collections and streams.</returns>
     public static MosaikBuilder AddMosaik(
         this IServiceCollection services, string? network = null, Func<NetworkOptions, NetworkOptions>? configure = null) =>
         Add(services, new NodePlan(key: null, MosaikBuilder.RootSection, network, configure));
 
     /// <summary>
-    /// Adds one of several nodes of a process. It is injected with <c>[FromKeyedServices("key")]</c>, and its settings are those of
-    /// the section <c>Mosaik:Networks:key</c>.
+    /// Registers one of several Mosaik nodes in a process. The node is injected with <c>[FromKeyedServices("key")]</c>,
+    /// and its options are read from the <c>Mosaik:Networks:key</c> configuration section.
     /// </summary>
-    /// <param name="services">The services.</param>
-    /// <param name="key">Tells the nodes of the process apart.</param>
-    /// <param name="network">The network's name, unless the setting <c>Mosaik:Networks:key:Network</c> names another one; null = the key.</param>
-    /// <param name="configure">Changes the options that the settings gave; null = nothing.</param>
-    /// <returns>To add groups, collections and streams.</returns>
+    /// <param name="services">The service collection.</param>
+    /// <param name="key">The service key that identifies this node in the process.</param>
+    /// <param name="network">
+    /// The network name. Null uses the service key. The setting <c>Mosaik:Networks:key:Network</c> overrides it.
+    /// </param>
+    /// <param name="configure">Changes the options read from the configuration. Null leaves them unchanged.</param>
+    /// <returns>A builder for adding groups, collections and streams.</returns>
     public static MosaikBuilder AddKeyedMosaik(
         this IServiceCollection services,
         string key,
@@ -60,7 +69,7 @@ public static class MosaikServiceCollectionExtensions
         if (services.Any(s => s.IsKeyedService && s.ServiceType == typeof(NodePlan) && Equals(s.ServiceKey, plan.ServiceKey)))
         {
             throw new InvalidOperationException(plan.Key is null
-                ? "AddMosaik was called twice. Further nodes of the same process are added with AddKeyedMosaik."
+                ? "AddMosaik was called twice. Use AddKeyedMosaik to add more nodes to the same process."
                 : $"AddKeyedMosaik was called twice with the key \"{plan.Key}\".");
         }
 

@@ -7,11 +7,11 @@ using OpenTelemetry.Trace;
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130
 
-/// <summary>Adds Mosaik to OpenTelemetry.</summary>
+/// <summary>Registers Mosaik's metrics and traces with OpenTelemetry.</summary>
 public static class MosaikTelemetryExtensions
 {
     /// <summary>Collects the metrics of all nodes in the process.</summary>
-    /// <param name="builder">What <c>WithMetrics</c> gives.</param>
+    /// <param name="builder">The builder that <c>WithMetrics</c> provides.</param>
     /// <returns>The same builder.</returns>
     public static MeterProviderBuilder AddMosaikInstrumentation(this MeterProviderBuilder builder)
     {
@@ -20,10 +20,10 @@ public static class MosaikTelemetryExtensions
     }
 
     /// <summary>
-    /// Collects spans of data that is published and consumed, and of commands on their way to the members of a group. The sampler decides how
-    /// many: each datum and each command can have one.
+    /// Collects spans for published and consumed stream messages and for the replication of group commands. Every
+    /// message and command can produce a span, so use a sampler to limit the volume.
     /// </summary>
-    /// <param name="builder">What <c>WithTracing</c> gives.</param>
+    /// <param name="builder">The builder that <c>WithTracing</c> provides.</param>
     /// <returns>The same builder.</returns>
     public static TracerProviderBuilder AddMosaikInstrumentation(this TracerProviderBuilder builder)
     {

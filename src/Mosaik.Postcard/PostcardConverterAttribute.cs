@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Mosaik.Postcard;
 
-/// <summary>Names the converter of a type.</summary>
+/// <summary>Specifies a custom postcard converter for a type.</summary>
 /// <param name="converterType">A <see cref="PostcardConverter{T}"/> of the type, with a public parameterless
 /// constructor.</param>
 [AttributeUsage(

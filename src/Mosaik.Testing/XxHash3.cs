@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace Mosaik.Testing;
 
 /// <summary>
 /// Computes XXH3-64 hashes with seed 0, for random stream names and trace fingerprints. Unlike hash codes, the results
 /// are stable across processes.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class XxHash3
 {
     /// <summary>This constant is unused. Inputs may have any length.</summary>

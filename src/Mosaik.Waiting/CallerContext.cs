@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Mosaik.Waiting;
 
 /// <summary>
@@ -8,6 +10,7 @@ namespace Mosaik.Waiting;
 /// <see cref="AsyncLocal{T}"/> value. Without suppression, a web request that happens to start a node would stay in
 /// memory as long as the node.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class CallerContext
 {
     /// <summary>Suppresses execution context flow on this thread until the end of the <c>using</c> block.</summary>

@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Mosaik.Waiting;
 
 /// <summary>
@@ -9,6 +11,7 @@ namespace Mosaik.Waiting;
 /// Unobserved exceptions are not reported, so the owner must log them if necessary.
 /// </remarks>
 /// <typeparam name="T">The type of the value.</typeparam>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Completion<T>
 {
     private readonly Lock _lock = new();

@@ -1,7 +1,10 @@
+using System.ComponentModel;
+
 namespace Mosaik.Waiting;
 
 /// <summary>Represents a one-time event without a result. Any number of callers can await it.</summary>
 /// <remarks>See <see cref="Completion{T}"/>.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Completion
 {
     private readonly Completion<bool> _inner;

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 
@@ -22,6 +23,7 @@ namespace Mosaik.Waiting;
 /// </para>
 /// </remarks>
 /// <typeparam name="T">The type of an item.</typeparam>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Mailbox<T>
 {
     private const int SmallestBuffer = 8;

@@ -1,8 +1,11 @@
+using System.ComponentModel;
+
 namespace Mosaik.Waiting;
 
 /// <summary>
 /// The exception that is thrown when reading from a <see cref="Mailbox{T}"/> that is completed and empty.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class MailboxCompletedException : InvalidOperationException
 {
     /// <summary>Creates the exception with the default message.</summary>

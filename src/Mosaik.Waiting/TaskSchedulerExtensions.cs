@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace Mosaik.Waiting;
 
 /// <summary>
 /// Starts async loops that stay on a given scheduler and do not capture the caller's execution context (see
 /// <see cref="CallerContext"/>).
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class TaskSchedulerExtensions
 {
     /// <summary>

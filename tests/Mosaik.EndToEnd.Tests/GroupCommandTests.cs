@@ -194,7 +194,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
 
     [Theory]
     [InlineData("group list", "--data")]
-    [InlineData("group list --data ~/data", "Only a shell knows")]
+    [InlineData("group list --data ~/data", "Only a shell expands")]
     [InlineData("group inspect x --data d --entries 9..3", "--entries takes")]
     [InlineData("bootstrap --data d", "--data needs a --network-id")]
     [InlineData("map dump m -n n --safety majority:3:2", "fewer members than voters")]

@@ -36,7 +36,7 @@ public sealed class FormatTests
         await Hosts.EndAsync(host);
     }
 
-    [Theory, InlineData("Format=xml", "write Json or Postcard"), InlineData("Format=Postcard", "the program calls UseFormat with json")]
+    [Theory, InlineData("Format=xml", "must be Json or Postcard"), InlineData("Format=Postcard", "the program calls UseFormat with json")]
     public async Task A_wrong_format_stops_the_start(string setting, string message)
     {
         using var host = Hosts.Build(static s => s.AddMosaik("shop", Hosts.Curt).UseFormat(DatumFormat.Json()), setting);

@@ -25,7 +25,7 @@ public sealed class LeaderOnlyTests : IDisposable
         using var host = await StartAsync<Faulty>(s => s.AddSingleton(fault));
         foreach (var (count, seconds) in ((int[])[1, 2, 4, 8, 16, 32, 60, 60]).Index())
         {
-            await _lines.UntilAsync("Faulty has failed; it is made anew", count + 1);
+            await _lines.UntilAsync("Faulty failed. It will be restarted", count + 1);
             Assert.Contains($"anew in {seconds} s", _lines.Alarms.Last(static l => l.Contains("anew", StringComparison.Ordinal)), StringComparison.Ordinal);
             Assert.Equal(count + 1, fault.Lives);
             fault.IsOver = count == 7;
@@ -46,7 +46,7 @@ public sealed class LeaderOnlyTests : IDisposable
         await Hosts.EndAsync(host);
 
         Assert.Equal(["starting", "start", "started", "stopping", "stop", "stopped", "dispose"], _steps);
-        Assert.Equal(4, _lines.Alarms.Count(static line => line.Contains("while it was stopped", StringComparison.Ordinal)));
+        Assert.Equal(4, _lines.Alarms.Count(static line => line.Contains("while stopping", StringComparison.Ordinal)));
     }
 
     [Theory]
@@ -76,7 +76,7 @@ public sealed class LeaderOnlyTests : IDisposable
         using var host = await StartAsync(static (_, _) => Task.CompletedTask);
         await _hasStarted.Task.WaitAsync(BusyMachine.Patience);
         await host.Services.GetRequiredService<Group<Unit, Unit, Unit>>().DisposeAsync();
-        await _lines.UntilAsync("Scripted will not run on this node any more");
+        await _lines.UntilAsync("Scripted will no longer run on this node");
 
         Assert.False(host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.IsCancellationRequested);
         await Hosts.EndAsync(host);

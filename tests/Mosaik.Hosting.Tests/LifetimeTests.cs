@@ -97,7 +97,7 @@ public sealed class LifetimeTests
         Assert.True(network.Local.IsOnline);
         time.Advance(TimeSpan.FromSeconds(1));
         await network.Completion.WaitAsync(BusyMachine.Patience);
-        Assert.Contains("the node leaves now", Assert.Single(lines.Alarms), StringComparison.Ordinal);
+        Assert.Contains("The node leaves the network now", Assert.Single(lines.Alarms), StringComparison.Ordinal);
         goesOn.SetResult();
         await stopped;
     }

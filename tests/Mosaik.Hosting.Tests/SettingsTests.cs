@@ -16,27 +16,27 @@ public sealed class SettingsTests
     [InlineData("Peers:0=10.0.0.1:7001", "Mosaik:Peers:0 cannot be read")]
     [InlineData("Peers=dns:shop-nodes", "Mosaik:Peers cannot be read: 'dns:shop-nodes' is not dns:HOST:PORT")]
     [InlineData("Key=sesame", "Mosaik:Key cannot be read: A key has at least 16 characters")]
-    [InlineData("Replicas=0", "Mosaik:Replicas cannot be read: write how many replicas vote")]
+    [InlineData("Replicas=0", "Mosaik:Replicas cannot be read: the value must be the number of voting replicas")]
     [InlineData("Mdns=perhaps", "Mosaik:Mdns cannot be read: \"perhaps\" is neither true nor false")]
     [InlineData("Network=\"shop\"", "Mosaik:Network cannot be read: The text is enclosed in quotation marks")]
     [InlineData("RelayToken='abc'", "Mosaik:RelayToken cannot be read: The text is enclosed in quotation marks")]
-    [InlineData("RelayToken=schlüssel", "Mosaik:RelayToken cannot be read: The text has characters that no header")]
-    [InlineData("ShutdownTimeout=2,5", "Mosaik:ShutdownTimeout cannot be read: \"2,5\" is no duration like")]
+    [InlineData("RelayToken=schlüssel", "Mosaik:RelayToken cannot be read: The value contains characters that are not valid in an HTTP header")]
+    [InlineData("ShutdownTimeout=2,5", "Mosaik:ShutdownTimeout cannot be read: \"2,5\" is not a duration such as")]
     [InlineData("DhtNodes:0=nowhere", "NetworkOptions.DhtNodes contains \"nowhere\"")]
     [InlineData("Relays:0=relay.example", "NetworkOptions.Relay contains \"relay.example\"")]
     [InlineData("RelayOnly=true", "NetworkOptions.RelayOnly is set, but Relay names no relay")]
-    [InlineData("CongestionControl=fast", "Mosaik:CongestionControl cannot be read: write Cubic or Bbr")]
+    [InlineData("CongestionControl=fast", "Mosaik:CongestionControl cannot be read: the value must be Cubic or Bbr")]
     [InlineData("ShutdownTimeout=soon", "Mosaik:ShutdownTimeout cannot be read")]
-    [InlineData("Peer=x", "Mosaik:Peer is not a setting; here are Network, Secret, Listen, Peers")]
+    [InlineData("Peer=x", "Mosaik:Peer is not a known setting. Valid settings: Network, Secret, Listen, Peers")]
     [InlineData("Network:Name=x", "Mosaik:Network is a list or an object")]
-    [InlineData("Groups:counter:Safety=Majority", "Mosaik:Groups:counter:Safety cannot be read: \"Majority\" is neither Available nor Majority:N")]
-    [InlineData("Groups:counter:Safety=Majority:0", "Mosaik:Groups:counter:Safety cannot be read: \"Majority:0\" is neither Available nor Majority:N")]
+    [InlineData("Groups:counter:Safety=Majority", "Mosaik:Groups:counter:Safety cannot be read: \"Majority\" is not a safety mode. Use Available, Majority:VOTERS")]
+    [InlineData("Groups:counter:Safety=Majority:0", "Mosaik:Groups:counter:Safety cannot be read: \"Majority:0\" is not a safety mode. Use Available, Majority:VOTERS")]
     [InlineData("Groups:counter:Safety=Majority:3:2", "Mosaik:Groups:counter:Safety cannot be read: \"Majority:3:2\" has fewer members than voters")]
-    [InlineData("Groups:counter:Safety=Strict:", "Mosaik:Groups:counter:Safety cannot be read: \"Strict:\" is neither")]
-    [InlineData("Groups:counter:Safety=Strict:shop-1", "Mosaik:Groups:counter:Safety cannot be read: voter 1 of Strict is no peer id")]
-    [InlineData("Groups:counter:Stored=true", "Mosaik:Groups:counter:Stored is true, so Mosaik:DataDirectory has to be set")]
+    [InlineData("Groups:counter:Safety=Strict:", "Mosaik:Groups:counter:Safety cannot be read: \"Strict:\" is not a safety mode")]
+    [InlineData("Groups:counter:Safety=Strict:shop-1", "Mosaik:Groups:counter:Safety cannot be read: voter 1 of Strict is not a peer id")]
+    [InlineData("Groups:counter:Stored=true", "Mosaik:Groups:counter:Stored is true, so Mosaik:DataDirectory must be set")]
     [InlineData("DataDirectory=\"/data\"", "Mosaik:DataDirectory cannot be read: The path is enclosed in quotation marks")]
-    [InlineData("Groups:counter:Size=3", "Mosaik:Groups:counter:Size is not a setting; here are Key, Safety")]
+    [InlineData("Groups:counter:Size=3", "Mosaik:Groups:counter:Size is not a known setting. Valid settings: Key, Safety")]
     public async Task A_wrong_setting_ends_the_start_and_is_named(string setting, string problem)
     {
         using var host = Hosts.Build(
@@ -117,12 +117,12 @@ public sealed class SettingsTests
 
         Assert.Equal(
             [
-                "Mosaik:Collections:sales is for nothing in this program; here are scores",
-                "Mosaik:Collections:scoers is for nothing in this program; here are scores",
-                "Mosaik:Networks:audit:Groups:job is for nothing in this program; here are jobs",
-                "Mosaik:Networks:audti is for nothing in this program; here are audit",
+                "The configuration section Mosaik:Collections:sales matches nothing that this application registers, so it is ignored. Registered names: scores",
+                "The configuration section Mosaik:Collections:scoers matches nothing that this application registers, so it is ignored. Registered names: scores",
+                "The configuration section Mosaik:Networks:audit:Groups:job matches nothing that this application registers, so it is ignored. Registered names: jobs",
+                "The configuration section Mosaik:Networks:audti matches nothing that this application registers, so it is ignored. Registered names: audit",
             ],
-            lines.Where(static line => line.Contains("is for nothing", StringComparison.Ordinal)).Order(StringComparer.Ordinal));
+            lines.Where(static line => line.Contains("matches nothing", StringComparison.Ordinal)).Order(StringComparer.Ordinal));
     }
 
     [Theory]

@@ -5,27 +5,33 @@ namespace Mosaik.Hosting.Driver;
 /// <summary>Log messages of hosts, event ids 7000–7099 and 7204–7209.</summary>
 internal static partial class HostingLog
 {
-    [LoggerMessage(7001, LogLevel.Warning, "{Section}:{Name} is for nothing in this program; here are {Known}")]
+    [LoggerMessage(7001, LogLevel.Warning,
+        "The configuration section {Section}:{Name} matches nothing that this application registers, so it is "
+        + "ignored. Registered names: {Known}")]
     public static partial void Unused(ILogger logger, string section, string name, string known);
 
-    [LoggerMessage(7002, LogLevel.Error, "The leader-only service {Service} has failed; it is made anew in {Pause} if this node still leads")]
+    [LoggerMessage(7002, LogLevel.Error,
+        "The leader-only service {Service} failed. It will be restarted in {Pause} if this node is still the leader")]
     public static partial void JobFailed(ILogger logger, Exception exception, string service, string pause);
 
-    [LoggerMessage(7003, LogLevel.Error, "The leader-only service {Service} has failed while it was stopped")]
+    [LoggerMessage(7003, LogLevel.Error, "The leader-only service {Service} threw an exception while stopping")]
     public static partial void JobFailedToStop(ILogger logger, Exception exception, string service);
 
     [LoggerMessage(7004, LogLevel.Warning,
-        "The leader-only service {Service} has not ended in time and is left running, perhaps beside that of the next leader. Does it heed its token?")]
+        "The leader-only service {Service} did not stop in time and is still running, possibly alongside the next "
+        + "leader's instance. Make sure that it observes its cancellation token")]
     public static partial void JobOutlives(ILogger logger, string service);
 
-    [LoggerMessage(7005, LogLevel.Warning, "The leader-only service {Service} will not run on this node any more: {Reason}")]
+    [LoggerMessage(7005, LogLevel.Warning, "The leader-only service {Service} will no longer run on this node: {Reason}")]
     public static partial void JobHasNoGroup(ILogger logger, string service, string reason);
 
     [LoggerMessage(7006, LogLevel.Warning,
-        "The host has nearly used up its {Timeout} to stop: the node leaves now, though services that may need it have not stopped")]
+        "The host's shutdown timeout of {Timeout} has almost elapsed. The node leaves the network now, although "
+        + "services that may need it are still running")]
     public static partial void LeavesEarly(ILogger logger, string timeout);
 
-    [LoggerMessage(7007, LogLevel.Information, "{Section}:Network names another network than the program does; the setting counts")]
+    [LoggerMessage(7007, LogLevel.Information,
+        "The setting {Section}:Network differs from the network name in the code and overrides it")]
     public static partial void OtherNetwork(ILogger logger, string section);
 
     [LoggerMessage(7204, LogLevel.Warning,

@@ -45,6 +45,8 @@ internal sealed partial class LiveSettingsService(IServiceProvider provider) : B
         }
     }
 
-    [LoggerMessage(7210, LogLevel.Error, "The settings of the map \"{Map}\" have changed, and what reads them has failed. Correct them there.")]
+    [LoggerMessage(7210, LogLevel.Error,
+        "Failed to apply changed settings from the map \"{Map}\": code that reads them threw an exception. "
+        + "Correct the values in the map.")]
     private static partial void Refused(ILogger logger, Exception error, string map);
 }

@@ -86,7 +86,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
         if (plan.Nodes.Count > 0)
             TellUnused($"{MosaikBuilder.RootSection}:Networks", plan.Nodes.Select(static n => n.Key).OfType<string>());
         var name = settings.Network ?? plan.Network ?? plan.Key
-            ?? throw Section.Wrong(nameof(settings.Network), "is missing: name the network there, or in AddMosaik(\"name\")");
+            ?? throw Section.Wrong(nameof(settings.Network),
+                "is missing. Set it to the network name, or pass the name to AddMosaik(\"name\")");
         if (plan.Network is not null && plan.Network != name)
             HostingLog.OtherNetwork(provider.Logger, plan.Section);
         if (plan.Format is { } format && settings.Format is { } configured && configured.Name != format.Name)

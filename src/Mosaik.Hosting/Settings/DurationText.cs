@@ -9,7 +9,7 @@ internal static class DurationText
     private static readonly (string Unit, double Seconds)[] Units = [("ms", 0.001), ("s", 1), ("m", 60), ("h", 3600)];
 
     public static TimeSpan Parse(string text) =>
-        TryParse(text, out var duration) ? duration : throw new FormatException($"\"{text}\" is no duration like 20s, 2.5s or 500ms");
+        TryParse(text, out var duration) ? duration : throw new FormatException($"\"{text}\" is not a duration such as 20s, 2.5s or 500ms");
 
     public static bool TryParse(string text, out TimeSpan duration)
     {

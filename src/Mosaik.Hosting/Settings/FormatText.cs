@@ -11,6 +11,6 @@ internal static class FormatText
     {
         "JSON" => DatumFormat.Json(),
         "POSTCARD" => DatumFormat.Postcard,
-        _ => throw new FormatException("write Json or Postcard"),
+        _ => throw new FormatException("the value must be Json or Postcard"),
     };
 }

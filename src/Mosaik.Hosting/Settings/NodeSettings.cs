@@ -120,17 +120,18 @@ internal sealed record NodeSettings
     {
         "CUBIC" => Quic.CongestionControl.Cubic,
         "BBR" => Quic.CongestionControl.Bbr,
-        _ => throw new FormatException("write Cubic or Bbr"),
+        _ => throw new FormatException("the value must be Cubic or Bbr"),
     };
 
     private static string ReadName(string text) => SettingText.Read(text) is var name && RecentNames.IsName(name)
         ? name
-        : throw new FormatException($"write up to {RecentNames.MaxLength} characters, and no invisible ones");
+        : throw new FormatException(
+            $"the value must have at most {RecentNames.MaxLength} characters, none of them invisible");
 
     private static string ReadPeer(string text) =>
         PeerSetting.ProblemOf(text) is { } problem ? throw new FormatException(problem) : text;
 
     private static int? ReadReplicas(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0
         ? count
-        : throw new FormatException("write how many replicas vote, such as 3");
+        : throw new FormatException("the value must be the number of voting replicas, such as 3");
 }

@@ -7,9 +7,11 @@ internal static class PathText
     public static string Read(string text) => text switch
     {
         _ when string.IsNullOrWhiteSpace(text) => throw new FormatException("The path is empty."),
-        ['"', .., '"'] or ['\'', .., '\''] => throw new FormatException("The path is enclosed in quotation marks, which would be a part of it."),
-        ['~'] or ['~', '/' or '\\', ..] => throw new FormatException("Only a shell knows what ~ is: write the whole path."),
-        _ when text.Any(char.IsControl) => throw new FormatException("The path has a control character."),
+        ['"', .., '"'] or ['\'', .., '\''] => throw new FormatException(
+            "The path is enclosed in quotation marks, which would become part of it. Remove them."),
+        ['~'] or ['~', '/' or '\\', ..] => throw new FormatException(
+            "Only a shell expands ~ in a path. Specify the full path."),
+        _ when text.Any(char.IsControl) => throw new FormatException("The path contains a control character."),
         _ => text,
     };
 }

@@ -17,10 +17,11 @@ internal static class SafetyText
             ("majority", [var size]) when CountOf(size) is { } voters => Safety.Majority(voters),
             ("majority", [var size, var all]) when CountOf(size) is { } voters && CountOf(all) is { } members => members >= voters
                 ? Safety.Majority(voters, members)
-                : throw new FormatException($"\"{text}\" has fewer members than voters; write Majority:VOTERS:MEMBERS"),
+                : throw new FormatException($"\"{text}\" has fewer members than voters; the format is Majority:VOTERS:MEMBERS"),
             ("strict", [var ids]) when ListText.Split(ids).Any() => Safety.Strict(ListText.Split(ids).Select(VoterOf)),
             _ => throw new FormatException(
-                $"\"{text}\" is neither Available nor Majority:N, where N is the number of voters, Majority:N:MEMBERS or Strict:ID,ID"),
+                $"\"{text}\" is not a safety mode. Use Available, Majority:VOTERS (such as Majority:3), "
+                + "Majority:VOTERS:MEMBERS or Strict:ID,ID"),
         };
     }
 
@@ -30,5 +31,6 @@ internal static class SafetyText
     // The text is not shown: it may be the secret instead of its id.
     private static PeerId VoterOf(string text, int index) => PeerId.TryParse(text, provider: null, out var voter)
         ? voter
-        : throw new FormatException($"voter {index + 1} of Strict is no peer id; 'mosaik id --secret TEXT' prints that of a secret");
+        : throw new FormatException(
+            $"voter {index + 1} of Strict is not a peer id; 'mosaik id --secret TEXT' prints the id for a node's secret");
 }

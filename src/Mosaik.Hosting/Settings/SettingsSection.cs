@@ -21,7 +21,7 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
         if (_section?.GetSection(name) is not { } found)
             return null;
         if (found.Value is null && found.GetChildren().Any())
-            throw Wrong(name, "is a list or an object; one value is expected");
+            throw Wrong(name, "is a list or an object, but must be a single value");
         var text = found.Value is { } value ? SettingText.Trim(value) : null;
         return text is "" ? throw Wrong(name, "is empty; remove it or give a value") : text;
     }
@@ -49,7 +49,7 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
         foreach (var item in found.GetChildren())
         {
             var itemName = $"{name}:{item.Key}";
-            if (SettingText.Trim(item.Value ?? throw Wrong(itemName, "is not a text")) is { Length: > 0 } text)
+            if (SettingText.Trim(item.Value ?? throw Wrong(itemName, "must be a string")) is { Length: > 0 } text)
                 list.Add(Read(itemName, text, read));
         }
 
@@ -60,7 +60,7 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
     public void Expect(params string[] known)
     {
         foreach (var name in NamesBut(known))
-            throw Wrong(name, $"is not a setting; here are {string.Join(", ", known)}");
+            throw Wrong(name, $"is not a known setting. Valid settings: {string.Join(", ", known)}");
     }
 
     /// <summary>The names of what is set, but for some.</summary>

@@ -8,11 +8,11 @@ internal static class TokenText
     /// <exception cref="FormatException">It cannot be meant, or not be sent. The message does not show it.</exception>
     public static string Read(string text) => SettingText.Trim(text) switch
     {
-        "" => throw new FormatException("The text is empty."),
+        "" => throw new FormatException("The value is empty."),
         ['"', .., '"'] or ['\'', .., '\''] => throw new FormatException(
-            "The text is enclosed in quotation marks, which would be a part of it. Leave them out: files of variables for containers, "
-            + "for example, keep them."),
+            "The value is enclosed in quotation marks, which would become part of it. Remove them; container env files, "
+            + "for example, do not strip quotation marks."),
         var token when token.All(static c => c is >= ' ' and < '\x7f') => token,
-        _ => throw new FormatException("The text has characters that no header of HTTP can carry: use letters without accents, digits and signs."),
+        _ => throw new FormatException("The value contains characters that are not valid in an HTTP header. Use only printable ASCII characters."),
     };
 }

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 
@@ -10,6 +11,7 @@ namespace Mosaik.Quic.Crypto;
 /// The public key is always derived from the private key, because signing with a mismatched public key would reveal the
 /// private key. Signing is thread-safe. Disposing zeroes the key and must not run concurrently with signing.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Ed25519SigningKey : IDisposable
 {
     private const int HalfLength = SHA512.HashSizeInBytes / 2;

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Runtime.InteropServices;
 using Org.BouncyCastle.Math.EC.Rfc8032;
 
@@ -22,6 +23,7 @@ namespace Mosaik.Quic.Crypto;
 /// Verification takes variable time, because the key, message and signature are public. Signing takes constant time.
 /// </para>
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Ed25519Strict
 {
     /// <summary>The length of a private seed, in bytes.</summary>

@@ -32,7 +32,7 @@ public sealed class LiveSettingsTests
 
         // A value that cannot be read ends nothing, and neither does its correction.
         await map.SetManyAsync([new("checkout:limit", "many"), new("CHECKOUT:Limit", "many")]);
-        await farm.Lines.UntilAsync("what reads them has failed", count: 3);
+        await farm.Lines.UntilAsync("code that reads them threw an exception", count: 3);
         await map.ClearAsync();
         await BusyMachine.UntilAsync(() => farm.All<IConfiguration>().All(static settings => settings["Checkout:Limit"] == "1"));
         await LimitAsync(1);
