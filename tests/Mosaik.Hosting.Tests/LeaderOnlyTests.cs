@@ -26,7 +26,7 @@ public sealed class LeaderOnlyTests : IDisposable
         foreach (var (count, seconds) in ((int[])[1, 2, 4, 8, 16, 32, 60, 60]).Index())
         {
             await _lines.UntilAsync("Faulty failed. It will be restarted", count + 1);
-            Assert.Contains($"anew in {seconds} s", _lines.Alarms.Last(static l => l.Contains("anew", StringComparison.Ordinal)), StringComparison.Ordinal);
+            Assert.Contains($"restarted in {seconds} s", _lines.Alarms.Last(static l => l.Contains("will be restarted", StringComparison.Ordinal)), StringComparison.Ordinal);
             Assert.Equal(count + 1, fault.Lives);
             fault.IsOver = count == 7;
             _time.Advance(TimeSpan.FromSeconds(seconds));

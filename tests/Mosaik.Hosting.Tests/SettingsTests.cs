@@ -19,7 +19,7 @@ public sealed class SettingsTests
     [InlineData("Replicas=0", "Mosaik:Replicas cannot be read: the value must be the number of voting replicas")]
     [InlineData("Mdns=perhaps", "Mosaik:Mdns cannot be read: \"perhaps\" is neither true nor false")]
     [InlineData("Network=\"shop\"", "Mosaik:Network cannot be read: The text is enclosed in quotation marks")]
-    [InlineData("RelayToken='abc'", "Mosaik:RelayToken cannot be read: The text is enclosed in quotation marks")]
+    [InlineData("RelayToken='abc'", "Mosaik:RelayToken cannot be read: The value is enclosed in quotation marks")]
     [InlineData("RelayToken=schlüssel", "Mosaik:RelayToken cannot be read: The value contains characters that are not valid in an HTTP header")]
     [InlineData("ShutdownTimeout=2,5", "Mosaik:ShutdownTimeout cannot be read: \"2,5\" is not a duration such as")]
     [InlineData("DhtNodes:0=nowhere", "NetworkOptions.DhtNodes contains \"nowhere\"")]

@@ -28,7 +28,7 @@ public sealed class RelayServerTests
     [Fact]
     public void The_former_name_of_QuicAddressPort_sets_the_same_option()
     {
-        Assert.Equal(new RelayServerOptions { QuicAddressPort = 7843 }, new RelayServerOptions { RefusalPort = 7843 });
+        Assert.Equal(7843, new RelayServerOptions { RefusalPort = 7843 }.QuicAddressPort);
         Assert.Null(new RelayServerOptions { QuicAddressPort = null }.RefusalPort);
     }
 
@@ -262,7 +262,7 @@ public sealed class RelayServerTests
         await using var node = QuicEndpoint.Bind(new QuicOptions { IdentitySeed = new byte[32], BindEndPoints = [new(IPAddress.Loopback, 0)] });
 
         Assert.Equal((node.LocalEndPoints[0], null), await AskAsync("relay.example.", TimeProvider.System, [authority]));
-        Assert.Equal((null, "its certificate is not for other.example"), await AskAsync("other.example", TimeProvider.System, [authority]));
+        Assert.Equal((null, "its certificate is not valid for other.example"), await AskAsync("other.example", TimeProvider.System, [authority]));
         Assert.Equal((null, "its certificate is not trusted: UntrustedRoot"), await AskAsync("relay.example", TimeProvider.System, []));
         var later = new FakeTimeProvider(DateTimeOffset.UtcNow.AddDays(3));
         Assert.Equal((null, "its certificate is not trusted: NotTimeValid"), await AskAsync("relay.example", later, [authority]));

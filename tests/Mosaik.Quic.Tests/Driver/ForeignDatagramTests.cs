@@ -31,7 +31,7 @@ public sealed class ForeignDatagramTests
     {
         await using var endpoint = Bind(1, null);
         var at = endpoint.LocalEndPoints[0];
-        Assert.Contains("begins with 64", Assert.Throws<ArgumentException>(() => endpoint.SendForeignDatagram(at, [64])).Message, StringComparison.Ordinal);
+        Assert.Contains("first byte is 64", Assert.Throws<ArgumentException>(() => endpoint.SendForeignDatagram(at, [64])).Message, StringComparison.Ordinal);
         Assert.Throws<ArgumentException>(() => endpoint.SendForeignDatagram(at, []));
         Assert.Throws<ArgumentException>(() => endpoint.SendForeignDatagram(at, new byte[1201]));
     }
