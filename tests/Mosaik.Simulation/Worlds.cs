@@ -19,14 +19,13 @@ internal static class Worlds
     public static IReadOnlyList<IWorld> All { get; } =
         [new QuicWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
         new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(),
-        new QuicWorldKind(hasRelay: true)];
+        new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind()];
 
     private static readonly IWorld[] Variants =
     [
         new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true), new CollectionsWorldKind(CollectionsVariant.Founding),
         new CollectionsWorldKind(CollectionsVariant.Plain),
         new DisksWorldKind(changesVoters: true), new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks),
-        new DeploymentsWorldKind(),
     ];
 
     /// <summary>The world of a name.</summary>
