@@ -59,7 +59,7 @@ internal static class ReadinessRule
         // A release that opens the group again is being rolled out. Only that roll-out can bring back the replicas that have the data.
         if (core.Leader is null && group is { IsClosedOnPeer: true, HasUnreachedMembers: false }
             && (group.WasAwaitingReplicas || node.TimeToJoin(group.Age) >= GraceWithQuorum))
-            return new(PartState.AwaitingReplicas, "is closed on replicas that have its data. Calls to it fail until enough replicas run a release that opens it");
+            return new(PartState.AwaitingReplicas, "is closed on its other voters, which have its data. Calls to it fail until enough replicas run a release that opens it");
 
         // The voter set on this node's disk may be outdated. Its quorum then elects nobody, and the current voters have yet to open the group.
         if (core.Leader is null && !core.Log.Index.IsZero && voters.Present >= voters.Needed && node.HasQuorum
