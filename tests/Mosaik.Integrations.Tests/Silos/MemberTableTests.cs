@@ -138,6 +138,25 @@ public sealed class MemberTableTests : IDisposable
     });
 
     [Fact]
+    public void A_client_finds_the_gateways_of_the_next_cluster_after_all_silos_have_stopped() => Run(async () =>
+    {
+        await InsertAsync(Entry(1));
+        var client = await _world.StartAsync("shop", new NetworkOptions { Replicas = 3 });
+        var gateways = new GatewayList(new TableGroup(client, Cluster, new(), GroupRole.Learner), Options.Create(new GatewayOptions()));
+        await _world.DelayAsync(TimeSpan.FromSeconds(5));
+        Assert.Equal(1001, Assert.Single(await gateways.GetGateways()).Port);
+
+        await Task.WhenAll(_nodes.Select(static node => node.DisposeAsync().AsTask()));
+        _nodes.Clear();
+        _tables.Clear();
+        await StartSilosAsync();
+        await InsertAsync(Entry(2));
+        await _world.DelayAsync(TimeSpan.FromSeconds(30));
+        Assert.Equal(1002, Assert.Single(await gateways.GetGateways()).Port);
+        Assert.True(client.CheckReadiness().IsReady);
+    });
+
+    [Fact]
     public void A_full_table_gives_up_its_dead_and_comes_back_from_a_snapshot()
     {
         var (machine, loaded) = (new TableMachine(capacity: 2), new TableMachine());
@@ -179,6 +198,12 @@ public sealed class MemberTableTests : IDisposable
 
     private void Run(Func<Task> test) => _world.Run(async () =>
     {
+        await StartSilosAsync();
+        await test();
+    });
+
+    private async Task StartSilosAsync()
+    {
         while (_nodes.Count < 3)
         {
             _nodes.Add(await _world.StartAsync("shop", new NetworkOptions { Replicas = 3 }));
@@ -188,6 +213,5 @@ public sealed class MemberTableTests : IDisposable
         foreach (var table in _tables)
             await table.InitializeMembershipTableAsync(tryInitTableVersion: true);
         await _world.DelayAsync(TimeSpan.FromSeconds(2));
-        await test();
-    });
+    }
 }
