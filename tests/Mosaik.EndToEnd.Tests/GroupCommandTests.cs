@@ -90,7 +90,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         Directory.Delete(PathOf("b/groups"), recursive: true);
         Directory.Delete(PathOf("c/groups"), recursive: true);
         maps = await StartAsync(three, "a", "b", "c");
-        const string why = "2 of 3 voters have lost their memory";
+        const string why = "2 of 3 voters restarted without their state";
         var stuck = await StatusAsync(static call => call.Errors.Contains(why, StringComparison.Ordinal));
         Assert.Equal(1, stuck.ExitCode);
         Assert.Contains($"cannot write: {why}", stuck.Output, StringComparison.Ordinal);

@@ -57,7 +57,7 @@ public sealed class DataTests : IDisposable
             await timer.WaitForNextTickAsync(patience.Token);
 
         Assert.StartsWith(
-            "The group \"jobs\" has no leader: 1 of the 6 voters are there that the group needs to begin. "
+            "The group \"jobs\" has no leader: 1 of the 6 voters needed to bootstrap the group are reachable. "
             + "The map \"stock\" has no leader: this member has nothing of the group",
             (await Hosts.CheckAsync(host, "ready")).Entries["mosaik-ready"].Description,
             StringComparison.Ordinal);

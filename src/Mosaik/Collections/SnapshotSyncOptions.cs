@@ -75,6 +75,6 @@ public sealed record SnapshotSyncOptions
         OptionCheck.Require(
             value >= TimeSpan.FromMilliseconds(1) && value.Ticks % TimeSpan.TicksPerMillisecond == 0,
             property,
-            "must be whole milliseconds, at least 1");
+            "must be a multiple of 1 ms, and at least 1 ms");
     }
 }

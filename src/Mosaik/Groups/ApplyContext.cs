@@ -28,7 +28,8 @@ public readonly record struct ApplyContext(
     public DateTimeOffset Time
     {
         get => _time ?? throw new InvalidOperationException(
-            $"A machine is told the time only in a group that all members join with {nameof(GroupOptions)}.{nameof(GroupOptions.AgreesOnTime)}.");
+            "The time is available to a state machine only if all members set "
+                + $"GroupOptions.{nameof(GroupOptions.AgreesOnTime)} to true.");
         init => _time = value;
     }
 

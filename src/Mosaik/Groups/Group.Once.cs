@@ -45,7 +45,8 @@ public partial class Group<TCommand, TQuery, TResult>
         TCommand command, UniqueId? id, CancellationToken cancellationToken)
     {
         var calls = _instance.Machine.Once ?? throw new InvalidOperationException(
-            $"A call is executed once only in a group that all members join with {nameof(GroupOptions)}.{nameof(GroupOptions.RepeatableCalls)}.");
+            "Calls are deduplicated only if all members set "
+                + $"GroupOptions.{nameof(GroupOptions.RepeatableCalls)} to true.");
         var once = calls.Enter(id ?? UniqueId.Random(_groups.Context.Random));
         int? gaps = null; // before the first attempt that may be in the log
         try

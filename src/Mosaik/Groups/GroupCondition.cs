@@ -43,7 +43,8 @@ public readonly struct GroupCondition : IEquatable<GroupCondition>
     /// <exception cref="GroupTerminatedException">The group ended before.</exception>
     /// <exception cref="GroupDivergedException">It will not be met: this node does not take part any more.</exception>
     public ValueTask WaitAsync(CancellationToken cancellationToken = default) => _wait is null
-        ? throw new InvalidOperationException("A condition comes from a group.")
+        ? throw new InvalidOperationException(
+            "The condition is uninitialized. Get it from the When property of a group.")
         : _wait(_inverted, cancellationToken);
 
     /// <summary>The same for a limited time, by the clock of the node.</summary>

@@ -60,8 +60,9 @@ public sealed class GroupKey : IEquatable<GroupKey>
         return TryParse(text, out var key)
             ? key
             : throw new FormatException(
-                $"A group key is {2 * Length} hexadecimal digits, as {nameof(ToSecretText)} writes them; this text of "
-                + $"{text.Length} characters is none. For a password use {nameof(FromSecret)}.");
+                $"A group key must be {2 * Length} hexadecimal digits, as returned by {nameof(ToSecretText)}. This "
+                    + $"string of {text.Length} characters is not a valid key. To derive a key from a password, use "
+                    + $"{nameof(FromSecret)}.");
     }
 
     /// <summary>Reads what <see cref="ToSecretText"/> wrote.</summary>

@@ -26,7 +26,7 @@ public readonly record struct Incarnation : IComparable<Incarnation>
     /// <exception cref="ArgumentException">The length is not 16.</exception>
     public static Incarnation FromRaw(ReadOnlySpan<byte> bytes) => bytes.Length == Length
         ? new Incarnation(BinaryPrimitives.ReadUInt128BigEndian(bytes))
-        : throw new ArgumentException("An incarnation is 16 bytes.", nameof(bytes));
+        : throw new ArgumentException("An incarnation must be 16 bytes long.", nameof(bytes));
 
     /// <summary>A new one.</summary>
     /// <param name="source">Where the bytes come from.</param>

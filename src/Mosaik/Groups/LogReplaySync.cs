@@ -53,6 +53,6 @@ public sealed record LogReplaySync : IStateSync
         OptionCheck.Require(
             FetchTimeout >= TimeSpan.FromSeconds(1) && FetchTimeout.Ticks % TimeSpan.TicksPerSecond == 0,
             nameof(FetchTimeout),
-            "must be whole seconds, at least 1");
+            "must be a multiple of 1 s, and at least 1 s");
     }
 }

@@ -26,7 +26,7 @@ public sealed class MistakeTests : IDisposable
         var collections = (await _world.JoinAsync(_log)).Collections;
         await using var changing = collections.Map<ChangingKey, int>("m");
         await using var fixedKeys = collections.Set<FixedKey>("s");
-        Assert.Contains("ChangingKey.Name can be changed", Warning(5006), StringComparison.Ordinal);
+        Assert.Contains("ChangingKey.Name is mutable", Warning(5006), StringComparison.Ordinal);
     });
 
     [Fact]
@@ -36,7 +36,7 @@ public sealed class MistakeTests : IDisposable
         foreach (var open in (Func<object>[])[() => collections.Map<double, int>("m"), () => collections.Set<(int, float)>("s")])
         {
             var error = Assert.Throws<MosaikConfigurationException>(open);
-            Assert.Contains("several encodings for equal values", error.Message, StringComparison.Ordinal);
+            Assert.Contains("can serialize equal values differently", error.Message, StringComparison.Ordinal);
         }
     });
 
@@ -82,7 +82,7 @@ public sealed class MistakeTests : IDisposable
         await using var one = other.Collections.SetReader<string>("s");
         await using var two = (await _world.JoinAsync(_log, other)).Collections.SetReader<string>("s");
         await _world.DelayAsync(20);
-        Assert.Contains("wait for a writer: start one", Warning(5005), StringComparison.Ordinal);
+        Assert.Contains("only readers are running, start a writer", Warning(5005), StringComparison.Ordinal);
     });
 
     [Fact]
@@ -93,7 +93,7 @@ public sealed class MistakeTests : IDisposable
         await _world.DelayAsync(20);
         var error = await Assert.ThrowsAsync<CollectionOfflineException<KeyValuePair<string, int>>>(async () => await map.SetAsync("a", 1));
         Assert.Contains("wait for When.Online()", error.Message, StringComparison.Ordinal);
-        Assert.Contains("Nothing was submitted: call again", error.Message, StringComparison.Ordinal);
+        Assert.Contains("Nothing was submitted, so it is safe to retry", error.Message, StringComparison.Ordinal);
     });
 
     [Fact]
@@ -144,7 +144,7 @@ public sealed class MistakeTests : IDisposable
         var options = new CollectionOptions { Tickets = [new Password()] };
         await using var map = (await _world.JoinAsync(_log)).Collections.Map<string, int>("m", options);
         await _world.DelayAsync(30);
-        Assert.Contains("its own tickets are not valid", Warning(4020), StringComparison.Ordinal);
+        Assert.Contains("its tickets are not valid", Warning(4020), StringComparison.Ordinal);
         Assert.DoesNotContain(_log.Lines, static l => l.Id is 5004 or 5005);
     });
 

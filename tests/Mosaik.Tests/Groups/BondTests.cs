@@ -186,7 +186,7 @@ public sealed class BondTests : IDisposable
         var (_, stream, _) = await raw.BondAsync(node, group.Id);
         await stream.WriteAsync(RawPeer.Frame([BondMessage.BondFormed, .. stranger.Discovery.Me.Bytes.Span]));
         await _world.DelayAsync(10);
-        Assert.Single(log.Lines, l => l.Text.Contains($"refused: {CloseCode.GroupNotFound}", StringComparison.Ordinal));
+        Assert.Single(log.Lines, l => l.Id == 4014 && l.Text.Contains($": {CloseCode.GroupNotFound}", StringComparison.Ordinal));
     });
 
     [Fact]

@@ -105,7 +105,7 @@ public sealed class GroupFaceTests : IDisposable
         time.Advance(TimeSpan.FromSeconds(4));
         Assert.Empty(log.Lines);
         time.Advance(TimeSpan.FromSeconds(4));
-        Assert.Contains("busy for 00:00:05 with a Decrement (7 commands", Assert.Single(log.Lines).Text, StringComparison.Ordinal);
+        Assert.Contains("running for 00:00:05 on a Decrement (7 commands", Assert.Single(log.Lines).Text, StringComparison.Ordinal);
         watch.End();
         time.Advance(TimeSpan.FromMinutes(1));
         watch.Begin(typeof(CounterCommand.Increment), 1);

@@ -25,14 +25,18 @@ internal sealed class CollectionMetrics : ISyncWatch
     {
         (_logger, _group) = (logger, group);
         _labels = new TagList { { "network", network.ToString("S", null) }, { "group", group.ToString("S", null) }, { "name", name ?? "" } };
-        _size = meter.CreateGauge<long>($"mosaik.collections.{kind}.size", null, "Items.");
+        _size = meter.CreateGauge<long>($"mosaik.collections.{kind}.size", null, "Number of items in the collection.");
         _served = meter.CreateCounter<long>("mosaik.collections.syncs.started", null, "Snapshots offered to other members.");
-        _sessions = meter.CreateCounter<long>("mosaik.collections.sync.sessions", null, "Times this node was behind and asked for one.");
-        _bytes = meter.CreateCounter<long>("mosaik.collections.sync.bytes", "By", "Items received in snapshots.");
-        _merged = meter.CreateCounter<long>("mosaik.collections.merged", null, "Changes of this part of a divided network that were merged.");
-        _contested = meter.CreateCounter<long>("mosaik.collections.contested", null, "Those that gave way to changes of another part.");
+        _sessions = meter.CreateCounter<long>(
+            "mosaik.collections.sync.sessions", null, "Times this node fell behind and requested a snapshot.");
+        _bytes = meter.CreateCounter<long>(
+            "mosaik.collections.sync.bytes", "By", "Size of the items received in snapshots.");
+        _merged = meter.CreateCounter<long>(
+            "mosaik.collections.merged", null, "Changes from this side of a network partition that were merged.");
+        _contested = meter.CreateCounter<long>(
+            "mosaik.collections.contested", null, "Changes discarded after a network partition because of a conflict.");
         _duration = meter.CreateHistogram(
-            "mosaik.collections.sync.duration", "s", "From the request to the state.", tags: null, GuardedHistogram.Seconds);
+            "mosaik.collections.sync.duration", "s", "Time to fetch a snapshot.", tags: null, GuardedHistogram.Seconds);
         GuardedCounter.Begin(_labels, _served, _sessions, _bytes, _merged, _contested);
     }
 

@@ -9,7 +9,7 @@ namespace Mosaik.Collections;
 public abstract class CollectionEncodingException : MosaikException
 {
     private protected CollectionEncodingException(StoreId store, Exception cause)
-        : base($"The write to the collection {store:N} cannot be encoded: {cause.Message}", cause) => StoreId = store;
+        : base($"The write to the collection {store:N} cannot be serialized: {cause.Message}", cause) => StoreId = store;
 
     /// <summary>The collection's name.</summary>
     public StoreId StoreId { get; }

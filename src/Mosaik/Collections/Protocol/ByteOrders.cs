@@ -100,7 +100,7 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
         IEnumerableTypeShape<TEnumerable, TElement> enumerableShape, object? state = null)
     {
         if (enumerableShape.IsSetType && enumerableShape.SupportedComparer != CollectionComparerOptions.Comparer)
-            throw Refuse(typeof(TEnumerable), "it has no order of its own");
+            throw Refuse(typeof(TEnumerable), "the order of its elements is not defined");
         var (element, walk) = (Of(enumerableShape.ElementType), enumerableShape.GetGetEnumerable());
         return new ByteOrder<TEnumerable>((ref w, v) =>
         {
@@ -122,7 +122,7 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
         var members = hasConverter ? objectShape.Properties.Where(static p => p.HasGetter) : PostcardSerializer.MembersOf(objectShape);
         var fields = members.Select(p => (OrderWriter<T>)p.Accept(this)!).ToArray(); // VisitProperty returns one
         if (fields.Length == 0)
-            throw Refuse(typeof(T), "it has no order that all members agree on");
+            throw Refuse(typeof(T), "it has no serialized fields or properties to order by");
         return new ByteOrder<T>((ref w, v) =>
         {
             foreach (var field in fields)
@@ -148,14 +148,14 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
     /// <inheritdoc/>
     public override object? VisitDictionary<TDictionary, TKey, TValue>(
         IDictionaryTypeShape<TDictionary, TKey, TValue> dictionaryShape, object? state = null) =>
-        throw Refuse(typeof(TDictionary), "maps have no order");
+        throw Refuse(typeof(TDictionary), "dictionaries cannot be ordered");
 
     /// <inheritdoc/>
     public override object? VisitUnion<TUnion>(IUnionTypeShape<TUnion> unionShape, object? state = null) =>
-        throw Refuse(typeof(TUnion), "unions have no order");
+        throw Refuse(typeof(TUnion), "unions cannot be ordered");
 
     private static NotSupportedException Refuse(Type type, string reason) =>
-        new($"{type} cannot be a priority: {reason}. Use an integer, text, or a record of them.");
+        new($"{type} cannot be a priority: {reason}. Use an integer, a string, or a record of those.");
 
     private static void Write(ref PostcardWriter writer, ulong value) =>
         BinaryPrimitives.WriteUInt64BigEndian(writer.Take(sizeof(ulong)), value);
@@ -180,9 +180,9 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
         if (Simple.TryGetValue(typeof(T), out var simple))
             return (ByteOrder<T>)simple; // found by its type
         if (typeof(T) == typeof(float) || typeof(T) == typeof(double))
-            throw Refuse(typeof(T), "the order of floating-point numbers is not the same everywhere");
+            throw Refuse(typeof(T), "floating-point numbers are not ordered the same way on all nodes");
         if (!_open.Add(typeof(T)))
-            throw Refuse(typeof(T), "it contains itself");
+            throw Refuse(typeof(T), "the type is recursive");
         var order = (ByteOrder<T>)shape.Accept(this)!; // every visit returns one
         _open.Remove(typeof(T));
         return order;

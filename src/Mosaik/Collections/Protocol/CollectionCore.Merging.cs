@@ -52,7 +52,8 @@ internal abstract partial class CollectionCore
     /// <param name="expected">The item; null = nothing.</param>
     /// <param name="replacement">The same for what it leaves. One of the two is an item.</param>
     public virtual byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
-        throw new NotSupportedException("The elements of a sequence have no keys.");
+        throw new NotSupportedException(
+            "This collection has no keys, so it does not support a compare-and-swap by key.");
 
     /// <summary>Where a command of <see cref="Exchange"/> has what it expects; empty where it expects nothing.</summary>
     public virtual Range FindExpected(ReadOnlySpan<byte> exchange) => default;

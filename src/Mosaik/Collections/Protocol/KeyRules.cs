@@ -72,8 +72,10 @@ internal static class KeyRules
     };
 
     private static string? WhyNot(Type type) =>
-        type == typeof(float) || type == typeof(double) ? $"{type.Name} has several encodings for equal values, and NaN"
-        : type == typeof(JsonElement) || type.IsAssignableTo(typeof(JsonNode)) ? $"{type.Name} has several encodings for equal values"
+        type == typeof(float) || type == typeof(double) ? $"{type.Name} can serialize equal values differently, and "
+            + "NaN is not equal to itself"
+        : type == typeof(JsonElement) || type.IsAssignableTo(typeof(JsonNode)) ? $"{type.Name} can serialize equal "
+            + "values differently"
         : null;
 
     private static string? WhyNot(ITypeShape shape, HashSet<Type> seen)
@@ -86,9 +88,9 @@ internal static class KeyRules
         return shape switch
         {
             IDictionaryTypeShape { SupportedComparer: not CollectionComparerOptions.Comparer } =>
-                $"{shape.Type.Name} is in no order of its own; use a sorted dictionary",
+                $"{shape.Type.Name} has no defined element order; use a sorted dictionary",
             IEnumerableTypeShape { IsSetType: true, SupportedComparer: not CollectionComparerOptions.Comparer } =>
-                $"{shape.Type.Name} is in no order of its own; use a sorted set",
+                $"{shape.Type.Name} has no defined element order; use a sorted set",
             _ => PartsOf(shape).Select(part => WhyNot(part, seen)).FirstOrDefault(static r => r is not null),
         };
     }

@@ -71,7 +71,7 @@ internal sealed partial class GroupDriver
     {
         if (_context.Options.QuorumHoldTime < patience)
             patience = _context.Options.QuorumHoldTime.Value;
-        using var deadline = new Deadline(_context.TimeProvider, patience, "Handing over a vote", null, null, _context.Node.Termination);
+        using var deadline = new Deadline(_context.TimeProvider, patience, "Replacing a voter", null, null, _context.Node.Termination);
         Calls.Seal(outcome => Terminated(null, outcome));
         if (!await TryDrainAsync(deadline.Token).ConfigureAwait(false))
             return;
@@ -115,7 +115,7 @@ internal sealed partial class GroupDriver
     {
         if (!await _loop.AskAsync(() => _core.HandOver(_context.Now, _batches.Filling)).ConfigureAwait(false))
             return;
-        using var deadline = new Deadline(_context.TimeProvider, patience, "Handing over a group");
+        using var deadline = new Deadline(_context.TimeProvider, patience, "Transferring leadership");
         try
         {
             await Status.WaitAsync(static s => s is { IsLeader: false, Leader: not null } || s.Core.Attendance.LacksQuorum, deadline.Token)

@@ -35,7 +35,7 @@ internal sealed class GroupTime(GroupsContext node)
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
         {
             if (pieces.Count == 0)
-                throw new MosaikDecodeException("a saved state without its time", 0);
+                throw new MosaikDecodeException("the snapshot lacks the group's time", 0);
             clock.Load(pieces[0].Span, node.Now);
             machine.Load([.. pieces.Skip(1)]);
         }

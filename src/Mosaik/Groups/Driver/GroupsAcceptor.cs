@@ -18,7 +18,7 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
         var peer = inbound.RemoteId;
         if (CheckCaller(inbound, out var caller) is { } stranger)
         {
-            GroupsLog.HandshakeFailed(context.Logger, peer, $"refused with {stranger}");
+            GroupsLog.HandshakeFailed(context.Logger, peer, $"rejected with {stranger}");
             await inbound.Connection.CloseAsync(stranger, stranger.Name).ConfigureAwait(false);
             return;
         }

@@ -7,111 +7,131 @@ namespace Mosaik.Groups.Driver;
 /// <summary>Log messages of groups; event ids 4xxx.</summary>
 internal static partial class GroupsLog
 {
-    [LoggerMessage(4001, LogLevel.Information, "Group {Group:N}: joined; its full id is {Id}.")]
+    [LoggerMessage(4001, LogLevel.Information, "Group {Group:N}: joined. The full group id is {Id}.")]
     public static partial void GroupJoined(ILogger logger, GroupId group, GroupId id);
 
-    [LoggerMessage(4002, LogLevel.Information, "Group {Group:N}: left.")]
+    [LoggerMessage(4002, LogLevel.Information, "Group {Group:N}: this node left the group.")]
     public static partial void GroupLeft(ILogger logger, GroupId group);
 
-    [LoggerMessage(4003, LogLevel.Error, "Group {Group:N}: ended on this node, because of a failure.")]
+    [LoggerMessage(4003, LogLevel.Error,
+        "Group {Group:N} has stopped on this node because of an error. Calls to it fail until the node joins it "
+        + "again.")]
     public static partial void GroupFailed(ILogger logger, Exception cause, GroupId group);
 
-    [LoggerMessage(4004, LogLevel.Warning, "Group {Group:N}: joined again; of the second call is not used: {Differences}")]
+    [LoggerMessage(4004, LogLevel.Warning,
+        "Group {Group:N}: this node has already joined the group, so these arguments of the second Join call are "
+        + "ignored: {Differences}")]
     public static partial void JoinedAgain(ILogger logger, GroupId group, string differences);
 
-    [LoggerMessage(4005, LogLevel.Warning, "Group {Group:N}: the leadership token's callbacks failed.")]
+    [LoggerMessage(4005, LogLevel.Warning,
+        "Group {Group:N}: a callback registered on the leadership token threw an exception.")]
     public static partial void LeadershipCallbackFailed(ILogger logger, Exception cause, GroupId group);
 
-    [LoggerMessage(4011, LogLevel.Information, "Group {Group:N}: bonded with {Peer:N}.")]
+    [LoggerMessage(4011, LogLevel.Information, "Group {Group:N}: connected to member {Peer:N}.")]
     public static partial void BondFormed(ILogger logger, GroupId group, PeerId peer);
 
-    [LoggerMessage(4012, LogLevel.Information, "Group {Group:N}: bond with {Peer:N} lost: {Code}.")]
+    [LoggerMessage(4012, LogLevel.Information, "Group {Group:N}: lost the connection to member {Peer:N}: {Code}.")]
     public static partial void BondLost(ILogger logger, GroupId group, PeerId peer, CloseCode code);
 
-    [LoggerMessage(EventId = 4013, Message = "Group {Group:N}: {Peer:N} could not be bonded with: {Problem}")]
+    [LoggerMessage(EventId = 4013, Message = "Group {Group:N}: could not connect to member {Peer:N}: {Problem}")]
     public static partial void DialFailed(ILogger logger, LogLevel level, GroupId group, PeerId peer, string problem);
 
-    [LoggerMessage(4014, LogLevel.Debug, "Group {Group:N}: handshake of {Peer:N} refused: {Code}.")]
+    [LoggerMessage(4014, LogLevel.Debug, "Group {Group:N}: rejected the handshake of {Peer:N}: {Code}.")]
     public static partial void HandshakeRefused(ILogger logger, GroupId group, PeerId peer, CloseCode code);
 
-    [LoggerMessage(4015, LogLevel.Debug, "A handshake of {Peer:N} ended before it began: {Problem}")]
+    [LoggerMessage(4015, LogLevel.Debug, "An incoming group handshake from {Peer:N} failed: {Problem}")]
     public static partial void HandshakeFailed(ILogger logger, PeerId peer, string problem);
 
     [LoggerMessage(4016, LogLevel.Warning,
-        "Group {Group:N}: the bond with {Peer:N} is too slow; it skips entries ({Suppressed} similar messages " +
-        "suppressed).")]
+        "Group {Group:N}: the connection to member {Peer:N} is too slow, so log entries were skipped and the "
+        + "member must catch up. If this persists, send fewer or smaller commands ({Suppressed} similar messages "
+        + "suppressed).")]
     public static partial void SlowBond(ILogger logger, GroupId group, PeerId peer, int suppressed);
 
-    [LoggerMessage(4017, LogLevel.Error, "Group {Group:N}: the bond with {Peer:N} failed.")]
+    [LoggerMessage(4017, LogLevel.Error,
+        "Group {Group:N}: the connection to member {Peer:N} failed with an unexpected error.")]
     public static partial void BondFailed(ILogger logger, Exception error, GroupId group, PeerId peer);
 
     [LoggerMessage(4018, LogLevel.Warning,
-        "Group {Group:N}: {Peer:N} sent {Count} peer entries that do not verify ({Suppressed} similar " +
-        "messages suppressed).")]
+        "Group {Group:N}: member {Peer:N} sent {Count} peer entries that failed verification and were ignored "
+        + "({Suppressed} similar messages suppressed).")]
     public static partial void InvalidEntries(ILogger logger, GroupId group, PeerId peer, int count, int suppressed);
 
-    [LoggerMessage(4091, LogLevel.Information, "Group {Group:N}: {Who} is refused: {Reason}.")]
+    [LoggerMessage(4091, LogLevel.Information, "Group {Group:N}: {Who} failed the ticket check: {Reason}.")]
     public static partial void TicketRefused(ILogger logger, GroupId group, string who, string reason);
 
-    [LoggerMessage(4019, LogLevel.Warning, "Group {Group:N}: the ticket validators failed for {Peer:N}, which counts as no.")]
+    [LoggerMessage(4019, LogLevel.Warning,
+        "Group {Group:N}: a ticket validator threw an exception for {Peer:N}, so the peer is rejected.")]
     public static partial void ValidatorFailed(ILogger logger, Exception error, GroupId group, PeerId peer);
 
-    [LoggerMessage(4020, LogLevel.Warning, "Group {Group:N}: this node takes no part: its own tickets are not valid, or another process has its identity.")]
+    [LoggerMessage(4020, LogLevel.Warning,
+        "Group {Group:N}: this node cannot participate, because its tickets are not valid or another process uses "
+        + "its identity. Renew the tickets, or give each process its own SecretKey.")]
     public static partial void Unauthorized(ILogger logger, GroupId group);
 
     [LoggerMessage(4029, LogLevel.Warning,
-        "Group {Group:N}: {Peer:N} is a member, but has no room for one more bond with this node, which does not lead alone meanwhile. " +
-        "Nodes of earlier versions take 256 groups and collections from one peer: update it, or have fewer in common with it.")]
+        "Group {Group:N}: member {Peer:N} has reached its limit of group connections from this node, so this node "
+        + "cannot connect to it and will not become leader on its own. Earlier versions of Mosaik accept 256 groups "
+        + "and collections per peer. Update that member, or share fewer groups with it.")]
     public static partial void NoRoom(ILogger logger, GroupId group, PeerId peer);
 
-    [LoggerMessage(4031, LogLevel.Debug, "Group {Group:N}: election in term {Term}.")]
+    [LoggerMessage(4031, LogLevel.Debug, "Group {Group:N}: started an election in term {Term}.")]
     public static partial void ElectionStarted(ILogger logger, GroupId group, Term term);
 
-    [LoggerMessage(4032, LogLevel.Information, "Group {Group:N}: {Leader:N} leads in term {Term}.")]
+    [LoggerMessage(4032, LogLevel.Information, "Group {Group:N}: {Leader:N} is the leader in term {Term}.")]
     public static partial void LeaderElected(ILogger logger, GroupId group, PeerId leader, Term term);
 
-    [LoggerMessage(4033, LogLevel.Information, "Group {Group:N}: {Leader:N} leads no longer, term {Term}.")]
+    [LoggerMessage(4033, LogLevel.Information, "Group {Group:N}: {Leader:N} is no longer the leader (term {Term}).")]
     public static partial void LeaderLost(ILogger logger, GroupId group, PeerId leader, Term term);
 
-    [LoggerMessage(4034, LogLevel.Information, "Group {Group:N}: {Rival:N} leads in term {Term} too; a new election decides.")]
+    [LoggerMessage(4034, LogLevel.Information,
+        "Group {Group:N}: {Rival:N} also claims leadership in term {Term}. A new election will resolve the "
+        + "conflict.")]
     public static partial void RivalLeader(ILogger logger, GroupId group, PeerId rival, Term term);
 
     [LoggerMessage(4035, LogLevel.Information,
-        "Group {Group:N}: {Leader:N} is not followed in term {Term}: its log ends at {End}, committed here is " +
-        "{Committed}.")]
+        "Group {Group:N}: rejected leader {Leader:N} in term {Term}, because its log ends at {End} and this node "
+        + "has committed up to {Committed}.")]
     public static partial void RefusedLeader(
         ILogger logger, GroupId group, PeerId leader, Term term, LogCursor end, LogCursor committed);
 
-    [LoggerMessage(4036, LogLevel.Information, "Group {Group:N}: catching up with {Leader:N} from {Last} to {Target}.")]
+    [LoggerMessage(4036, LogLevel.Information,
+        "Group {Group:N}: catching up with leader {Leader:N} from log position {Last} to {Target}.")]
     public static partial void CatchUpStarted(ILogger logger, GroupId group, PeerId leader, LogCursor last, LogCursor target);
 
-    [LoggerMessage(4037, LogLevel.Information, "Group {Group:N}: caught up with {Leader:N} at {Last}.")]
+    [LoggerMessage(4037, LogLevel.Information,
+        "Group {Group:N}: caught up with leader {Leader:N} at log position {Last}.")]
     public static partial void CatchUpCompleted(ILogger logger, GroupId group, PeerId leader, LogCursor last);
 
     [LoggerMessage(4038, LogLevel.Warning,
-        "Group {Group:N}: committed entries were taken back, from {From} to {To}, because leader {Leader:N} " +
-        "has others.")]
+        "Group {Group:N}: rolled back committed entries (from {From} back to {To}) that conflict with the log of "
+        + "leader {Leader:N}. Acknowledged writes may be lost. Use Safety.Majority to prevent this.")]
     public static partial void Diverged(ILogger logger, GroupId group, LogCursor from, LogCursor to, PeerId leader);
 
     [LoggerMessage(4039, LogLevel.Warning,
-        "Group {Group:N}: committed entries from {To} to {From} had to be taken back for leader {Leader:N}, " +
-        "but the machine cannot be rebuilt; the group stays offline here. Join with a factory, or implement " +
-        "IResettable.")]
+        "Group {Group:N}: committed entries between {To} and {From} conflict with the log of leader {Leader:N} and "
+        + "must be rolled back, but the state machine cannot be rebuilt. The group stays offline on this node. Join "
+        + "with a state machine factory, or implement IResettable.")]
     public static partial void MachineNotRebuildable(ILogger logger, GroupId group, LogCursor from, LogCursor to, PeerId leader);
 
     [LoggerMessage(4040, LogLevel.Warning,
-        "Group {Group:N}: {Seen} voter processes are running, at most {Limit} may. Say how many there are, " +
-        "with Safety.Majority(n, members), or start further copies as learners, and open a collection there with LeadershipPreference.Observer.")]
+        "Group {Group:N}: {Seen} voter processes are running, but at most {Limit} are allowed. Declare their "
+        + "number with Safety.Majority(n, members), or run the additional processes as learners (for a collection, "
+        + "use LeadershipPreference.Observer).")]
     public static partial void TooManyVoters(ILogger logger, GroupId group, int seen, int limit);
 
-    [LoggerMessage(4041, LogLevel.Warning, "Group {Group:N}: {Present} voters are present, {Needed} are needed; writes fail.")]
+    [LoggerMessage(4041, LogLevel.Warning,
+        "Group {Group:N} has no quorum: {Present} voters are reachable and {Needed} are needed. Writes fail until "
+        + "the missing voters are started or reconnected.")]
     public static partial void NoQuorum(ILogger logger, GroupId group, int present, int needed);
 
-    [LoggerMessage(4042, LogLevel.Information, "Group {Group:N}: voter {Member} was added at {Index}; members now: {Members}.")]
+    [LoggerMessage(4042, LogLevel.Information,
+        "Group {Group:N}: voter {Member} was added at log index {Index}. The group now has {Members} voters.")]
     public static partial void VoterAdded(ILogger logger, GroupId group, GroupMember member, LogIndex index, int members);
 
     [LoggerMessage(4043, LogLevel.Information,
-        "Group {Group:N}: voter {Member} was removed at {Index} ({Reason}); members now: {Members}.")]
+        "Group {Group:N}: voter {Member} was removed at log index {Index} ({Reason}). The group now has {Members} "
+        + "voters.")]
     public static partial void VoterRemoved(
         ILogger logger, GroupId group, GroupMember member, string reason, LogIndex index, int members);
 
@@ -129,28 +149,33 @@ internal static partial class GroupsLog
     public static partial void VoteNotHandedOver(ILogger logger, GroupId group, TimeSpan time);
 
     [LoggerMessage(4044, LogLevel.Warning,
-        "Group {Group:N}: Apply has been busy for {Time} with a {Command} ({Count} commands in this batch), and the group stands " +
-        "still here. Apply must not wait: not for I/O, and never for a call of its own group, which can only end after it.")]
+        "Group {Group:N}: Apply has been running for {Time} on a {Command} ({Count} commands in this batch), which "
+        + "stalls the group on this node. Apply must not block on I/O. It must never wait for a call to its own "
+        + "group, because that deadlocks.")]
     public static partial void ApplyBlocks(ILogger logger, GroupId group, string command, int count, TimeSpan time);
 
     [LoggerMessage(4045, LogLevel.Warning,
-        "Group {Group:N}: the machine could not save its state for a member that came late; that member asks another one.")]
+        "Group {Group:N}: the state machine failed to save a snapshot for a new or lagging member. That member "
+        + "will request one from another member.")]
     public static partial void SaveFailed(ILogger logger, Exception error, GroupId group);
 
     [LoggerMessage(4046, LogLevel.Warning,
-        "Group {Group:N}: the log holds {Megabytes} MiB in {Entries} commands, and keeps growing, because members that come late " +
-        "replay all of it. A machine that is ISnapshotable and uses SnapshotSync needs only the end.")]
+        "Group {Group:N}: the log has grown to {Megabytes} MiB ({Entries} commands). It is never compacted, "
+        + "because new members replay all of it. To enable log compaction, implement ISnapshotable and use "
+        + "SnapshotSync.")]
     public static partial void LogIsLarge(ILogger logger, GroupId group, long megabytes, ulong entries);
 
     [LoggerMessage(4048, LogLevel.Warning,
-        "Group {Group:N}: its {Machine} is that of another group as well. Both change it: give each group a machine of its own.")]
+        "Group {Group:N}: the {Machine} instance is also used by another group, so both groups modify its state. "
+        + "Give each group its own state machine instance.")]
     public static partial void MachineIsShared(ILogger logger, GroupId group, string machine);
 
     [LoggerMessage(4049, LogLevel.Warning,
-        "Group {Group:N}: this node gives the lead away, because its clock differs from that of most members, so that it cannot let newcomers in. "
-        + "Set it by a time server (NTP).")]
+        "Group {Group:N}: this node steps down as leader, because its clock differs from that of most members and "
+        + "it therefore cannot admit joining nodes. Synchronize the clock with NTP.")]
     public static partial void LeaderClockIsWrong(ILogger logger, GroupId group);
 
-    [LoggerMessage(4047, LogLevel.Debug, "{Peer:N} is not told to which traces commands belong, and is asked again later: {Reason}")]
+    [LoggerMessage(4047, LogLevel.Debug,
+        "Could not send the trace context of commands to {Peer:N}; will retry later: {Reason}")]
     public static partial void TracesNotTaken(ILogger logger, PeerId peer, string reason);
 }

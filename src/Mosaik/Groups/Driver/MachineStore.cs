@@ -45,7 +45,8 @@ internal sealed class MachineStore(Func<ISnapshotable> machine, ILogger logger, 
                 return piece.Length <= ISnapshotable.MaxPieceBytes
                     ? SavedPiece.Piece
                     : throw new InvalidOperationException(
-                        $"A piece of the state has {piece.Length} bytes; at most {ISnapshotable.MaxPieceBytes} are allowed.");
+                        $"A snapshot chunk is {piece.Length} bytes, but the limit is {ISnapshotable.MaxPieceBytes}. "
+                            + "Save the state in smaller chunks.");
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {

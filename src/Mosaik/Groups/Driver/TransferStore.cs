@@ -42,7 +42,8 @@ internal sealed partial class TransferStore(
         machine is not IStateTransfer ? sync.Signature
         : sync is SnapshotSync ? sync.Signature.Derive("state transfer")
         : throw new MosaikConfigurationException(
-            "StateSync", $"has to be {nameof(SnapshotSync)}, because {machine.GetType().Name} is {nameof(IStateTransfer)}");
+            "StateSync", $"must be {nameof(SnapshotSync)}, because {machine.GetType().Name} implements "
+                + $"{nameof(IStateTransfer)}");
 
     /// <inheritdoc/>
     public ISavedState Save() => whole.Save();
@@ -63,7 +64,9 @@ internal sealed partial class TransferStore(
         return _last = fetch;
     }
 
-    [LoggerMessage(4090, LogLevel.Warning, "Group {Group:N}: the machine has not fetched the state that {Peer:N} had offered; another member is asked.")]
+    [LoggerMessage(4090, LogLevel.Warning,
+        "Group {Group:N}: the state machine failed to fetch the state that {Peer:N} offered. The state will be "
+        + "requested from another member.")]
     private static partial void NotFetched(ILogger logger, Exception error, GroupId group, PeerId peer);
 
     private async Task RunAsync(StateFetch fetch, PeerId source, ReadOnlyMemory<byte>[] pieces)
@@ -74,11 +77,11 @@ internal sealed partial class TransferStore(
         try
         {
             if (pieces.Length == 0)
-                throw new MosaikDecodeException("a state without an offer", 0);
+                throw new MosaikDecodeException("the state transfer contains no offer", 0);
             var fetched = await Deadline.RunAsync<IReadOnlyList<ReadOnlyMemory<byte>>>(
                 node.TimeProvider,
                 machine.FetchTimeout,
-                "Fetching a state",
+                "Fetching a snapshot",
                 source,
                 token => new(machine.FetchAsync(source, pieces[^1], token).WaitAsync(token)),
                 unwanted.Token).ConfigureAwait(false);

@@ -9,7 +9,9 @@ namespace Mosaik.Groups;
 public sealed class GroupDivergedException : MosaikException
 {
     internal GroupDivergedException(GroupId group, LogCursor verified)
-        : base($"Group {group:N} has diverged on this node; its state is right up to {verified} only.")
+        : base($"Group {group:N} has diverged on this node: its state is valid only up to log position {verified}, and "
+            + "the state machine cannot be rebuilt. Leave the group and rejoin with a factory or an IResettable "
+            + "state machine.")
     {
         GroupId = group;
         Verified = verified;

@@ -10,7 +10,8 @@ public abstract class GroupOfflineException : MosaikException
 {
     private protected GroupOfflineException(GroupId group, OfflineOutcome outcome, OfflineReason reason, LogRange? assigned, string? missingVoters)
         : base(reason == OfflineReason.ReplyLost
-            ? $"The group {group:N} has executed the command ({reason}), but the machine's reply is not known on this node."
+            ? $"The group {group:N} has executed the command ({reason}), but the state machine's reply is not "
+                + "available on this node."
             : $"The group {group:N} did not execute the command ({reason}): {OfflineText.Of(reason, missingVoters)}. {OfflineText.Of(outcome, reason)}")
     {
         Outcome = outcome;

@@ -8,7 +8,7 @@ namespace Mosaik.Groups;
 public sealed class GroupTerminatedException : MosaikException
 {
     internal GroupTerminatedException(GroupId group, string reason, Exception? cause = null, OfflineOutcome? outcome = null)
-        : base($"Group {group:N} has ended on this node: {reason}{TextOf(outcome)}", cause) => (GroupId, Outcome) = (group, outcome);
+        : base($"Group {group:N} has stopped on this node: {reason}{TextOf(outcome)}", cause) => (GroupId, Outcome) = (group, outcome);
 
     /// <inheritdoc/>
     public override bool IsSafeToRepeat => Outcome is OfflineOutcome.NotSubmitted or OfflineOutcome.Lost;
@@ -22,7 +22,7 @@ public sealed class GroupTerminatedException : MosaikException
     private static string TextOf(OfflineOutcome? outcome) => outcome switch
     {
         OfflineOutcome.NotSubmitted => " Nothing was submitted.",
-        OfflineOutcome.Unknown => " The call was under way: it may have been executed, or still be.",
+        OfflineOutcome.Unknown => " The call was in flight: it may have been executed, or may still be.",
         _ => "",
     };
 }

@@ -19,11 +19,15 @@ public sealed class StorageException : MosaikException
 
     private static string TextOf(string path, StorageProblem problem, string detail) => problem switch
     {
-        StorageProblem.Full => $"The disk of '{path}' is full ({detail}). Nothing that was acknowledged is lost: make room, and start again.",
-        StorageProblem.Damaged => $"'{path}' is damaged ({detail}), and was left as it is. Put a backup in its place, or delete it to begin empty.",
-        StorageProblem.OldCopy => $"'{path}' is an old copy, which has forgotten what it promised ({detail}). Delete it: the member then gets "
-            + "everything from the others.",
-        StorageProblem.NewerFormat => $"'{path}' was left as it is. {detail}. Start that version.",
-        _ => $"'{path}' cannot be used: {detail}. Look after the disk, and start again.",
+        StorageProblem.Full => $"The disk of '{path}' is full ({detail}). No acknowledged write is lost. Free up space "
+            + "and restart.",
+        StorageProblem.Damaged => $"'{path}' is corrupted ({detail}) and was left unchanged. Restore a backup, or "
+            + "delete the directory to start empty.",
+        StorageProblem.OldCopy => $"'{path}' is a stale copy that lacks votes or entries that this member has "
+            + $"acknowledged ({detail}). Delete the directory and restart; the member then fetches the state from the "
+            + "other members.",
+        StorageProblem.NewerFormat => $"'{path}' cannot be opened and was left unchanged. {detail}. Run the "
+            + "newer version.",
+        _ => $"'{path}' cannot be used: {detail}. Check the disk and restart.",
     };
 }

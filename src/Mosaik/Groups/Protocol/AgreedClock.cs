@@ -79,7 +79,7 @@ internal sealed class AgreedClock
     public void Load(ReadOnlySpan<byte> saved, TimeSpan now)
     {
         if (!TryRead(ref saved, out var time) || !saved.IsEmpty)
-            throw new MosaikDecodeException("a saved state without its time", 0);
+            throw new MosaikDecodeException("the snapshot lacks the group's time", 0);
         Reset();
         Advance(time, now);
     }

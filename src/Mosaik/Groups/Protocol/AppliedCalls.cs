@@ -62,11 +62,11 @@ internal sealed class AppliedCalls(int capacity = AppliedCalls.Capacity)
         var before = _newest;
         Clear();
         if (saved.Length % UniqueId.Length != 0 || saved.Length / UniqueId.Length > capacity)
-            throw new MosaikDecodeException($"{saved.Length} bytes are no list of calls", 0);
+            throw new MosaikDecodeException($"{saved.Length} bytes is not a valid length for a list of call ids", 0);
         for (; !saved.IsEmpty; saved = saved[UniqueId.Length..])
         {
             if (!TryAdd(UniqueId.FromRaw(saved[..UniqueId.Length])))
-                throw new MosaikDecodeException("a list of calls names one twice", 0);
+                throw new MosaikDecodeException("the list of call ids contains a duplicate", 0);
         }
 
         return _order.Count < capacity || (before is { } known && Contains(known));

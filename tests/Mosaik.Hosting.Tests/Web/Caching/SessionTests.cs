@@ -24,7 +24,7 @@ public sealed class SessionTests
         await using var farm = await Shop().StartAsync();
         await MeetAsync(farm);
         Assert.All(farm.All<IKeyManager>(), static keys => Assert.Single(keys.GetAllKeys()));
-        Assert.DoesNotContain(farm.Lines, static line => line.Contains("so it looks empty", StringComparison.Ordinal));
+        Assert.DoesNotContain(farm.Lines, static line => line.Contains("so it appears empty", StringComparison.Ordinal));
         await farm.GetAsync(0, "/login/ann");
         var visits = 0;
         await VisitAsync(0, 1, 2, 0, 2, 1);

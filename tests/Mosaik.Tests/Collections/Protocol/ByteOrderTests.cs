@@ -42,8 +42,8 @@ public sealed class ByteOrderTests
     {
         Assert.Contains("floating-point", Refused<double>(), StringComparison.Ordinal);
         Assert.Contains("floating-point", Refused<(int, float)>(), StringComparison.Ordinal);
-        Assert.Contains("no order", Refused<Dictionary<int, int>>(), StringComparison.Ordinal);
-        Assert.Contains("no order", Refused<HashSet<int>>(), StringComparison.Ordinal);
+        Assert.Contains("cannot be ordered", Refused<Dictionary<int, int>>(), StringComparison.Ordinal);
+        Assert.Contains("order of its elements is not defined", Refused<HashSet<int>>(), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -48,8 +48,8 @@ public sealed class DataDirectoryTests : IDisposable
         var key = SecretKey.FromText("the first");
         await (await StartAsync(key)).DisposeAsync();
         Assert.False(File.Exists(Path.Combine(Data, "key")));
-        await RefusedAsync($"belongs to node {key.PeerId}, and this one", StartAsync(SecretKey.FromText("another")));
-        await RefusedAsync("does not have its key", StartAsync());
+        await RefusedAsync($"belongs to node {key.PeerId}, but this node", StartAsync(SecretKey.FromText("another")));
+        await RefusedAsync("does not contain its key", StartAsync());
         await RefusedAsync("belongs to network", StartAsync(key, "another"));
         await (await StartAsync(key)).DisposeAsync();
     });

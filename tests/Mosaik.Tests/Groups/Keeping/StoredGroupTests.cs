@@ -181,7 +181,7 @@ public sealed class StoredGroupTests : IDisposable
         {
             groups = await RestartAsync(hosts, Three);
             await World.DelayAsync(30);
-            Assert.All(groups, static group => Assert.Contains("must not begin it anew", group.MissingVoters, StringComparison.Ordinal));
+            Assert.All(groups, static group => Assert.Contains("not allowed to bootstrap", group.MissingVoters, StringComparison.Ordinal));
             await _stored.CutAsync(hosts);
         }
     });
@@ -228,9 +228,9 @@ public sealed class StoredGroupTests : IDisposable
         (hosts[1].Disk, hosts[2].Disk) = (_stored.NewDisk(), _stored.NewDisk());
         groups = await RestartAsync(hosts, Three);
         await World.DelayAsync(20);
-        Assert.StartsWith("2 of 3 voters have lost their memory", groups[0].MissingVoters, StringComparison.Ordinal);
+        Assert.StartsWith("2 of 3 voters restarted without their state", groups[0].MissingVoters, StringComparison.Ordinal);
         var offline = await Assert.ThrowsAsync<GroupOfflineException<string>>(async () => await groups[0].ExecuteAsync("in vain"));
-        Assert.Contains("2 of 3 voters have lost their memory", offline.Message, StringComparison.Ordinal);
+        Assert.Contains("2 of 3 voters restarted without their state", offline.Message, StringComparison.Ordinal);
 
         await _stored.StopAsync(hosts[0]);
         var folder = hosts[0].FolderOf(groups[0].Id);
@@ -378,7 +378,7 @@ public sealed class StoredGroupTests : IDisposable
         Assert.Throws<MosaikConfigurationException>(() => hosts[0].Node.Groups.Join(StoredWorld.Key, options with { IsStored = false }));
         var groups = await _stored.JoinAsync(hosts[1..], options);
         await World.DelayAsync(20);
-        Assert.Equal("2 of the 3 voters are there that the group needs to begin", groups[0].MissingVoters);
+        Assert.Equal("2 of the 3 voters needed to bootstrap the group are reachable", groups[0].MissingVoters);
         groups = [.. await _stored.JoinAsync(hosts[..1], options), .. groups];
         await _stored.CompleteAsync(groups);
         await WriteAsync(groups[3], 3);

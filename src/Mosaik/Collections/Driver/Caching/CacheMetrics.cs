@@ -16,13 +16,20 @@ internal sealed class CacheMetrics
     public CacheMetrics(Meter meter, NetworkId network, string name)
     {
         _labels = new TagList { { "network", network.ToString("S", null) }, { "cache", name } };
-        _size = meter.CreateGauge<long>("mosaik.collections.cache.size", null, "Values on this node.");
-        _bytes = meter.CreateGauge<long>("mosaik.collections.cache.bytes", "By", "Memory of the entries on this node.");
-        _members = meter.CreateGauge<long>("mosaik.collections.cache.members", null, "Other nodes that share the cache now.");
-        _reads = meter.CreateCounter<long>("mosaik.collections.cache.reads", null, "Reads, by where the value was.");
-        _writes = meter.CreateCounter<long>("mosaik.collections.cache.writes", null, "Writes and removals of this node.");
-        _evicted = meter.CreateCounter<long>("mosaik.collections.cache.evicted", null, "Values that have had to make room.");
-        _forgotten = meter.CreateCounter<long>("mosaik.collections.cache.forgotten", null, "Values given up because writes were missed.");
+        _size = meter.CreateGauge<long>(
+            "mosaik.collections.cache.size", null, "Number of values that the cache holds on this node.");
+        _bytes = meter.CreateGauge<long>(
+            "mosaik.collections.cache.bytes", "By", "Memory used by the cache entries on this node.");
+        _members = meter.CreateGauge<long>(
+            "mosaik.collections.cache.members", null, "Number of other nodes that currently share the cache.");
+        _reads = meter.CreateCounter<long>(
+            "mosaik.collections.cache.reads", null, "Cache reads, by where the value was found.");
+        _writes = meter.CreateCounter<long>(
+            "mosaik.collections.cache.writes", null, "Cache writes and removals made by this node.");
+        _evicted = meter.CreateCounter<long>(
+            "mosaik.collections.cache.evicted", null, "Values evicted to stay within the size limit.");
+        _forgotten = meter.CreateCounter<long>(
+            "mosaik.collections.cache.forgotten", null, "Values invalidated because this node missed writes.");
         (_hit, _fetched, _miss) = (Result("hit"), Result("fetched"), Result("miss"));
         GuardedCounter.Begin(_labels, _writes, _evicted, _forgotten);
         _reads.Begin(_labels, "result", "hit", "fetched", "miss");

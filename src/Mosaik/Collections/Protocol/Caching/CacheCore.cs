@@ -146,7 +146,8 @@ internal sealed partial class CacheCore
     {
         var current = Table.Find(key);
         var version = new CacheVersion(stamp, _id, _log.Written.Number + 1);
-        Invariant.Holds(current is null || version.IsAfter(current.Version), "an own write is later than what the node has");
+        Invariant.Holds(current is null || version.IsAfter(current.Version), "a local write has a later version than "
+            + "the stored entry");
         key = current?.Key ?? key;
         _log.Append(key, version, _clock.Read(now));
         Put(new CacheEntry(key, version, value) { EndsAt = now + expiry.Lifetime, Sliding = expiry.Sliding, UsedAt = now, ToldUsedAt = now }, current, now);

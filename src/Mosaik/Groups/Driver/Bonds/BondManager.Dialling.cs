@@ -119,7 +119,7 @@ internal sealed partial class BondManager
             // It closed first; the outcome is the same.
         }
 
-        return new Outcome(null, default, code, $"its answer was refused with {code}");
+        return new Outcome(null, default, code, $"its handshake response was rejected with {code}");
     }
 
     private void OnDialEnded(DialAttempt dial, Outcome outcome)

@@ -20,7 +20,8 @@ internal abstract class GroupCall
     public abstract void Fail(Exception error);
 
     /// <summary>Ends it because the node did not come online in time.</summary>
-    public virtual void GiveUp() => throw new NotSupportedException("Only queries of the local state wait for that.");
+    public virtual void GiveUp() => throw new NotSupportedException(
+        "Only local queries wait for the node to come online.");
 }
 
 /// <summary>Commands to execute or to feed.</summary>

@@ -108,7 +108,8 @@ internal sealed class GroupCalls
     public void Complete(RaftEffects batch, GroupDriver driver)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
-        Invariant.Holds(driver.Status.Current.Committed == batch.Status.Committed, "who is answered finds the status that the answer is of");
+        Invariant.Holds(driver.Status.Current.Committed == batch.Status.Committed, "the status is published before the "
+            + "calls of its batch complete");
         if (driver.Status.Current.Arrivals > 0)
             _early.Begin(driver);
         var (commands, bytes) = (0L, 0L);

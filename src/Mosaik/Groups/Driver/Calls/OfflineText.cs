@@ -11,18 +11,20 @@ internal static class OfflineText
     public static string Of(OfflineReason reason) => reason switch
     {
         OfflineReason.NoLeader => "no leader is known; wait for When.Online()",
-        OfflineReason.Candidate => "this node is asking for votes; wait for When.Online()",
-        OfflineReason.Unauthorized => "this node's own tickets are not valid",
-        OfflineReason.ForwardTimeout => "the leader did not acknowledge it in time",
-        OfflineReason.LeadershipLost => "the leader or its term changed before it was committed",
-        OfflineReason.Overwritten => "another entry, or a snapshot, has taken its place in the log",
-        OfflineReason.QueryTimeout => "the leader did not answer in time",
-        OfflineReason.NotYetOnline => "this node has not been online in the group yet, so its state may lack everything; "
-            + "wait for When.Online(), or set GroupOptions.AnswersBeforeOnline",
-        OfflineReason.ReplyLost => "it was executed, but the machine's reply is not known here",
-        OfflineReason.Diverged => "this node has diverged from the group, and its machine cannot be rebuilt; leave the group, and join it "
-            + "with a factory or an IResettable machine",
-        OfflineReason.TooLarge => "its commands are more than the 64 MiB of a message to the leader; give fewer at a time",
+        OfflineReason.Candidate => "an election is in progress; wait for When.Online()",
+        OfflineReason.Unauthorized => "this node has no valid ticket for the group",
+        OfflineReason.ForwardTimeout => "the leader did not acknowledge the request in time",
+        OfflineReason.LeadershipLost => "the leader or the term changed before the command was committed",
+        OfflineReason.Overwritten => "the command's log entry was replaced by another entry or by a snapshot",
+        OfflineReason.QueryTimeout => "the leader did not respond in time",
+        OfflineReason.NotYetOnline => "this node has not been online in the group yet, so its state may be empty or "
+            + "stale; wait for When.Online(), or set GroupOptions.AnswersBeforeOnline",
+        OfflineReason.ReplyLost => "the command was executed, but the state machine's reply is not available "
+            + "on this node",
+        OfflineReason.Diverged => "this node has diverged from the group, and its state machine cannot be rebuilt; "
+            + "leave the group and rejoin with a factory or an IResettable state machine",
+        OfflineReason.TooLarge => "the commands exceed the 64 MiB limit of a message to the leader; submit fewer "
+            + "commands per call",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, null),
     };
 
@@ -30,9 +32,9 @@ internal static class OfflineText
     public static string Of(OfflineOutcome outcome, OfflineReason reason) => outcome switch
     {
         OfflineOutcome.NotSubmitted when reason is OfflineReason.Diverged or OfflineReason.TooLarge => "Nothing was submitted.",
-        OfflineOutcome.NotSubmitted => "Nothing was submitted: call again.",
-        OfflineOutcome.Unknown => "It may still be executed: calling again can execute it twice.",
-        OfflineOutcome.Lost => "It never will be: call again.",
+        OfflineOutcome.NotSubmitted => "Nothing was submitted, so it is safe to retry.",
+        OfflineOutcome.Unknown => "The command may still be executed, so a retry can execute it twice.",
+        OfflineOutcome.Lost => "The command will never be executed, so it is safe to retry.",
         _ => throw new ArgumentOutOfRangeException(nameof(outcome), outcome, null),
     };
 }

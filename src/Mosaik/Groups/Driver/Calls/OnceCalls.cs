@@ -97,7 +97,7 @@ internal sealed class OnceCalls(int capacity, GroupLoop loop)
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
         {
             if (pieces.Count == 0)
-                throw new MosaikDecodeException("a saved state without its list of calls", 0);
+                throw new MosaikDecodeException("the snapshot lacks the list of call ids", 0);
             calls.Load(pieces[0].Span);
             machine.Load([.. pieces.Skip(1)]);
         }

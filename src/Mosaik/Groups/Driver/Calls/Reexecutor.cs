@@ -92,7 +92,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         for (; at < last && bytes < PortionBytes && (commands.Count == 0 || machine.Reconsidering is null); at++)
         {
             if (!machine.TryDecode(lost[at].Bytes.Span, out var own, out var command))
-                throw new MosaikDecodeException($"A command that was applied is no {typeof(TCommand).Name}", 0);
+                throw new MosaikDecodeException($"an applied command is not a valid {typeof(TCommand).Name}", 0);
             var id = own ?? IdOf(work, at);
             if (IsApplied(id))
                 continue;
@@ -168,15 +168,16 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
 internal static partial class ReexecutionLog
 {
     [LoggerMessage(4070, LogLevel.Warning,
-        "Group {Group:N}: {Executed} commands that were taken back are executed again; {LeftOut} were left out.")]
+        "Group {Group:N}: re-executing {Executed} commands that were rolled back; {LeftOut} others were skipped.")]
     public static partial void Reexecuted(ILogger logger, GroupId group, int executed, int leftOut);
 
     [LoggerMessage(4071, LogLevel.Warning,
-        "Group {Group:N}: more commands were taken back than this node keeps, so it cannot execute the earliest of them again. Raise "
-        + "SnapshotSync.RetainedCommands and RetainedBytes.")]
+        "Group {Group:N}: more commands were rolled back than this node retains, so the oldest of them cannot be "
+        + "re-executed. Raise SnapshotSync.RetainedCommands and RetainedBytes.")]
     public static partial void NotKept(ILogger logger, GroupId group);
 
     [LoggerMessage(4072, LogLevel.Error,
-        "Group {Group:N}: a command that was taken back is left out, because the machine failed to reconsider it, or it cannot be encoded.")]
+        "Group {Group:N}: a rolled-back command is not re-executed, because Reconsider threw an exception or the "
+        + "command cannot be serialized.")]
     public static partial void Failed(ILogger logger, Exception error, GroupId group);
 }

@@ -7,7 +7,8 @@ namespace Mosaik.Groups.Driver.Definitions;
 internal static partial class DefinitionsLog
 {
     [LoggerMessage(4200, LogLevel.Information,
-        "Group {Group:N}: this node is configured with {Configured} and joins the existing group, which was bootstrapped with {Existing}.")]
+        "Group {Group:N}: this node is configured with {Configured} and joins the existing group, which was "
+        + "bootstrapped with {Existing}.")]
     public static partial void Adopted(ILogger logger, GroupId group, string configured, string existing);
 
     [LoggerMessage(4201, LogLevel.Error, "Group {Group:N} is suspended on this node and accepts no calls: {Reason}.")]

@@ -64,7 +64,8 @@ internal sealed class DataFolder : IDisposable
             disk ??= path is null ? null : new SystemDisk(path);
             if (disk is null)
                 return null;
-            held = disk.TryLock() ?? throw Refused(disk, "is in use by another node; give each node a directory of its own");
+            held = disk.TryLock() ?? throw Refused(disk, "is in use by another node; give each node its own "
+                + "data directory");
             key = Identify(disk, network, key, random);
             var groups = disk.Open(GroupsName);
             disk.FlushNames(); // a process that was killed may have made the folder only
@@ -124,21 +125,24 @@ internal sealed class DataFolder : IDisposable
         var node = TextFile.Read(disk, NodeName, "peer", "network");
         var key = given ?? ReadKey(disk);
         if (key is null && node is not null)
-            throw Refused(disk, $"belongs to node {node["peer"]}, and does not have its key; set NetworkOptions.SecretKey to it, as before");
+            throw Refused(disk, $"belongs to node {node["peer"]} but "
+                + "does not contain its key; set NetworkOptions.SecretKey to the key that was used before");
         if (key is null)
             TextFile.WriteText(disk, KeyName, (key = SecretKey.Random(random)).ToSecretText() + "\n");
         if (node is null)
             TextFile.Write(disk, NodeName, ("peer", $"{key.PeerId}"), ("network", $"{network}"));
         else if (node["peer"] != $"{key.PeerId}")
-            throw Refused(disk, $"belongs to node {node["peer"]}, and this one is {key.PeerId}; use that node's key, or another directory");
+            throw Refused(disk, $"belongs to node {node["peer"]}, "
+                + $"but this node is {key.PeerId}; use that node's SecretKey or another data directory");
         else if (node["network"] != $"{network}")
-            throw Refused(disk, $"belongs to network {node["network"]}, and this one is {network}; give each network a directory of its own");
+            throw Refused(disk, $"belongs to network {node["network"]}, "
+                + $"but this node is in network {network}; give each network its own data directory");
         return key;
     }
 
     private static SecretKey? ReadKey(IDisk disk) => TextFile.ReadText(disk, KeyName) is not { } text ? null
         : SecretKey.TryParse(text.Trim(), out var key) ? key
-        : throw new IOException($"The file '{KeyName}' is damaged: it has no secret key.");
+        : throw new IOException($"The file '{KeyName}' is corrupted: it does not contain a valid secret key.");
 
     private static MosaikConfigurationException Refused(IDisk disk, string problem) => new(Property, $"'{disk.Path}' {problem}");
 

@@ -62,7 +62,8 @@ internal sealed class GroupKeeper
     /// <inheritdoc cref="JournalCore.IsBacklogged"/>
     public bool IsBacklogged => Outage is null && Journal.IsBacklogged;
 
-    private JournalCore Journal => _journal ?? throw new InvalidOperationException("The folder is not open.");
+    private JournalCore Journal => _journal ?? throw new InvalidOperationException(
+        "The group's directory is not open.");
 
     private bool IsFull => ReferenceEquals(Outage, Full);
 

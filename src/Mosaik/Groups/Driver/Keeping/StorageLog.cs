@@ -6,12 +6,14 @@ namespace Mosaik.Groups.Driver.Keeping;
 /// <summary>Log messages about the folders of groups; event ids 41xx.</summary>
 internal static partial class StorageLog
 {
-    [LoggerMessage(4101, LogLevel.Information, "Group {Group:N}: read from the disk up to {Last}, committed {Committed}, term {Term}.")]
+    [LoggerMessage(4101, LogLevel.Information,
+        "Group {Group:N}: restored from disk up to log position {Last} (commit index {Committed}, term {Term}).")]
     public static partial void Restored(ILogger logger, GroupId group, LogCursor last, LogIndex committed, Term term);
 
     [LoggerMessage(4102, LogLevel.Error,
-        "Group {Group:N}: '{Folder}' is damaged ({Damage}). Its files were renamed to *.damaged. This member gets everything from the " +
-        "others, and waits for them: it never begins the group anew, unless the folder is deleted.")]
+        "Group {Group:N}: the directory '{Folder}' is corrupted ({Damage}). Its files were renamed to *.damaged. "
+        + "This member waits to fetch the state from other members, and will not bootstrap an empty group unless you "
+        + "delete the directory. Check the disk.")]
     public static partial void PutAside(ILogger logger, GroupId group, string folder, string damage);
 
     [LoggerMessage(4250, LogLevel.Warning,
@@ -20,7 +22,8 @@ internal static partial class StorageLog
     public static partial void SnapshotSkipped(ILogger logger, GroupId group, string file, string folder);
 
     [LoggerMessage(4103, LogLevel.Warning,
-        "Group {Group:N}: the state could not be saved in '{Folder}', so its log goes on growing there; it is tried again.")]
+        "Group {Group:N}: could not save a snapshot in '{Folder}'. The log on disk keeps growing until a retry "
+        + "succeeds.")]
     public static partial void StateNotSaved(ILogger logger, Exception error, GroupId group, string folder);
 
     [LoggerMessage(4104, LogLevel.Warning,
@@ -28,7 +31,8 @@ internal static partial class StorageLog
         "That is expected after a new Signature, with AllowEmptyStart, and for a name that is used twice. Otherwise restore the earlier definition.")]
     public static partial void BeginsBesideRelative(ILogger logger, GroupId group, string label, string folder);
 
-    [LoggerMessage(4105, LogLevel.Warning, "Group {Group:N}: a flush in '{Folder}' takes more than {Time}.")]
+    [LoggerMessage(4105, LogLevel.Warning,
+        "Group {Group:N}: a flush (fsync) in '{Folder}' has been pending for more than {Time}. Check the disk.")]
     public static partial void Slow(ILogger logger, GroupId group, string folder, TimeSpan time);
 
     [LoggerMessage(4206, LogLevel.Warning,
@@ -37,14 +41,17 @@ internal static partial class StorageLog
     public static partial void Abandoned(ILogger logger, GroupId group, string folder, TimeSpan time);
 
     [LoggerMessage(4107, LogLevel.Warning,
-        "Group {Group:N}: this node has nothing of it, and waits for a member that has. It does not begin the group empty, because MayFound " +
-        "is false or its folder was damaged.")]
+        "Group {Group:N}: this node has no data for the group and waits for a member that does. It does not "
+        + "bootstrap an empty group, because MayFound is false or its directory was corrupted.")]
     public static partial void WaitsForData(ILogger logger, GroupId group);
 
     [LoggerMessage(4108, LogLevel.Warning,
-        "Group {Group:N}: this node waits up to {Time} before it leads, for members that may have newer data on their disks: {Missing}")]
+        "Group {Group:N}: before it can become leader, this node waits up to {Time} for members that may have "
+        + "newer data on disk: {Missing}")]
     public static partial void WaitsForCompany(ILogger logger, GroupId group, TimeSpan time, IEnumerable<string> missing);
 
-    [LoggerMessage(4106, LogLevel.Warning, "Group {Group:N}: '{Folder}' could not be marked as an old copy. Delete it.")]
+    [LoggerMessage(4106, LogLevel.Warning,
+        "Group {Group:N}: the directory '{Folder}' is a stale copy and could not be marked as such. Delete it "
+        + "before you restart the node.")]
     public static partial void NotMarked(ILogger logger, Exception error, GroupId group, string folder);
 }

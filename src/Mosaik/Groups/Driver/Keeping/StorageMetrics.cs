@@ -16,9 +16,13 @@ internal sealed class StorageMetrics
     {
         var meter = context.Node.Meter;
         _labels = context.Metrics.Labels;
-        _flushes = meter.CreateCounter<long>("mosaik.groups.disk.flushes", null, "Batches that were written and flushed.");
-        _time = meter.CreateCounter<long>("mosaik.groups.disk.flush.time", "us", "The time that they took.");
-        _bytes = meter.CreateGauge<long>("mosaik.groups.disk.bytes", "By", "What a start has to read: the last state, and the batches behind it.");
+        _flushes = meter.CreateCounter<long>(
+            "mosaik.groups.disk.flushes", null, "Log batches written and flushed (fsync) to disk.");
+        _time = meter.CreateCounter<long>(
+            "mosaik.groups.disk.flush.time", "us", "Total time spent writing and flushing log batches.");
+        _bytes = meter.CreateGauge<long>(
+            "mosaik.groups.disk.bytes", "By", "Bytes that a restart must read: the latest snapshot and the "
+            + "log after it.");
         GuardedCounter.Begin(_labels, _flushes, _time);
     }
 

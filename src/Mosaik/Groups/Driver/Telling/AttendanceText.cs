@@ -14,15 +14,18 @@ internal static class AttendanceText
         if (needed == 0 || status.Leader is not null || status.State != RaftState.Running)
             return null;
         if (members == 0 && !mayFound)
-            return "this member has nothing of the group and must not begin it anew: it waits for a leader that has its data";
+            return "this member has no data and is not allowed to bootstrap the group, so it waits for a leader that "
+                + "has the data";
         if (status.BootstrapObstacle is { } obstacle)
             return obstacle;
         if (present >= needed)
             return null;
         if (members == 0)
-            return $"{present} of the {needed} voters are there that the group needs to begin";
+            return $"{present} of the {needed} voters needed to bootstrap the group are reachable";
         if (members - forgetful < needed)
-            return $"{forgetful} of {members} voters have lost their memory, so the group cannot go on by itself";
-        return $"{present} of {members} voters are there, {needed} are needed" + (forgetful > 0 ? $"; {forgetful} came back without its memory" : "");
+            return $"{forgetful} of {members} voters restarted without their state, so the group cannot recover "
+                + "automatically";
+        return $"{present} of {members} voters are reachable, {needed} are needed"
+            + (forgetful > 0 ? $"; {forgetful} restarted without state" : "");
     }
 }

@@ -7,19 +7,21 @@ namespace Mosaik.Groups.Driver.Telling;
 /// <summary>The instruments <c>mosaik.groups.bonds.*</c> of one group.</summary>
 internal sealed class BondMetrics(Meter meter, TagList labels)
 {
-    private readonly GuardedGauge _active = meter.CreateGauge<long>("mosaik.groups.bonds.active", null, "Connected members.");
+    private readonly GuardedGauge _active = meter.CreateGauge<long>(
+        "mosaik.groups.bonds.active", null, "Number of group members connected to this node.");
     private readonly GuardedCounter _bytesSent =
-        meter.CreateCounter<long>("mosaik.groups.bonds.bytes.sent", "By", "Bytes of messages to members.");
+        meter.CreateCounter<long>("mosaik.groups.bonds.bytes.sent", "By", "Bytes sent to group members.");
     private readonly GuardedCounter _bytesReceived =
-        meter.CreateCounter<long>("mosaik.groups.bonds.bytes.received", "By", "Bytes of messages from members.");
+        meter.CreateCounter<long>("mosaik.groups.bonds.bytes.received", "By", "Bytes received from group members.");
     private readonly GuardedCounter _messagesSent =
-        meter.CreateCounter<long>("mosaik.groups.bonds.messages.sent", null, "Messages to members.");
+        meter.CreateCounter<long>("mosaik.groups.bonds.messages.sent", null, "Messages sent to group members.");
     private readonly GuardedCounter _messagesReceived =
-        meter.CreateCounter<long>("mosaik.groups.bonds.messages.received", null, "Messages from members.");
+        meter.CreateCounter<long>(
+            "mosaik.groups.bonds.messages.received", null, "Messages received from group members.");
     private readonly GuardedCounter _skipped = meter.CreateCounter<long>(
         "mosaik.groups.bonds.skipped", null, "Messages that were not sent because a member was behind.");
     private readonly GuardedCounter _entriesRejected = meter.CreateCounter<long>(
-        "mosaik.groups.bonds.entries.rejected", null, "Entries of peers that did not verify.");
+        "mosaik.groups.bonds.entries.rejected", null, "Peer entries that failed verification.");
 
     /// <summary>The group is joined: its series exist from now on.</summary>
     public void Begin()

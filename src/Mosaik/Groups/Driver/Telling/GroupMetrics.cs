@@ -33,18 +33,28 @@ internal sealed class GroupMetrics
         _ids.Network = network.ToString("S", null);
         _network = new TagList { { "network", _ids.Network } };
         Label(group);
-        _active = meter.CreateUpDownCounter<long>("mosaik.groups.active", null, "Joined groups.");
-        _elections = meter.CreateCounter<long>("mosaik.groups.raft.elections", null, "Elections that this node began.");
-        _leaderChanges = meter.CreateCounter<long>("mosaik.groups.raft.leader.changes", null, "Another member became the leader.");
-        _reverts = meter.CreateCounter<long>("mosaik.groups.raft.reverts", null, "Committed entries were taken back.");
-        _catchUps = meter.CreateCounter<long>("mosaik.groups.raft.catchups", null, "This member was behind and asked for what it missed.");
-        _traceNotesDropped = meter.CreateCounter<long>("mosaik.groups.traces.dropped", null, "Notes about traces that found no place, or came too late.");
-        _committed = meter.CreateGauge<long>("mosaik.groups.raft.committed", null, "The position that is committed and applied here.");
-        _voters = meter.CreateGauge<long>("mosaik.groups.raft.committee.voters", null, "On the leader: members that vote.");
-        _nonVoters = meter.CreateGauge<long>("mosaik.groups.raft.committee.non_voters", null, "On the leader: members that do not vote.");
-        _logBytes = meter.CreateGauge<long>("mosaik.groups.log.bytes", "By", "The log in memory.");
-        _logEntries = meter.CreateGauge<long>("mosaik.groups.log.entries", null, "Entries of the log in memory.");
-        _size = meter.CreateGauge<long>("mosaik.groups.raft.committee.size", null, "On the leader: all members.");
+        _active = meter.CreateUpDownCounter<long>(
+            "mosaik.groups.active", null, "Number of groups that this node has joined.");
+        _elections = meter.CreateCounter<long>("mosaik.groups.raft.elections", null, "Elections started by this node.");
+        _leaderChanges = meter.CreateCounter<long>(
+            "mosaik.groups.raft.leader.changes", null, "Number of leader changes.");
+        _reverts = meter.CreateCounter<long>("mosaik.groups.raft.reverts", null, "Rollbacks of committed log entries.");
+        _catchUps = meter.CreateCounter<long>(
+            "mosaik.groups.raft.catchups", null, "Times this member fell behind and had to catch up.");
+        _traceNotesDropped = meter.CreateCounter<long>(
+            "mosaik.groups.traces.dropped", null, "Trace context records dropped because a buffer was full or they "
+            + "arrived too late.");
+        _committed = meter.CreateGauge<long>(
+            "mosaik.groups.raft.committed", null, "Highest log index committed and applied on this node.");
+        _voters = meter.CreateGauge<long>(
+            "mosaik.groups.raft.committee.voters", null, "Number of voting members, reported by the leader.");
+        _nonVoters = meter.CreateGauge<long>(
+            "mosaik.groups.raft.committee.non_voters", null, "Number of non-voting members, reported by the leader.");
+        _logBytes = meter.CreateGauge<long>("mosaik.groups.log.bytes", "By", "Size of the in-memory log.");
+        _logEntries = meter.CreateGauge<long>(
+            "mosaik.groups.log.entries", null, "Number of entries in the in-memory log.");
+        _size = meter.CreateGauge<long>(
+            "mosaik.groups.raft.committee.size", null, "Total number of members, reported by the leader.");
     }
 
     /// <summary>What all series of the group have.</summary>

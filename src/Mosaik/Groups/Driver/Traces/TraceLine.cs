@@ -79,7 +79,7 @@ internal sealed class TraceLine(PeerId peer, GroupsContext context, Func<PeerId,
         {
             while (HasNotes)
             {
-                using var deadline = new Deadline(context.TimeProvider, Limit, "Telling of traces", peer, null, stop);
+                using var deadline = new Deadline(context.TimeProvider, Limit, "Sending trace context", peer, null, stop);
                 await link.SendRawAsync(TakeMessage(), deadline).ConfigureAwait(false);
                 if (!Volatile.Read(ref _isLast))
                     await _pause.WaitAsync(Pace, stop).ConfigureAwait(false);
@@ -88,7 +88,7 @@ internal sealed class TraceLine(PeerId peer, GroupsContext context, Func<PeerId,
         while (!Volatile.Read(ref _isLast) && await _added.WaitAsync(Idle, stop).ConfigureAwait(false));
 
         // What is on its way when the link is closed is lost.
-        using var last = new Deadline(context.TimeProvider, Limit, "The last notes about traces", peer, null, stop);
+        using var last = new Deadline(context.TimeProvider, Limit, "Sending the remaining trace context", peer, null, stop);
         await link.WaitAllAcknowledgedAsync(last.Token).ConfigureAwait(false);
     }
 

@@ -28,10 +28,10 @@ internal sealed class TraceNotesHandler(GroupsContext context, NetworkGroups gro
         while (true)
         {
             if (!TraceNotesCodec.TryDecode(message.Span, out var notes))
-                throw link.Receiver.Undecodable(new DecodeError("no notes about traces", 0));
+                throw link.Receiver.Undecodable(new DecodeError("not a valid trace context message", 0));
             if (Tracing.IsOn)
                 await HandOverAsync(notes).ConfigureAwait(false);
-            using var deadline = new Deadline(context.TimeProvider, Patience, "A note about traces", link.RemoteId, null, termination);
+            using var deadline = new Deadline(context.TimeProvider, Patience, "Receiving trace context", link.RemoteId, null, termination);
             message = await link.ReceiveAsync(deadline).ConfigureAwait(false);
         }
     }

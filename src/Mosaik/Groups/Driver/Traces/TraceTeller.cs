@@ -46,7 +46,7 @@ internal sealed class TraceTeller(LocalNode local, GroupsContext context) : IAsy
         }
 
         // Where somebody does not answer, members show what is left as traces of their own.
-        using var deadline = new Deadline(context.TimeProvider, FarewellTime, "Telling of traces", null, null, cancellationToken);
+        using var deadline = new Deadline(context.TimeProvider, FarewellTime, "Sending trace context", null, null, cancellationToken);
         using var cut = deadline.Token.UnsafeRegister(static stop => ((CancellationTokenSource)stop!).Cancel(), _stop); // as given
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
     }

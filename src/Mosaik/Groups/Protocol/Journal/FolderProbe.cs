@@ -62,7 +62,7 @@ internal sealed class FolderProbe : IJournalReader
         var bytes = new byte[Math.Clamp(file.Length, JournalBlock.Size, Array.MaxLength)];
         file.Read(0, bytes);
         if (!SegmentHeader.TryRead(bytes.AsSpan(0, JournalBlock.Size), out var header))
-            throw new JournalDamagedException($"the first block of {name}");
+            throw new JournalDamagedException($"the header of {name} is invalid");
         var reader = new SegmentReader(bytes, header);
         while (!HasEntries && reader.TryRead(out var batch, out var body))
         {

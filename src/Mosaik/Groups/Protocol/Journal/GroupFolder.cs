@@ -28,7 +28,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         if (found?.Condition == FolderCondition.OldCopy)
             throw new OldCopyException();
         if (found?.Condition == FolderCondition.Damaged)
-            return Renew("found by an earlier start", log, random, sizes);
+            return Renew("detected at an earlier startup", log, random, sizes);
         try
         {
             return Read(found, found?.Condition ?? FolderCondition.Whole, log, random, sizes);
@@ -56,7 +56,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         // Far above what those can have reached who went on without it: its entry must not be taken for one of theirs.
         const ulong Lead = 1 << 20;
         if (last.IsZero)
-            throw new InvalidOperationException("This member has nothing of the group.");
+            throw new InvalidOperationException("This member has no data for the group.");
         var (member, term) = (new GroupMember(self, files.Incarnation), new Term(current.Value + Lead));
         var (index, batch) = (last.Next, new JournalBatch());
         batch.Append(index, term, RosterEntry.Recovery(member, targetSize).Encode());
@@ -92,7 +92,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         {
             var isNew = files.SegmentNumber == 0;
             if (isNew && found is not null)
-                throw new JournalDamagedException("all segments are gone");
+                throw new JournalDamagedException("all log segments are missing");
             if (isNew)
                 files.Write(new JournalBatch(), Term.Zero, null, LogIndex.Zero);
             if (_about with { Condition = condition } is var wanted && wanted != found)
@@ -112,7 +112,9 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         if (restored.State is { Header.RosterIndex.IsZero: false } state)
         {
             if (state.Pieces.Count == 0 || !RosterEntry.TryRead(state.Pieces[0].Span, voters, out var entry) || entry is null)
-                throw new IOException($"The state at entry {state.Header.Cursor.Index} has a roster that this version does not know.");
+                throw new IOException(
+                    $"The snapshot at entry {state.Header.Cursor.Index} has a voter set that this version of Mosaik "
+                    + "cannot read.");
             roster = (state.Header.RosterIndex, entry);
         }
 

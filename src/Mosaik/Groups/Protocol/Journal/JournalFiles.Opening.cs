@@ -78,9 +78,10 @@ internal sealed partial class JournalFiles
     private RestoredLog ReplayAll(List<Segment> segments, ILogStore log)
     {
         if (segments.Count == 0 && NamesOf(StateEnding).Any())
-            throw new JournalDamagedException("there are states, and no segments");
+            throw new JournalDamagedException("snapshots exist, but all log segments are missing");
         if (segments.Count > 0 && segments[0].Header.FirstBatch != 1)
-            throw new JournalDamagedException($"no state leads to {segments[0].Name}");
+            throw new JournalDamagedException(
+                $"the snapshot that precedes {segments[0].Name} is missing or unreadable");
         return Replay(CollectionsMarshal.AsSpan(segments), new RestoredLog(log, null));
     }
 
@@ -108,7 +109,7 @@ internal sealed partial class JournalFiles
             {
                 // It got its name after this block was on the disk.
                 if (segments.Count == 0)
-                    throw new JournalDamagedException($"the first block of {name}");
+                    throw new JournalDamagedException($"the header of {name} is invalid");
                 break;
             }
 
@@ -116,7 +117,7 @@ internal sealed partial class JournalFiles
             if (segments.Count == 0)
                 Incarnation = header.Incarnation;
             if (header.Number != number || header.Incarnation != Incarnation)
-                throw new JournalDamagedException($"{name} belongs to another memory");
+                throw new JournalDamagedException($"{name} belongs to another incarnation of this member");
             segments.Insert(0, new Segment(name, header));
         }
 
@@ -164,7 +165,7 @@ internal sealed partial class JournalFiles
             if (reader.IsTruncated())
                 throw new JournalDamagedException($"{segment.Name} is truncated to {bytes.Length} bytes");
             if (reader.HasLaterBatch())
-                throw new JournalDamagedException($"batch {reader.Expected} in {segment.Name}");
+                throw new JournalDamagedException($"batch {reader.Expected} in {segment.Name} is unreadable");
             _nextBatch = reader.Expected;
             Size += reader.Position;
             if (i == segments.Length - 1)

@@ -4,12 +4,13 @@ namespace Mosaik.Groups.Protocol.Journal;
 internal sealed class JournalFormatException : IOException
 {
     public JournalFormatException(uint format)
-        : base($"It has format {format}, which a later version of Mosaik has written; this one reads format {JournalBlock.Format}.")
+        : base($"A newer version of Mosaik wrote it in format {format}; this version reads format "
+            + $"{JournalBlock.Format}.")
     {
     }
 
     public JournalFormatException(string place)
-        : base($"There is something in {place} that a later version of Mosaik has written.")
+        : base($"A newer version of Mosaik wrote data in {place} that this version cannot read.")
     {
     }
 }

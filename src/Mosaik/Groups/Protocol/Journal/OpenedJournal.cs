@@ -25,7 +25,8 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
         if (Restored.State is not { Header.IsEntries: false } state)
             return;
         if (machine is null)
-            throw new InvalidDataException("The folder has the state of a machine, and this one cannot load any.");
+            throw new InvalidDataException(
+                "The directory contains a snapshot, but this state machine cannot load snapshots.");
         machine.Restore(state.Header.RosterIndex.IsZero ? state.Pieces : [.. state.Pieces.Skip(1)], state.Header.Cursor);
     }
 }

@@ -16,7 +16,7 @@ internal sealed class RestoredLog : IJournalReader
         State = state;
         log.ResetTo(state is { Header.IsEntries: false } ? state.Header.Cursor : LogCursor.Zero);
         if (state is { Header.IsEntries: true } && !state.Pieces.All(piece => JournalBatch.TryRead(piece.Span, this)))
-            throw new JournalFormatException($"the state at entry {state.Header.Cursor.Index}");
+            throw new JournalFormatException($"the snapshot at entry {state.Header.Cursor.Index}");
     }
 
     /// <summary>The state that the journal goes on from; null when it was read from its first batch.</summary>
@@ -69,7 +69,7 @@ internal sealed class RestoredLog : IJournalReader
     {
         // Read from an older state the entry is in the log. If not, the state came from another member, and nothing else leads to it.
         if (_log.TermAt(cursor.Index) != cursor.Term)
-            throw new JournalDamagedException($"the state at entry {cursor.Index} cannot be read");
+            throw new JournalDamagedException($"the snapshot at entry {cursor.Index} cannot be read");
         _log.Truncate(cursor.Index.Next);
 
         // Its batch says all that is to be known besides the log.

@@ -71,7 +71,7 @@ internal sealed class StateSaver
         {
             var found = _state.TakeNext(out var piece);
             if (found == SavedPiece.Failed)
-                return new InvalidOperationException("The machine could not save its state.");
+                return new InvalidOperationException("The state machine failed to save a snapshot.");
             if (found == SavedPiece.End)
                 EndState();
             else

@@ -64,5 +64,6 @@ internal static class TextFile
         disk, name, $"{Format}: {JournalBlock.Format}\n" + string.Concat(values.Select(static v => $"{v.Name}: {v.Value.ReplaceLineEndings(" ")}\n")));
 
     /// <summary>The error for a value that is missing, or none.</summary>
-    public static IOException Broken(string name, string key) => new($"The file '{name}' is damaged: its line '{key}' cannot be read.");
+    public static IOException Broken(string name, string key) => new($"The file '{name}' is corrupted: the line "
+        + $"'{key}' is missing or invalid.");
 }

@@ -43,7 +43,7 @@ internal sealed partial class RaftCore
         object token, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode, TimeSpan now, RaftEffects effects)
     {
         if (commands.IsEmpty)
-            throw new ArgumentException("There is no command.", nameof(commands));
+            throw new ArgumentException("At least one command is required.", nameof(commands));
         Enter(now, effects);
         EndRest();
         if (!_authorized)

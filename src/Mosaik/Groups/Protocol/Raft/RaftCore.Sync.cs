@@ -72,7 +72,7 @@ internal sealed partial class RaftCore : ISyncHost
     bool ISyncHost.TryComplete(BondView leader, LogIndex verified, IEnumerable<AppendEntries> buffered, LogIndex leaderCommit)
     {
         if (_following is not { } following)
-            throw new InvalidOperationException("A catch-up ends with the leader that it follows.");
+            throw new InvalidOperationException("A catch-up completed although this node follows no leader.");
         (following.CatchUp, following.IsBehind) = (null, false);
         Verified(following, leader, verified.Value, buffered.Any() && verified < leaderCommit ? verified : leaderCommit);
         if (following.IsLagging)

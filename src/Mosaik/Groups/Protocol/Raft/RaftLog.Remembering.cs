@@ -19,7 +19,8 @@ internal sealed partial class RaftLog
         for (var index = begin.Value + 1; _settings.IsMajority && index <= Last.Index.Value; index++)
         {
             if (!TryNoteRoster(index, BytesOf(index).Span))
-                throw new InvalidDataException($"Entry {index} on the disk is about the roster, and does not follow the one before it.");
+                throw new InvalidDataException(
+                    $"Entry {index} on disk is a membership change that does not match the preceding voter set.");
         }
 
         // As if the state had been installed, and the entries had come after it.

@@ -115,8 +115,9 @@ internal sealed partial class RaftLog
         {
             if (_settings.IsMajority)
             {
-                Terminate($"The entry {index}, which is committed here, differs from that of the leader {leader}: "
-                    + "the group was founded twice under one key, or a majority lost its memory.");
+                Terminate($"Committed entry {index} on this node conflicts with the log of leader {leader}: "
+                    + "the group was bootstrapped twice with the same key, or a majority of the voters restarted "
+                    + "without their state.");
                 _turn.Effects.OtherHistoryOf = leader;
                 return false;
             }

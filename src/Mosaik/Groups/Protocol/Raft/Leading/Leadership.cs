@@ -243,7 +243,7 @@ internal sealed class Leadership
         var previous = _log.Last;
         var entry = new LogEntry(_term, bytes);
         if (!_log.TryAppend(entry))
-            throw new InvalidOperationException("The own roster change does not follow the roster in force.");
+            throw new InvalidOperationException("The leader's membership change does not match the current voter set.");
         _replicator.Send(previous, [entry]);
     }
 

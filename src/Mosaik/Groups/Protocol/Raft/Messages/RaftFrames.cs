@@ -157,7 +157,7 @@ internal static class RaftFrames
     {
         // A writer that outgrew the frame would have moved away from it: the size computed above was wrong.
         if (!writer.Written.Overlaps(frame.Room, out var offset) || offset != 0)
-            throw new UnreachableException("A message is larger than the room that was computed for it.");
+            throw new UnreachableException("A message is larger than the buffer that was allocated for it.");
         frame.Seal(writer.Position);
         return frame;
     }

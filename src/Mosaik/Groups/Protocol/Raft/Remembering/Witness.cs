@@ -81,7 +81,8 @@ internal sealed class Witness(RaftSettings settings, Turn turn, BondTable bonds,
         else if (term < was || log.Last.Index < index)
         {
             log.EndAsOldCopy(
-                $"{bond.Peer:S} knows that this member has had term {was} and entry {index}; it has term {term} and entry {log.Last.Index}");
+                $"{bond.Peer:S} has seen this member at term {was} and entry {index}, but its directory has term "
+                    + $"{term} and entry {log.Last.Index}");
         }
 
         return true;
