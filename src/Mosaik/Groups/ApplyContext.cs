@@ -5,15 +5,17 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
-/// <summary>Where in the log applied commands are.</summary>
-/// <param name="GroupId">The group.</param>
-/// <param name="NetworkId">The network.</param>
+/// <summary>Describes the log position of the commands that a state machine is applying.</summary>
+/// <param name="GroupId">The id of the group.</param>
+/// <param name="NetworkId">The id of the network.</param>
 /// <param name="Committed">
-/// The cursor before the commands: the k-th of a batch, counted from 0, has the index <c>Committed.Index + 1 + k</c>.
+/// The log position just before the commands. Command k of a batch (zero-based) has the index <c>Committed.Index + 1 +
+/// k</c>.
 /// </param>
-/// <param name="Term">The term of the commands.</param>
-/// <param name="LogPosition">The last entry of this node's log. Differs from node to node: it must not influence
-/// state.</param>
+/// <param name="Term">The Raft term of the commands.</param>
+/// <param name="LogPosition">
+/// The position of the last entry in this node's log. It differs between nodes and must not affect the state.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct ApplyContext(
     GroupId GroupId, NetworkId NetworkId, LogCursor Committed, Term Term, LogCursor LogPosition)
@@ -21,8 +23,8 @@ public readonly record struct ApplyContext(
     private readonly DateTimeOffset? _time;
 
     /// <summary>
-    /// What the leader's clock said when it took the command, in whole milliseconds: the same on all members, and never less than for the
-    /// command before. The commands of a batch have one time.
+    /// Gets the time on the leader's clock when it accepted the command, with millisecond precision. The value is the
+    /// same on all members and never decreases. All commands of a batch have the same time.
     /// </summary>
     /// <exception cref="InvalidOperationException">The group was joined without <see cref="GroupOptions.AgreesOnTime"/>.</exception>
     public DateTimeOffset Time

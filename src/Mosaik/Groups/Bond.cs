@@ -6,8 +6,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// The authenticated connection between this node and another member of a group. A thread-safe handle; the bond lives
-/// and dies without it.
+/// The authenticated connection between this node and another member of a group. This handle is thread-safe and does
+/// not control the lifetime of the connection.
 /// </summary>
 public sealed class Bond
 {
@@ -15,33 +15,33 @@ public sealed class Bond
 
     internal Bond(BondConnection connection) => _connection = connection;
 
-    /// <summary>Equal on both ends, and of no other bond.</summary>
+    /// <summary>Gets the unique id of the bond, which is the same on both ends.</summary>
     public UniqueId Id => _connection.Id;
 
-    /// <summary>The other member.</summary>
+    /// <summary>Gets the id of the remote member.</summary>
     public PeerId PeerId => _connection.PeerId;
 
-    /// <summary>Its entry as it is known now.</summary>
+    /// <summary>Gets the latest known peer entry of the remote member.</summary>
     public PeerEntry Peer => _connection.Peer.Entry;
 
-    /// <summary>Whether both ends understand extensions: false for Rust members.</summary>
+    /// <summary>Gets whether both ends support the .NET protocol extensions. This is false for Rust members.</summary>
     public bool IsExtended => _connection.IsExtended;
 
-    /// <summary>The smoothed round-trip time; null if unknown.</summary>
+    /// <summary>Gets the smoothed round-trip time, or null if it is unknown.</summary>
     public TimeSpan? Rtt => _connection.Rtt;
 
-    /// <summary>Whether the bond has ended.</summary>
+    /// <summary>Gets whether the bond is closed.</summary>
     public bool IsTerminated => _connection.Ended.IsCompleted;
 
-    /// <summary>Completes with the close code when the bond has ended.</summary>
+    /// <summary>Gets a task that completes with the close code when the bond closes.</summary>
     public Task<CloseCode> Terminated => _connection.Ended.WaitAsync().AsTask();
 
     /// <summary>What it is a handle of.</summary>
     internal BondConnection Connection => _connection;
 
-    /// <summary>Closes the bond. Both ends make a new one as long as both are members.</summary>
-    /// <param name="code">The code.</param>
-    /// <returns>A task that completes when the bond has ended.</returns>
+    /// <summary>Closes the bond. The two nodes reconnect as long as both are members of the group.</summary>
+    /// <param name="code">The close code.</param>
+    /// <returns>A task that completes when the bond is closed.</returns>
     public async ValueTask CloseAsync(CloseCode code)
     {
         _connection.Close(code);

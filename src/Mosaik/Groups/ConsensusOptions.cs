@@ -3,7 +3,8 @@ using Mosaik.Networking;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// The timing of a group. Immutable. Three values are part of the group's id; the others may differ from node to node.
+/// The Raft timing options of a group. The three heartbeat options are part of the group id and must be equal on all
+/// members; the others may differ between nodes.
 /// </summary>
 public sealed record ConsensusOptions
 {
@@ -11,39 +12,45 @@ public sealed record ConsensusOptions
     private readonly TimeSpan? _bootstrapDelay;
 
     /// <summary>
-    /// How often a bond that is otherwise silent is pinged, and how often a leader reminds its followers; default 500
-    /// ms, whole milliseconds.
+    /// The interval at which the leader sends heartbeats and idle connections between members are pinged. The default
+    /// is 500 ms. The value must be a multiple of 1 ms.
     /// </summary>
     [AffectsGroupId]
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// Up to how much shorter a ping interval may be; default 150 ms, whole milliseconds, 0 for none.
+    /// The maximum random amount by which a ping interval is shortened. The default is 150 ms, and zero disables
+    /// jitter. The value must be a multiple of 1 ms.
     /// </summary>
     [AffectsGroupId]
     public TimeSpan HeartbeatJitter { get; init; } = TimeSpan.FromMilliseconds(150);
 
     /// <summary>
-    /// After how many silent intervals a bond is lost; default 10. With the other defaults a silent peer counts in
-    /// quorums for 3.9 to 5.7 s, longer than an election takes.
+    /// The number of heartbeat intervals without a message after which a member is considered disconnected. The default
+    /// is 10. With the other defaults, an unresponsive member still counts toward quorums for 3.9 to 5.7 s, which is
+    /// longer than an election takes.
     /// </summary>
     [AffectsGroupId]
     public uint MaxMissedHeartbeats { get; init; } = 10;
 
-    /// <summary>How long a follower waits for its leader before it asks for votes; default 2 s.</summary>
+    /// <summary>
+    /// How long a follower waits without hearing from the leader before it starts an election. The default is 2 s.
+    /// </summary>
     public TimeSpan ElectionTimeout
     {
         get => _electionTimeout ?? TimeSpan.FromSeconds(2);
         init => _electionTimeout = value;
     }
 
-    /// <summary>Up to how much longer it waits, drawn anew each time; default 500 ms, 0 for none.</summary>
+    /// <summary>
+    /// The maximum random time added to each election timeout. The default is 500 ms, and zero disables jitter.
+    /// </summary>
     public TimeSpan ElectionTimeoutJitter { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// How much later than its election timeout a node asks for votes for the first time after it joined; default 3 s.
-    /// The time to be found by members that run already. Unless this or <see cref="ElectionTimeout"/> is set, a new group
-    /// begins sooner where there is nobody left to wait for.
+    /// The time added to a node's first election timeout after it joins, so that existing members can discover it. The
+    /// default is 3 s. Unless you set this option or <see cref="ElectionTimeout"/>, a new group bootstraps sooner when
+    /// there are no other nodes to wait for.
     /// </summary>
     public TimeSpan BootstrapDelay
     {
@@ -51,30 +58,33 @@ public sealed record ConsensusOptions
         init => _bootstrapDelay = value;
     }
 
-    /// <summary>How long a follower waits until the leader acknowledges a forwarded command; default 2 s.</summary>
+    /// <summary>
+    /// How long a follower waits for the leader to acknowledge a forwarded command. The default is 2 s.
+    /// </summary>
     public TimeSpan ForwardTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>How long a strong query may take; default 2 s.</summary>
+    /// <summary>The timeout of a strong query (leader read). The default is 2 s.</summary>
     public TimeSpan QueryTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>Whether nobody has said how long the first candidacy is to wait.</summary>
     internal bool MayStartEarly => _electionTimeout is null && _bootstrapDelay is null;
 
     /// <summary>
-    /// A copy for a node that should rarely lead: it waits longer before it asks for votes. Does not change the group's
-    /// id.
+    /// Returns a copy for a node that should rarely be the leader: the node waits longer before it starts an election.
+    /// This does not change the group id.
     /// </summary>
-    /// <param name="factor">By what <see cref="ElectionTimeout"/> and <see cref="BootstrapDelay"/> are multiplied; at
-    /// least 1.</param>
-    /// <returns>The copy.</returns>
+    /// <param name="factor">
+    /// The multiplier for <see cref="ElectionTimeout"/> and <see cref="BootstrapDelay"/>. It must be at least 1.
+    /// </param>
+    /// <returns>The modified copy.</returns>
     public ConsensusOptions Deprioritized(int factor = 3)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(factor, 1);
         return this with { ElectionTimeout = ElectionTimeout * factor, BootstrapDelay = BootstrapDelay * factor };
     }
 
-    /// <summary>Checks every value.</summary>
-    /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
         OptionCheck.Positive(HeartbeatInterval);

@@ -1,15 +1,17 @@
 namespace Mosaik.Groups;
 
-/// <summary>Whose state answers a query.</summary>
+/// <summary>Specifies the read consistency of a query: which member's state answers it.</summary>
 public enum Consistency
 {
-    /// <summary>This node's, at once; it may be behind.</summary>
+    /// <summary>
+    /// A local read. This node answers from its own state without a network round trip, so the result may be stale.
+    /// </summary>
     Weak,
 
     /// <summary>
-    /// The leader's. With <see cref="Safety.Majority(int)"/> it is confirmed and linearizable. With
-    /// <see cref="Safety.Available"/> it is not: a deposed leader answers from its own state, and a new one may not
-    /// have applied the last writes of its predecessor yet.
+    /// A leader read. With <see cref="Safety.Majority(int)"/> the read is confirmed by a quorum and is linearizable.
+    /// With <see cref="Safety.Available"/> it may be stale: a deposed leader answers from its own state, and a new
+    /// leader may not have applied its predecessor's last writes yet.
     /// </summary>
     Strong,
 }

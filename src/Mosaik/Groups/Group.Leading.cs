@@ -1,18 +1,19 @@
 namespace Mosaik.Groups;
 
-/// <content>Giving the lead away.</content>
+/// <content>Leadership transfer.</content>
 public partial class Group<TCommand, TQuery, TResult>
 {
     /// <summary>
-    /// Gives the lead to another member, as a leader that leaves does, but stays in the group: for a node that is about to end, or
-    /// cannot do the leader's work any more. It takes milliseconds where somebody takes over, and a second at most.
+    /// Transfers leadership to another member while this node stays in the group. Use it when the node is about to shut
+    /// down or can no longer do the leader's work. It takes milliseconds if a successor is available, and at most one
+    /// second.
     /// </summary>
     /// <remarks>
-    /// Calls made meanwhile wait, and are sent to the successor. The node may be elected again later;
-    /// <see cref="IStateMachine{TCommand, TQuery, TResult}.Preference"/> says that it does not want to.
+    /// Calls made during the transfer wait and are sent to the new leader. This node can be elected again later; use
+    /// <see cref="IStateMachine{TCommand, TQuery, TResult}.Preference"/> to avoid that.
     /// </remarks>
-    /// <param name="cancellationToken">Ends the wait, but not the change.</param>
-    /// <returns>False when this node still leads: it is alone, or nobody has taken over.</returns>
+    /// <param name="cancellationToken">Cancels the wait, but not the transfer.</param>
+    /// <returns>False if this node is still the leader, because it is the only member or no member took over.</returns>
     /// <exception cref="ObjectDisposedException">The handle is disposed.</exception>
     public async ValueTask<bool> StepDownAsync(CancellationToken cancellationToken = default)
     {

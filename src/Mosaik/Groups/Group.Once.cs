@@ -11,27 +11,37 @@ public partial class Group<TCommand, TQuery, TResult>
     private static readonly TimeSpan RepeatPause = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// Executes a command exactly once, whoever leads meanwhile: the call is repeated until it is known to be committed and applied
-    /// here. Needs <see cref="GroupOptions.RepeatableCalls"/>.
+    /// Executes a command exactly once, even across leader changes. The call is retried until the command is committed
+    /// and applied on this node, and the group deduplicates the retries. Requires
+    /// <see cref="GroupOptions.RepeatableCalls"/>.
     /// </summary>
     /// <remarks>
-    /// After a cancellation nobody knows whether the command is executed. Whoever wants to know, or make sure of it, calls again
-    /// with the same id: at any time, on any member, also after a restart. The group remembers the last 100,000 calls of this kind;
-    /// an older one would be executed again.
+    /// After a cancellation, the outcome of the command is unknown. To make sure that it is executed, call again with
+    /// the same id, at any time and on any member, even after a restart. The group remembers the ids of the last
+    /// 100,000 such calls; a retry of an older call is executed again.
     /// </remarks>
     /// <param name="command">The command.</param>
-    /// <param name="id">Names the call in the group, for example <c>UniqueId.From("order 4711")</c>; null = a new one.</param>
-    /// <param name="cancellationToken">Ends the waiting and the repetition, not the command.</param>
-    /// <returns>Its index in the log; that of the repetition if it had been executed before the call.</returns>
+    /// <param name="id">
+    /// The idempotency key of the call, unique within the group, for example <c>UniqueId.From("order 4711")</c>. If
+    /// null, a new id is generated.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait and further retries. The command may still be executed.</param>
+    /// <returns>
+    /// The log index of the command or, if an earlier call already executed it, the index of the duplicate.
+    /// </returns>
     /// <exception cref="InvalidOperationException">The group was joined without
     /// <see cref="GroupOptions.RepeatableCalls"/>.</exception>
     /// <exception cref="GroupOfflineException{TCommand}">
-    /// <see cref="OfflineOutcome.Unknown"/>: this node was away for more calls than the group remembers, and got a snapshot.
+    /// The outcome is <see cref="OfflineOutcome.Unknown"/>: this node missed more calls than the group remembers and
+    /// caught up from a snapshot.
     /// </exception>
-    /// <exception cref="GroupTerminatedException">The group has ended. Another member can be asked with the same id.</exception>
-    /// <exception cref="DatumEncodingException">It cannot be encoded.</exception>
-    /// <exception cref="DatumTooLargeException">It is larger than
-    /// <see cref="GroupOptions.MaxCommandBytes"/>.</exception>
+    /// <exception cref="GroupTerminatedException">
+    /// The group has stopped on this node. You can retry on another member with the same id.
+    /// </exception>
+    /// <exception cref="DatumEncodingException">The command cannot be serialized.</exception>
+    /// <exception cref="DatumTooLargeException">
+    /// The serialized command exceeds <see cref="GroupOptions.MaxCommandBytes"/>.
+    /// </exception>
     public async ValueTask<LogIndex> ExecuteOnceAsync(
         TCommand command, UniqueId? id = null, CancellationToken cancellationToken = default)
     {

@@ -2,25 +2,28 @@ using Mosaik.Groups.Driver.Telling;
 
 namespace Mosaik.Groups;
 
-/// <content>What the group keeps, and who is there to keep it.</content>
+/// <content>Durability and the availability of voters.</content>
 public partial class Group<TCommand, TQuery, TResult>
 {
     /// <summary>
-    /// Whether every one of the <see cref="Voters"/> has on its disk what it acknowledges, as far as this node knows: then nothing that was
-    /// acknowledged is lost when all of them stop. Always false with <see cref="Safety.Available"/>.
+    /// Gets whether, as far as this node knows, all <see cref="Voters"/> persist entries before acknowledging them. If
+    /// so, no acknowledged write is lost even when all voters stop. This is always false with
+    /// <see cref="Safety.Available"/>.
     /// </summary>
     public bool IsDurable => Status.Core.IsDurable;
 
     /// <summary>
-    /// Why too few voters are there to elect a leader, as a clause for people: "2 of 3 voters have lost their memory". Null when there are
-    /// enough, and with <see cref="Safety.Available"/>.
+    /// Gets a human-readable explanation of why the group has no quorum or is suspended, such as "1 of 3 voters are
+    /// reachable, 2 are needed". It is null if enough voters are reachable. With <see cref="Safety.Available"/> it is
+    /// null unless the group is suspended.
     /// </summary>
     public string? MissingVoters => AttendanceText.Of(Status.Core);
 
     /// <summary>
-    /// Whether this process has been online and has found its place: with <see cref="Safety.Majority(int)"/> it is a voter and the one that
-    /// it replaces is none any more, or it is not needed as one. It stays true whatever happens to others, so it suits a readiness check: a
-    /// rolling restart that goes on earlier can cost the majority.
+    /// Gets whether this node has come online and finished joining. With <see cref="Safety.Majority(int)"/>, that means
+    /// that it has replaced its predecessor as a voter or is not needed as one. The value then stays true whatever
+    /// happens to other members, so it suits a readiness check: a rolling restart that continues earlier can lose the
+    /// quorum.
     /// </summary>
     public bool HasSettled => Status.HasSettled;
 }

@@ -12,19 +12,23 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// A handle to a group this node is a member of: commands are replicated to all members in one order, queries ask the
-/// state, and one of the members leads.
+/// A handle to a Raft group that this node has joined. The group elects a leader and replicates commands to all members
+/// in the same order; queries read the resulting state.
 /// </summary>
 /// <remarks>
-/// <para>Work starts at the call: a command is encoded and queued before the method returns, and errors of the encoding
-/// are thrown by the call. Cancelling the token of a call stops the observation, not the command.</para>
-/// <para>Calls of all handles of one node keep their order as long as leadership is stable. What an acknowledgement is
-/// worth depends on <see cref="GroupOptions.Safety"/>.</para>
-/// <para>Thread-safe and cheap. The group is left when its last handle on this node is disposed.</para>
+/// <para>
+/// A command is serialized and queued before the method returns, and serialization errors are thrown synchronously.
+/// Canceling a call stops the wait, but the command may still be executed.
+/// </para>
+/// <para>
+/// Calls from all handles on one node keep their order while leadership is stable. Whether an acknowledged command can
+/// be lost depends on <see cref="GroupOptions.Safety"/>.
+/// </para>
+/// <para>Handles are thread-safe and lightweight. The node leaves the group when its last handle is disposed.</para>
 /// </remarks>
-/// <typeparam name="TCommand">What changes the state.</typeparam>
-/// <typeparam name="TQuery">A question.</typeparam>
-/// <typeparam name="TResult">The answer.</typeparam>
+/// <typeparam name="TCommand">The type of the commands that change the state.</typeparam>
+/// <typeparam name="TQuery">The type of the queries.</typeparam>
+/// <typeparam name="TResult">The type of the query results.</typeparam>
 public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
 {
     private readonly NetworkGroups _groups;
@@ -41,53 +45,63 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     }
 
     /// <summary>
-    /// The id of the group. It can change before the group is first online, if the node finds that the group exists with another voter count.
+    /// Gets the id of the group. It can change before the group is first online, if the node finds that the group
+    /// already exists with a different voter count.
     /// </summary>
     public GroupId Id => _driver.GroupId;
 
     /// <summary>The id that is derived from this node's options.</summary>
     internal GroupId ConfiguredId => _driver.Context.Definition.Id;
 
-    /// <summary>The settings in force: those of the call that joined first.</summary>
+    /// <summary>Gets the options in effect, which are those of the first <c>Join</c> call on this node.</summary>
     public GroupOptions Options => _instance.Options;
 
-    /// <summary>The connections to other members.</summary>
+    /// <summary>Gets the connections (bonds) to the other members.</summary>
     public GroupBonds Bonds => _driver.Bonds;
 
-    /// <summary>Conditions to await.</summary>
+    /// <summary>Gets awaitable conditions of the group, such as <c>When.Online()</c>.</summary>
     public GroupWhen When { get; }
 
-    /// <summary>The leader, if one is known.</summary>
+    /// <summary>Gets the id of the current leader, or null if no leader is known.</summary>
     public PeerId? Leader => Status.Leader;
 
-    /// <summary>Whether this node leads.</summary>
+    /// <summary>Gets whether this node is the leader.</summary>
     public bool IsLeader => Status.IsLeader;
 
-    /// <summary>Whether this node leads, or follows a leader with a verified log.</summary>
+    /// <summary>
+    /// Gets whether this node is the leader, or follows a leader and has verified its log against the leader's.
+    /// </summary>
     public bool IsOnline => Status.IsOnline;
 
-    /// <summary>The last index that is committed and applied here.</summary>
+    /// <summary>Gets the highest log index that is committed and applied on this node.</summary>
     public LogIndex Committed => Status.Committed.Index;
 
-    /// <summary>The last entry of this node's log.</summary>
+    /// <summary>Gets the position of the last entry in this node's log.</summary>
     public LogCursor LogPosition => Status.Log;
 
-    /// <summary>Whether the group still works on this node.</summary>
+    /// <summary>Gets whether the group is running, has diverged or has stopped on this node.</summary>
     public GroupState State => Status.State;
 
     /// <summary>
-    /// What this process is now: with <see cref="Safety.Majority(int)"/> a voter only while it is in the last committed
-    /// roster.
+    /// Gets this node's current role. With <see cref="Safety.Majority(int)"/>, the node is a voter only while it is in
+    /// the last committed voter set.
     /// </summary>
     public GroupRole Role => Status.IsVoter ? GroupRole.Voter : GroupRole.Learner;
 
-    /// <summary><see cref="Safety.Majority(int)"/>: the last committed roster, ascending; otherwise empty.</summary>
+    /// <summary>
+    /// Gets the last committed voter set in ascending order. It is empty with <see cref="Safety.Available"/>.
+    /// </summary>
     public IReadOnlyList<GroupMember> Voters => Status.Voters;
 
-    /// <summary>Completes when the group has ended on this node; faults if it ended by a failure.</summary>
+    /// <summary>
+    /// Gets a task that completes when the group stops on this node, and faults if an error stopped it.
+    /// </summary>
     public Task Completion => _driver.Completion;
 
-    /// <summary>Cancelled when this node's leadership ends; cancelled already on a node that does not lead.</summary>
+    /// <summary>
+    /// Gets a token that is canceled when this node loses leadership. It is already canceled if this node is not the
+    /// leader.
+    /// </summary>
     public CancellationToken LeadershipToken => _driver.LeadershipToken;
 
     /// <summary>That of the machine, from which the group's id follows.</summary>
@@ -125,59 +139,73 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
 
     private GroupStatus Status => _driver.Status.Current;
 
-    /// <summary>Executes a command: completes when it is committed and applied here.</summary>
+    /// <summary>
+    /// Executes a command. The task completes when the command is committed and applied on this node.
+    /// </summary>
     /// <param name="command">The command.</param>
-    /// <param name="cancellationToken">Stops the observation, not the command.</param>
-    /// <returns>Its index in the log.</returns>
-    /// <exception cref="GroupOfflineException{TCommand}">It was not executed, or it is not known whether.</exception>
-    /// <exception cref="GroupTerminatedException">The group has ended.</exception>
-    /// <exception cref="DatumEncodingException">It cannot be encoded.</exception>
-    /// <exception cref="DatumTooLargeException">It is larger than
-    /// <see cref="GroupOptions.MaxCommandBytes"/>.</exception>
+    /// <param name="cancellationToken">Cancels the wait. The command may still be executed.</param>
+    /// <returns>The log index of the command.</returns>
+    /// <exception cref="GroupOfflineException{TCommand}">
+    /// The command was not executed, or its outcome is unknown.
+    /// </exception>
+    /// <exception cref="GroupTerminatedException">The group has stopped on this node.</exception>
+    /// <exception cref="DatumEncodingException">The command cannot be serialized.</exception>
+    /// <exception cref="DatumTooLargeException">
+    /// The serialized command exceeds <see cref="GroupOptions.MaxCommandBytes"/>.
+    /// </exception>
     public ValueTask<LogIndex> ExecuteAsync(TCommand command, CancellationToken cancellationToken = default) =>
         ObserveFirstAsync(command, SubmitMode.Execute, cancellationToken);
 
     /// <summary>
-    /// Executes commands that stay together: completes when the last one is committed and applied here.
+    /// Executes commands as one contiguous batch. The task completes when the last command is committed and applied on
+    /// this node.
     /// </summary>
-    /// <param name="commands">At least one command.</param>
-    /// <param name="cancellationToken">Stops the observation, not the commands.</param>
-    /// <returns>Their indices.</returns>
-    /// <exception cref="ArgumentException">There is no command.</exception>
+    /// <param name="commands">The commands. There must be at least one.</param>
+    /// <param name="cancellationToken">Cancels the wait. The commands may still be executed.</param>
+    /// <returns>The log indices of the commands.</returns>
+    /// <exception cref="ArgumentException"><paramref name="commands"/> is empty.</exception>
     /// <inheritdoc cref="ExecuteAsync" path="/exception"/>
     public ValueTask<LogRange> ExecuteManyAsync(IEnumerable<TCommand> commands, CancellationToken cancellationToken = default) =>
         ObserveAsync(ToArray(commands), SubmitMode.Execute, cancellationToken);
 
-    /// <summary>Feeds a command: completes when the leader has appended it. It may still be lost.</summary>
+    /// <summary>
+    /// Submits a command without waiting for the commit. The task completes when the leader has appended the command to
+    /// its log, so the command can still be lost.
+    /// </summary>
     /// <param name="command">The command.</param>
-    /// <param name="cancellationToken">Stops the observation, not the command.</param>
-    /// <returns>Its index in the log.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The command may still be executed.</param>
+    /// <returns>The log index of the command.</returns>
     /// <inheritdoc cref="ExecuteAsync" path="/exception"/>
     public ValueTask<LogIndex> FeedAsync(TCommand command, CancellationToken cancellationToken = default) =>
         ObserveFirstAsync(command, SubmitMode.Feed, cancellationToken);
 
     /// <summary>
-    /// Feeds commands that stay together: completes when the leader has appended them. They may still be lost.
+    /// Submits commands as one contiguous batch without waiting for the commit. The task completes when the leader has
+    /// appended them to its log, so they can still be lost.
     /// </summary>
-    /// <param name="commands">At least one command.</param>
-    /// <param name="cancellationToken">Stops the observation, not the commands.</param>
-    /// <returns>Their indices.</returns>
-    /// <exception cref="ArgumentException">There is no command.</exception>
+    /// <param name="commands">The commands. There must be at least one.</param>
+    /// <param name="cancellationToken">Cancels the wait. The commands may still be executed.</param>
+    /// <returns>The log indices of the commands.</returns>
+    /// <exception cref="ArgumentException"><paramref name="commands"/> is empty.</exception>
     /// <inheritdoc cref="ExecuteAsync" path="/exception"/>
     public ValueTask<LogRange> FeedManyAsync(IEnumerable<TCommand> commands, CancellationToken cancellationToken = default) =>
         ObserveAsync(ToArray(commands), SubmitMode.Feed, cancellationToken);
 
-    /// <summary>Asks the state.</summary>
-    /// <param name="query">The question.</param>
-    /// <param name="consistency">Whose state answers.</param>
-    /// <param name="cancellationToken">Stops the observation.</param>
-    /// <returns>The answer and the position it reflects.</returns>
+    /// <summary>Runs a query against the group's state.</summary>
+    /// <param name="query">The query.</param>
+    /// <param name="consistency">
+    /// Whether to read the local state, which may be stale (the default), or the leader's.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The result and the log position that it reflects.</returns>
     /// <exception cref="GroupQueryOfflineException{TQuery}">
-    /// No leader answered a strong query in time, or this node has not been online in the group.
+    /// No leader answered a strong query in time, or this node has not been online in the group yet.
     /// </exception>
-    /// <exception cref="GroupDivergedException">This node's state cannot be trusted.</exception>
-    /// <exception cref="GroupTerminatedException">The group has ended.</exception>
-    /// <exception cref="DatumEncodingException">The query cannot be encoded.</exception>
+    /// <exception cref="GroupDivergedException">
+    /// This node has diverged from the group, so its state is invalid.
+    /// </exception>
+    /// <exception cref="GroupTerminatedException">The group has stopped on this node.</exception>
+    /// <exception cref="DatumEncodingException">The query cannot be serialized.</exception>
     public ValueTask<QueryResultAt<TResult>> QueryAsync(
         TQuery query, Consistency consistency = Consistency.Weak, CancellationToken cancellationToken = default)
     {
@@ -202,18 +230,23 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
         return AnswerAsync(query, call, cancellationToken);
     }
 
-    /// <summary>Every time committed entries are taken back, from this call on. Ends when the group ends.</summary>
-    /// <param name="cancellationToken">Ends the enumeration.</param>
-    /// <returns>The divergences; can be enumerated once.</returns>
+    /// <summary>
+    /// Reports each rollback of committed entries that occurs after this call. The sequence ends when the group stops
+    /// on this node.
+    /// </summary>
+    /// <param name="cancellationToken">Cancels the enumeration.</param>
+    /// <returns>The rollbacks. The sequence can be enumerated only once.</returns>
     public IAsyncEnumerable<Divergence<TCommand>> DivergencesAsync(CancellationToken cancellationToken = default) =>
         ReadDivergencesAsync(_driver.Divergences.Subscribe(), cancellationToken);
 
-    /// <summary>Closes the handle. The last handle of this node leaves the group, usually within milliseconds.</summary>
+    /// <summary>
+    /// Closes the handle. Disposing the node's last handle leaves the group, usually within milliseconds.
+    /// </summary>
     /// <remarks>
     /// Calls in flight complete first. A voter then waits until a standby has replaced it, for at most half of
     /// <see cref="NetworkOptions.ShutdownTimeout"/>.
     /// </remarks>
-    /// <returns>A task for that.</returns>
+    /// <returns>A task that completes when the handle is closed and, for the last handle, the group is left.</returns>
     public async ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);

@@ -7,8 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// The bonds this node has in a group, ascending by peer. Thread-safe; enumeration and counting see one immutable
-/// snapshot each.
+/// The connections (bonds) between this node and the other members of a group, ordered by peer id. The collection is
+/// thread-safe, and each enumeration or count reads an immutable snapshot.
 /// </summary>
 [SuppressMessage("Naming", "CA1710", Justification = "the field's word is enough")]
 public sealed class GroupBonds : IReadOnlyCollection<Bond>
@@ -21,35 +21,35 @@ public sealed class GroupBonds : IReadOnlyCollection<Bond>
     /// <inheritdoc/>
     public int Count => _value.Current.Bonds.Length;
 
-    /// <summary>Whether there is none.</summary>
+    /// <summary>Gets whether this node is connected to no other member.</summary>
     public bool IsEmpty => Count == 0;
 
-    /// <summary>Whether there is a bond with a peer.</summary>
+    /// <summary>Returns whether this node has a bond with a peer.</summary>
     /// <param name="peer">The peer.</param>
-    /// <returns>True if there is.</returns>
+    /// <returns>True if the bond exists.</returns>
     public bool Contains(PeerId peer) => TryGet(peer, out _);
 
-    /// <summary>The bond with a peer.</summary>
+    /// <summary>Gets the bond with a peer.</summary>
     /// <param name="peer">The peer.</param>
-    /// <param name="bond">The bond.</param>
-    /// <returns>False if there is none.</returns>
+    /// <param name="bond">The bond, if it exists.</param>
+    /// <returns>True if the bond exists.</returns>
     public bool TryGet(PeerId peer, [MaybeNullWhen(false)] out Bond bond)
     {
         bond = _value.Current.Bonds.FirstOrDefault(b => b.PeerId == peer);
         return bond is not null;
     }
 
-    /// <summary>The next addition or removal after this call.</summary>
-    /// <returns>A condition that yields this list.</returns>
+    /// <summary>Returns a condition that is met when a bond is added or removed after this call.</summary>
+    /// <returns>The condition.</returns>
     public GroupCondition Changed()
     {
         var version = _value.Current.Version;
         return GroupCondition.On(_value, s => s.Version != version);
     }
 
-    /// <summary>Whether the list of bonds satisfies a predicate.</summary>
-    /// <param name="predicate">Judges the bonds, ascending by peer; quick, without effect.</param>
-    /// <returns>A condition.</returns>
+    /// <summary>Returns a condition that is met while the list of bonds satisfies a predicate.</summary>
+    /// <param name="predicate">Tests the bonds, ordered by peer id. It must be fast and have no side effects.</param>
+    /// <returns>The condition.</returns>
     public GroupCondition WhenAny(Func<IReadOnlyList<Bond>, bool> predicate)
     {
         ArgumentNullException.ThrowIfNull(predicate);

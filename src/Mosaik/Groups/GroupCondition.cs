@@ -5,12 +5,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Something about a group that is met or not, and can be awaited: <c>await group.When.Online()</c>. Event-driven.
+/// An awaitable condition of a group, as in <c>await group.When.Online()</c>. Waiting is event-driven and does not
+/// poll.
 /// </summary>
 /// <remarks>
-/// A wait completes at once if the condition is met and otherwise when it is; it fails with
-/// <see cref="GroupTerminatedException"/> when the group ends before. Values between two looks are not missed while a
-/// wait is under way. Thread-safe; nothing has to be disposed.
+/// A wait completes immediately if the condition is already met, and fails with <see cref="GroupTerminatedException"/>
+/// if the group stops first. A pending wait does not miss a condition that is met only briefly. Conditions are
+/// thread-safe and need no disposal.
 /// </remarks>
 public readonly struct GroupCondition : IEquatable<GroupCondition>
 {
@@ -27,36 +28,42 @@ public readonly struct GroupCondition : IEquatable<GroupCondition>
         _time = time;
     }
 
-    /// <summary>Whether it is met now.</summary>
+    /// <summary>Gets whether the condition is currently met.</summary>
     public bool IsMet => _isMet is not null && _isMet() != _inverted;
 
     /// <summary>The clock of its node.</summary>
     internal TimeProvider Time => _time ?? TimeProvider.System;
 
-    /// <summary>The opposite condition.</summary>
+    /// <summary>Returns the negation of this condition.</summary>
     /// <returns>A new condition.</returns>
     public GroupCondition Not() => new(_isMet, _wait, !_inverted, _time);
 
-    /// <summary>Waits until it is met.</summary>
-    /// <param name="cancellationToken">Ends this wait only.</param>
-    /// <returns>A task for that.</returns>
-    /// <exception cref="GroupTerminatedException">The group ended before.</exception>
-    /// <exception cref="GroupDivergedException">It will not be met: this node does not take part any more.</exception>
+    /// <summary>Waits until the condition is met.</summary>
+    /// <param name="cancellationToken">Cancels this wait.</param>
+    /// <returns>A task that completes when the condition is met.</returns>
+    /// <exception cref="GroupTerminatedException">
+    /// The group stopped on this node before the condition was met.
+    /// </exception>
+    /// <exception cref="GroupDivergedException">
+    /// The condition can never be met, because this node has diverged from the group.
+    /// </exception>
     public ValueTask WaitAsync(CancellationToken cancellationToken = default) => _wait is null
         ? throw new InvalidOperationException(
             "The condition is uninitialized. Get it from the When property of a group.")
         : _wait(_inverted, cancellationToken);
 
-    /// <summary>The same for a limited time, by the clock of the node.</summary>
-    /// <param name="timeout">How long; <see cref="Timeout.InfiniteTimeSpan"/> for ever.</param>
-    /// <param name="cancellationToken">Ends this wait only.</param>
-    /// <returns>A task for that.</returns>
-    /// <exception cref="TimeoutException">It was not met in time.</exception>
+    /// <summary>Waits until the condition is met or the timeout expires on the node's clock.</summary>
+    /// <param name="timeout">The maximum time to wait, or <see cref="Timeout.InfiniteTimeSpan"/> for no limit.</param>
+    /// <param name="cancellationToken">Cancels this wait.</param>
+    /// <returns>A task that completes when the condition is met.</returns>
+    /// <exception cref="TimeoutException">The condition was not met within the timeout.</exception>
     [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
     public ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default) =>
         TimeLimit.WaitAsync(WaitAsync, timeout, Time, "a group", cancellationToken);
 
-    /// <summary>Lets the condition be awaited: the same as <see cref="WaitAsync(CancellationToken)"/> without a token.</summary>
+    /// <summary>
+    /// Makes the condition awaitable. Equivalent to <see cref="WaitAsync(CancellationToken)"/> without a token.
+    /// </summary>
     /// <returns>The awaiter.</returns>
     public ValueTaskAwaiter GetAwaiter() => WaitAsync().GetAwaiter();
 
@@ -69,12 +76,12 @@ public readonly struct GroupCondition : IEquatable<GroupCondition>
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(_isMet, _inverted);
 
-    /// <summary>Whether two conditions are the same object's.</summary>
+    /// <summary>Returns whether two values represent the same condition instance.</summary>
     /// <param name="left">One condition.</param>
     /// <param name="right">Another condition.</param>
     public static bool operator ==(GroupCondition left, GroupCondition right) => left.Equals(right);
 
-    /// <summary>Whether two conditions are different ones.</summary>
+    /// <summary>Returns whether two values represent different condition instances.</summary>
     /// <param name="left">One condition.</param>
     /// <param name="right">Another condition.</param>
     public static bool operator !=(GroupCondition left, GroupCondition right) => !left.Equals(right);

@@ -4,8 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
-/// <summary>A condition that yields the value that met it, see <see cref="GroupCondition"/>.</summary>
-/// <typeparam name="TValue">The value.</typeparam>
+/// <summary>
+/// An awaitable condition that returns the value that satisfied it. See <see cref="GroupCondition"/>.
+/// </summary>
+/// <typeparam name="TValue">The type of the value.</typeparam>
 public readonly struct GroupCondition<TValue> : IEquatable<GroupCondition<TValue>>
 {
     private readonly Func<bool>? _isMet;
@@ -19,24 +21,28 @@ public readonly struct GroupCondition<TValue> : IEquatable<GroupCondition<TValue
         _time = time;
     }
 
-    /// <summary>Whether it is met now.</summary>
+    /// <summary>Gets whether the condition is currently met.</summary>
     public bool IsMet => _isMet is not null && _isMet();
 
-    /// <summary>Waits until it is met.</summary>
-    /// <param name="cancellationToken">Ends this wait only.</param>
-    /// <returns>The value that met it.</returns>
-    /// <exception cref="GroupTerminatedException">The group ended before.</exception>
-    /// <exception cref="GroupDivergedException">It will not be met: this node does not take part any more.</exception>
+    /// <summary>Waits until the condition is met.</summary>
+    /// <param name="cancellationToken">Cancels this wait.</param>
+    /// <returns>The value that satisfied the condition.</returns>
+    /// <exception cref="GroupTerminatedException">
+    /// The group stopped on this node before the condition was met.
+    /// </exception>
+    /// <exception cref="GroupDivergedException">
+    /// The condition can never be met, because this node has diverged from the group.
+    /// </exception>
     public ValueTask<TValue> WaitAsync(CancellationToken cancellationToken = default) => _wait is null
         ? throw new InvalidOperationException(
             "The condition is uninitialized. Get it from the When property of a group.")
         : _wait(cancellationToken);
 
-    /// <summary>The same for a limited time, by the clock of the node.</summary>
-    /// <param name="timeout">How long; <see cref="Timeout.InfiniteTimeSpan"/> for ever.</param>
-    /// <param name="cancellationToken">Ends this wait only.</param>
-    /// <returns>The value that met it.</returns>
-    /// <exception cref="TimeoutException">It was not met in time.</exception>
+    /// <summary>Waits until the condition is met or the timeout expires on the node's clock.</summary>
+    /// <param name="timeout">The maximum time to wait, or <see cref="Timeout.InfiniteTimeSpan"/> for no limit.</param>
+    /// <param name="cancellationToken">Cancels this wait.</param>
+    /// <returns>The value that satisfied the condition.</returns>
+    /// <exception cref="TimeoutException">The condition was not met within the timeout.</exception>
     [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
     public async ValueTask<TValue> WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default)
     {
@@ -47,7 +53,9 @@ public readonly struct GroupCondition<TValue> : IEquatable<GroupCondition<TValue
         return met!; // the wait has ended, so it is set
     }
 
-    /// <summary>Lets the condition be awaited: the same as <see cref="WaitAsync(CancellationToken)"/> without a token.</summary>
+    /// <summary>
+    /// Makes the condition awaitable. Equivalent to <see cref="WaitAsync(CancellationToken)"/> without a token.
+    /// </summary>
     /// <returns>The awaiter.</returns>
     public ValueTaskAwaiter<TValue> GetAwaiter() => WaitAsync().GetAwaiter();
 
@@ -60,12 +68,12 @@ public readonly struct GroupCondition<TValue> : IEquatable<GroupCondition<TValue
     /// <inheritdoc/>
     public override int GetHashCode() => _isMet?.GetHashCode() ?? 0;
 
-    /// <summary>Whether two conditions are the same object's.</summary>
+    /// <summary>Returns whether two values represent the same condition instance.</summary>
     /// <param name="left">One condition.</param>
     /// <param name="right">Another condition.</param>
     public static bool operator ==(GroupCondition<TValue> left, GroupCondition<TValue> right) => left.Equals(right);
 
-    /// <summary>Whether two conditions are different ones.</summary>
+    /// <summary>Returns whether two values represent different condition instances.</summary>
     /// <param name="left">One condition.</param>
     /// <param name="right">Another condition.</param>
     public static bool operator !=(GroupCondition<TValue> left, GroupCondition<TValue> right) => !left.Equals(right);

@@ -9,18 +9,16 @@ using Mosaik.Quic;
 
 namespace Mosaik.Groups;
 
-/// <summary>
-/// The secret that makes a node a member of a group: 32 bytes that all members hold.
-/// </summary>
+/// <summary>The 32-byte shared secret that a node needs to join a group.</summary>
 /// <remarks>
-/// It never travels: members prove to each other that they hold it. Together with the configuration it also determines
-/// the <see cref="GroupId"/>. Equality takes the same time whatever the bytes are; the text form hides all but two
-/// bytes.
+/// The key is never sent over the network; members prove to each other that they know it. Together with the
+/// configuration, it determines the <see cref="GroupId"/>. Keys are compared in constant time, and <c>ToString</c>
+/// hides all but two bytes.
 /// </remarks>
 [PostcardConverter(typeof(GroupKeyPostcardConverter))]
 public sealed class GroupKey : IEquatable<GroupKey>
 {
-    /// <summary>Bytes of a key.</summary>
+    /// <summary>The length of a key in bytes.</summary>
     public const int Length = UniqueId.Length;
 
     private readonly UniqueId _secret;
@@ -30,30 +28,33 @@ public sealed class GroupKey : IEquatable<GroupKey>
     /// <summary>The secret itself, for the proof of membership.</summary>
     internal UniqueId Secret => _secret;
 
-    /// <summary>A key of 32 given bytes.</summary>
+    /// <summary>Creates a key from 32 bytes.</summary>
     /// <param name="secret">The bytes.</param>
     /// <returns>The key.</returns>
     public static GroupKey FromSecret(UniqueId secret) => new(secret);
 
     /// <summary>
-    /// A key from text: 64 hexadecimal digits are the bytes, anything else is hashed (the from-string rule). White space around the
-    /// text is no part of it.
+    /// Creates a key from a string. A string of 64 hexadecimal digits is used as the key's bytes, and any other string
+    /// is hashed. Leading and trailing white space is ignored.
     /// </summary>
-    /// <param name="secret">The text; as hard to guess as the group is to be kept from others.</param>
+    /// <param name="secret">The secret. Anyone in the network who guesses it can join the group.</param>
     /// <returns>The key.</returns>
-    /// <exception cref="ArgumentException">The text is empty.</exception>
-    /// <exception cref="FormatException">The text is nearly a key, or stands in quotation marks: see
-    /// <see cref="SettingText.Read"/>.</exception>
+    /// <exception cref="ArgumentException">The string is empty.</exception>
+    /// <exception cref="FormatException">
+    /// The string looks like a mistyped key or is enclosed in quotation marks. See <see cref="SettingText.Read"/>.
+    /// </exception>
     public static GroupKey FromSecret(string secret)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(secret);
         return new GroupKey(UniqueId.From(SettingText.Read(secret)));
     }
 
-    /// <summary>Reads what <see cref="ToSecretText"/> wrote.</summary>
+    /// <summary>Parses a key in the format of <see cref="ToSecretText"/>.</summary>
     /// <param name="text">64 hexadecimal digits; white space around them is ignored.</param>
     /// <returns>The key.</returns>
-    /// <exception cref="FormatException">It is something else. The message does not show the text.</exception>
+    /// <exception cref="FormatException">
+    /// The string is not a valid key. The message does not include the string.
+    /// </exception>
     public static GroupKey Parse(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
@@ -65,9 +66,9 @@ public sealed class GroupKey : IEquatable<GroupKey>
                     + $"{nameof(FromSecret)}.");
     }
 
-    /// <summary>Reads what <see cref="ToSecretText"/> wrote.</summary>
-    /// <param name="text">The text.</param>
-    /// <param name="key">The key.</param>
+    /// <summary>The string to parse.</summary>
+    /// <param name="text">The parsed key, or null if the string is invalid.</param>
+    /// <param name="key">True if the string is a valid key.</param>
     /// <returns>Whether it is one.</returns>
     public static bool TryParse([NotNullWhen(true)] string? text, [NotNullWhen(true)] out GroupKey? key)
     {
@@ -79,7 +80,7 @@ public sealed class GroupKey : IEquatable<GroupKey>
         return isKey;
     }
 
-    /// <summary>A new random key.</summary>
+    /// <summary>The source of random bytes. Outside tests, it must be cryptographically secure.</summary>
     /// <param name="source">Where the bytes come from; must be cryptographic outside of tests.</param>
     /// <returns>The key.</returns>
     public static GroupKey Random(RandomSource source) => new(UniqueId.Random(source));
@@ -107,7 +108,7 @@ public sealed class GroupKey : IEquatable<GroupKey>
     /// <returns>64 hexadecimal digits.</returns>
     public string ToSecretText() => Convert.ToHexStringLower(_secret.AsSpan());
 
-    /// <summary>Writes the 32 bytes of the secret.</summary>
+    /// <summary>A buffer of at least <see cref="Length"/> bytes.</summary>
     /// <param name="destination">At least <see cref="Length"/> bytes.</param>
     public void CopyTo(Span<byte> destination) => _secret.CopyTo(destination);
 

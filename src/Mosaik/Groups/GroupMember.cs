@@ -5,12 +5,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// One process of a group: a peer together with its incarnation. A restarted process is another member, because it has
-/// another memory.
+/// Identifies a member of a group by its peer id and incarnation. A process that restarts without its state is a
+/// different member.
 /// </summary>
-/// <remarks>Ordered by peer, then by incarnation. On the wire: 32 and 16 raw bytes.</remarks>
-/// <param name="PeerId">The peer.</param>
-/// <param name="Incarnation">The incarnation; none for a peer that sends none.</param>
+/// <remarks>Members are ordered by peer id, then by incarnation. The wire format is 32 plus 16 raw bytes.</remarks>
+/// <param name="PeerId">The id of the member's node.</param>
+/// <param name="Incarnation">
+/// The member's incarnation, or <c>Incarnation.None</c> if the peer does not send one.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct GroupMember(PeerId PeerId, Incarnation Incarnation) : IComparable<GroupMember>
 {
@@ -23,8 +25,8 @@ public readonly record struct GroupMember(PeerId PeerId, Incarnation Incarnation
         return byPeer != 0 ? byPeer : Incarnation.CompareTo(other.Incarnation);
     }
 
-    /// <summary>The start of both, for logs.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns the abbreviated peer id and incarnation, for logs.</summary>
+    /// <returns>The string representation.</returns>
     public override string ToString() => $"{PeerId.ToAbbreviatedString(10)}/{Incarnation.ToString()[..8]}";
 
     internal void Write(ref PostcardWriter writer)
@@ -47,22 +49,22 @@ public readonly record struct GroupMember(PeerId PeerId, Incarnation Incarnation
         return true;
     }
 
-    /// <summary>Peer first, then incarnation.</summary>
+    /// <summary>Compares two members by peer id, then by incarnation.</summary>
     /// <param name="left">One member.</param>
     /// <param name="right">Another member.</param>
     public static bool operator <(GroupMember left, GroupMember right) => left.CompareTo(right) < 0;
 
-    /// <summary>Peer first, then incarnation.</summary>
+    /// <summary>Compares two members by peer id, then by incarnation.</summary>
     /// <param name="left">One member.</param>
     /// <param name="right">Another member.</param>
     public static bool operator >(GroupMember left, GroupMember right) => left.CompareTo(right) > 0;
 
-    /// <summary>Peer first, then incarnation.</summary>
+    /// <summary>Compares two members by peer id, then by incarnation.</summary>
     /// <param name="left">One member.</param>
     /// <param name="right">Another member.</param>
     public static bool operator <=(GroupMember left, GroupMember right) => left.CompareTo(right) <= 0;
 
-    /// <summary>Peer first, then incarnation.</summary>
+    /// <summary>Compares two members by peer id, then by incarnation.</summary>
     /// <param name="left">One member.</param>
     /// <param name="right">Another member.</param>
     public static bool operator >=(GroupMember left, GroupMember right) => left.CompareTo(right) >= 0;

@@ -6,20 +6,22 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Settings of one group on one node. Immutable; <c>with</c> makes a changed copy.
+/// The options of one group on one node. The record is immutable; use <c>with</c> to create a modified copy.
 /// </summary>
 /// <remarks>
-/// <see cref="Consensus"/> (three of its values), <see cref="Safety"/>, <see cref="RepeatableCalls"/>, <see cref="AgreesOnTime"/> and
-/// <see cref="Tickets"/> are part of the group's id, together with key and machine: members must agree on them. Everything else may differ per node.
+/// The heartbeat options of <see cref="Consensus"/>, <see cref="Safety"/>, <see cref="RepeatableCalls"/>,
+/// <see cref="AgreesOnTime"/> and <see cref="Tickets"/> are part of the group id, together with the group key and the
+/// state machine, so all members must use the same values. The other options may differ between nodes.
 /// </remarks>
 public sealed record GroupOptions
 {
-    /// <summary>Timing.</summary>
+    /// <summary>The Raft timing options: heartbeats, elections and request timeouts.</summary>
     public ConsensusOptions Consensus { get; init; } = new();
 
     /// <summary>
-    /// What is given up when members are unreachable. If it is not set: <see cref="Safety.Available"/>, or what
-    /// <see cref="NetworkOptions.Replicas"/> says.
+    /// The safety mode: whether the group favors availability or consistency in a network partition. The default is
+    /// derived from <see cref="NetworkOptions.Replicas"/> if that is set, and is <see cref="Safety.Available"/>
+    /// otherwise.
     /// </summary>
     [AffectsGroupId]
     public Safety Safety { get; init => (field, NamesSafety) = (value, new(true)); } = Safety.Available;
@@ -28,100 +30,107 @@ public sealed record GroupOptions
     internal Uncompared<bool> NamesSafety { get; private init; }
 
     /// <summary>
-    /// <see cref="Safety.Majority(int)"/>: whether this process votes; null = <see cref="GroupRole.Voter"/>. With
-    /// <see cref="Safety.Strict"/> peers that it does not name are learners. Must not be set with <see cref="Safety.Available"/>.
+    /// Whether this node may vote under <see cref="Safety.Majority(int)"/>. Null (the default) means
+    /// <see cref="GroupRole.Voter"/>. Under <see cref="Safety.Strict"/>, nodes that are not listed as voters are
+    /// learners. This option must not be set with <see cref="Safety.Available"/>.
     /// </summary>
     public GroupRole? Role { get; init; }
 
     /// <summary>
-    /// <see cref="Safety.Majority(int)"/>: a voter that the leader has not been bonded with for so long is replaced, if
-    /// another voter process is there; default 30 s, at least the election timeout. Infinite = only those that have
-    /// left or were restarted are replaced.
+    /// How long a voter may be disconnected from the leader before a standby voter replaces it, under
+    /// <see cref="Safety.Majority(int)"/>. The default is 30 s, and the minimum is the election timeout. With an
+    /// infinite value, only voters that have left or restarted are replaced.
     /// </summary>
     public TimeSpan VoterReplacementDelay { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// Validators that every member must satisfy, this node included; their order matters. Default none.
+    /// The ticket validators that every member must satisfy, including this node. All members must list them in the
+    /// same order. The default is none.
     /// </summary>
     [AffectsGroupId]
     public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
 
     /// <summary>
-    /// Whether the group is kept in <see cref="NetworkOptions.DataDirectory"/>; null (the default) = if there is one, true = it is an error
-    /// if there is none.
+    /// Whether the group is persisted in <see cref="NetworkOptions.DataDirectory"/>. Null (the default) persists it if
+    /// the node has a data directory, true requires a data directory, and false keeps the group in memory only.
     /// </summary>
     public bool? IsStored { get; init; }
 
     /// <summary>
-    /// Whether this node takes part in beginning the group empty; default true. Set it to false in a system that has its data: a volume
-    /// that was not mounted looks like a first start.
+    /// Whether this node may bootstrap a new, empty group. The default is true. Set it to false once the system holds
+    /// data, so that a missing volume is not mistaken for a first start.
     /// </summary>
     public bool MayFound { get; init; } = true;
 
     /// <summary>
-    /// Whether the group counts for <see cref="Network.CheckReadiness()"/> and the health checks of a host. The default is true.
-    /// The first handle that this node opens decides.
+    /// Whether the group is included in <see cref="Network.CheckReadiness()"/> and in the .NET host's health checks.
+    /// The default is true. The first handle that this node opens determines the value.
     /// </summary>
     public bool AffectsReadiness { get; init; } = true;
 
     /// <summary>
-    /// Whether this node may start the group empty although its name exists with another definition, in the data directory or on a peer.
-    /// The default is false: the node suspends the group, fails its calls and names the difference. The other data is never changed.
+    /// Whether this node may start the group empty although its name already exists with a different definition, in the
+    /// data directory or on a peer. The default is false: the node suspends the group, fails its calls and reports the
+    /// difference. The existing data is never changed.
     /// </summary>
     public bool AllowEmptyStart { get; init; }
 
     /// <summary>
-    /// <see cref="Safety.Available"/> with a data directory: how long a restarted member waits for a majority of those that were there at
-    /// its last write, before it leads without them; default 30 s, infinite = for ever. They may have newer data.
+    /// How long a restarted member waits before it becomes leader without a majority of the members that were present
+    /// at its last write, which may have newer data. This applies to <see cref="Safety.Available"/> with a data
+    /// directory. The default is 30 s, and the value may be infinite.
     /// </summary>
     public TimeSpan ReunionTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// What holds the log while the group runs; null = memory. Belongs to the group, which empties it at joining: entries alone, without
-    /// term, vote and identity, are no memory to go on with. To keep a group use <see cref="NetworkOptions.DataDirectory"/>.
+    /// A custom store for the log while the group is running, or null (the default) to keep the log in memory. This
+    /// does not provide persistence: the group owns the store and clears it on joining, because log entries cannot be
+    /// resumed without the term, vote and identity. To persist a group, use <see cref="NetworkOptions.DataDirectory"/>.
     /// </summary>
     public ILogStore? LogStore { get; init; }
 
     /// <summary>
-    /// Whether entries are compared by their bytes, not only by their terms, when a log is verified; default true.
-    /// False for commands whose encoding is not canonical (unordered maps encoded by Rust members).
+    /// Whether log verification compares the bytes of entries in addition to their terms. The default is true. Set it
+    /// to false if equal commands can be serialized differently, such as unordered maps written by Rust members.
     /// </summary>
     public bool VerifyEntryBytes { get; init; } = true;
 
     /// <summary>
-    /// Largest encoded command in bytes; default 16 MiB. A larger one is refused at the call, and so is whatever does not fit into a
-    /// message of 64 MiB.
+    /// The maximum size of a serialized command in bytes. The default is 16 MiB. A call fails if a command is larger or
+    /// does not fit into a 64 MiB message.
     /// </summary>
     public int MaxCommandBytes { get; init; } = 16 * 1024 * 1024;
 
     /// <summary>
-    /// How many bytes of commands one replication message takes; default 256 KiB. A caller's batch is never split.
+    /// The maximum total size of the commands in one replication message, in bytes. The default is 256 KiB. The
+    /// commands of a single call are never split.
     /// </summary>
     public int MaxBatchBytes { get; init; } = 256 * 1024;
 
     /// <summary>
-    /// How many commands one replication message takes; default 4096. A caller's batch is never split.
+    /// The maximum number of commands in one replication message. The default is 4096. The commands of a single call
+    /// are never split.
     /// </summary>
     public int MaxBatchCommands { get; init; } = 4096;
 
     /// <summary>
-    /// Whether weak queries are answered before this node has been online in the group, from the state it starts with: that
-    /// of a restarted replica is empty. Default false: they wait until it is online, and fail if that takes longer than a
-    /// lone node needs to lead.
+    /// Whether weak queries (local reads) are answered from the initial state, which may be empty, before this node has
+    /// been online in the group. The default is false: queries wait until the node is online, and fail if that takes
+    /// longer than a single node needs to elect itself.
     /// </summary>
     public bool AnswersBeforeOnline { get; init; }
 
     /// <summary>
-    /// Whether a call can be repeated and is applied once
-    /// (<see cref="Group{TCommand, TQuery, TResult}.ExecuteOnceAsync"/>); default false. All members must agree, and Rust nodes
-    /// cannot take part.
+    /// Whether the group deduplicates retried calls, which
+    /// <see cref="Group{TCommand, TQuery, TResult}.ExecuteOnceAsync"/> requires. The default is false. All members must
+    /// use the same value, and Rust nodes cannot join a group that enables it.
     /// </summary>
     [AffectsGroupId]
     public bool RepeatableCalls { get; init; }
 
     /// <summary>
-    /// Whether the machine is told a time with each command that is the same on all members (<see cref="ApplyContext.Time"/>); default
-    /// false. All members must agree, and Rust nodes cannot take part.
+    /// Whether each command carries a timestamp that is the same on all members (<see cref="ApplyContext.Time"/>). The
+    /// default is false. All members must use the same value, and Rust nodes cannot join a group that enables it.
     /// </summary>
     [AffectsGroupId]
     public bool AgreesOnTime { get; init; }
@@ -135,33 +144,38 @@ public sealed record GroupOptions
     public DatumFormat? Format { get; init; }
 
     /// <summary>
-    /// <see cref="Safety.Available"/>: whether this node executes again the commands that a partition has taken back, behind those of the
-    /// part that goes on: in their order, and each once however many members had it. A machine that is <see cref="IReconsidering{TCommand}"/>
-    /// has a say in each. Needs <see cref="RepeatableCalls"/>. Default false, for a command may do something else the second time.
+    /// Whether this node re-executes commands that were rolled back after a network partition under
+    /// <see cref="Safety.Available"/>. They run after the winning side's commands, in their original order, and once
+    /// each even if several members had them. A state machine can change or skip them by implementing
+    /// <see cref="IReconsidering{TCommand}"/>. Requires <see cref="RepeatableCalls"/>. The default is false, because a
+    /// command can have a different effect on a different state.
     /// </summary>
     public bool ReexecuteLostCommands { get; init; }
 
-    /// <summary>Bytes of entries that are buffered while catching up; default 64 MiB.</summary>
+    /// <summary>
+    /// The maximum size, in bytes, of the log entries that are buffered while this node catches up. The default is 64
+    /// MiB.
+    /// </summary>
     public long MaxBufferedBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// How many commands of this node may be under way, which they are until they are committed, fed ones too; default
-    /// 65,536. Above that, and above 8 MiB of them, further calls wait in order. A call that is larger than either goes
-    /// alone.
+    /// The maximum number of uncommitted commands that this node may have in flight, including those from
+    /// <c>FeedAsync</c>. The default is 65,536. Above this limit, or above 8 MiB, further calls wait in order
+    /// (backpressure). A call that exceeds either limit by itself is submitted alone.
     /// </summary>
     public int CommandQueueCapacity { get; init; } = 65_536;
 
     /// <summary>
-    /// The options of one of <paramref name="count"/> equal replicas: <see cref="Safety.Majority(int)"/> with
+    /// Creates options for one of <paramref name="count"/> identical replicas: <see cref="Safety.Majority(int)"/> with
     /// <see cref="GroupRole.Voter"/>.
     /// </summary>
-    /// <param name="count">How many processes run; at least 1.</param>
+    /// <param name="count">The number of replicas. It must be at least 1.</param>
     /// <returns>The options.</returns>
     public static GroupOptions Replicas(int count) => new() { Safety = Safety.Majority(count), Role = GroupRole.Voter };
 
     /// <summary>
-    /// What people call the group, in up to 64 characters: in logs, metrics and <c>mosaik top</c>; null = as the type of its machine. It is no
-    /// part of the group's id.
+    /// The group's display name in logs, metrics and <c>mosaik top</c>, of up to 64 characters. If null, the name of
+    /// the state machine's type is used. The name is not part of the group id.
     /// </summary>
     public string? Name { get; init; }
 
@@ -186,8 +200,8 @@ public sealed record GroupOptions
     /// <summary>What this process says of itself; null in profiles without roles.</summary>
     internal GroupRole? AnnouncedRole => Safety.Digest is null ? null : Role ?? GroupRole.Voter;
 
-    /// <summary>Checks every value.</summary>
-    /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
         OptionCheck.Name(Name, nameof(Name));

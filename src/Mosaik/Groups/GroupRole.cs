@@ -1,11 +1,13 @@
 namespace Mosaik.Groups;
 
-/// <summary>What a process is in a group that counts its voters (<see cref="Safety.Majority(int)"/>).</summary>
+/// <summary>Specifies a member's role in a group that uses a quorum (<see cref="Safety.Majority(int)"/>).</summary>
 public enum GroupRole
 {
-    /// <summary>Replicates and serves, but never votes and is never counted.</summary>
+    /// <summary>The member replicates the log and serves calls, but never votes or counts toward the quorum.</summary>
     Learner = 0,
 
-    /// <summary>Votes, may lead, and is counted once it is a member of the roster.</summary>
+    /// <summary>
+    /// The member votes, can become leader, and counts toward the quorum once it is in the voter set.
+    /// </summary>
     Voter = 1,
 }

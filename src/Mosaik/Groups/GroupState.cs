@@ -1,16 +1,19 @@
 namespace Mosaik.Groups;
 
-/// <summary>Whether a group still works on this node.</summary>
+/// <summary>Specifies the lifecycle state of a group on this node.</summary>
 public enum GroupState
 {
-    /// <summary>It does.</summary>
+    /// <summary>The group is running on this node. It may or may not have a leader.</summary>
     Running,
 
     /// <summary>
-    /// Committed entries had to be taken back and the machine could not be rebuilt: offline until the group is left.
+    /// Committed entries had to be rolled back, and the state machine could not be rebuilt. The group stays offline on
+    /// this node until the node leaves it.
     /// </summary>
     Diverged,
 
-    /// <summary>It has ended: it was left, it failed, or the node stops.</summary>
+    /// <summary>
+    /// The group has stopped, because the node left it, an error occurred, or the node is shutting down.
+    /// </summary>
     Terminated,
 }

@@ -4,9 +4,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Conditions of a group to await: <c>await group.When.Online()</c>. All fail with
-/// <see cref="GroupTerminatedException"/> when the group ends, except <see cref="Offline"/>, which is met then. Those for which this node
-/// would have to take part again fail with <see cref="GroupDivergedException"/> when it has diverged.
+/// The awaitable conditions of a group, as in <c>await group.When.Online()</c>. When the group stops,
+/// <see cref="Offline"/> is met and all other waits fail with <see cref="GroupTerminatedException"/>. If this node
+/// diverges, waits that require it to participate again fail with <see cref="GroupDivergedException"/>.
 /// </summary>
 public sealed class GroupWhen
 {
@@ -18,13 +18,14 @@ public sealed class GroupWhen
     /// <summary>What the conditions look at, for those of collections.</summary>
     internal ObservedValue<GroupStatus> Status => _status;
 
-    /// <summary>A leader is known; yields it.</summary>
+    /// <summary>Returns a condition that is met while a leader is known, and yields the leader's id.</summary>
     /// <returns>The condition.</returns>
     public GroupCondition<PeerId> LeaderElected() =>
         GroupCondition<PeerId>.On(_status, static s => s.Leader is not null, static s => s.Leader!.Value); // not null by the predicate
 
     /// <summary>
-    /// From now on a leader becomes known that differs from the one known now; yields it. Never met at once.
+    /// Returns a condition that is met when a leader other than the current one becomes known, and yields the new
+    /// leader's id. It is never met immediately.
     /// </summary>
     /// <returns>The condition.</returns>
     public GroupCondition<PeerId> LeaderChanged()
@@ -36,52 +37,62 @@ public sealed class GroupWhen
             static s => s.LastLeader!.Value); // a leader was known
     }
 
-    /// <summary>A node leads.</summary>
+    /// <summary>Returns a condition that is met while the given node is the leader.</summary>
     /// <param name="peer">The node.</param>
     /// <returns>The condition.</returns>
     public GroupCondition LeaderIs(PeerId peer) => On(s => s.Leader == peer);
 
-    /// <summary>This node leads.</summary>
+    /// <summary>Returns a condition that is met while this node is the leader.</summary>
     /// <returns>The condition.</returns>
     public GroupCondition IsLeader() => OnMember(static s => s.IsLeader);
 
-    /// <summary>This node does not lead; also while no node does.</summary>
+    /// <summary>
+    /// Returns a condition that is met while this node is not the leader, even if there is no leader.
+    /// </summary>
     /// <returns>The condition.</returns>
     public GroupCondition IsFollower() => On(static s => !s.IsLeader && s.State != GroupState.Terminated);
 
-    /// <summary>This node leads, or follows a leader with a verified log.</summary>
+    /// <summary>
+    /// Returns a condition that is met while this node is the leader, or follows a leader and has verified its log
+    /// against the leader's.
+    /// </summary>
     /// <returns>The condition.</returns>
     public GroupCondition Online() => OnMember(static s => s.IsOnline);
 
     /// <summary>
-    /// Met once for every time this node has come online: the first wait completes at once if it is online, each later one
-    /// when it has come online again since, also if it has gone offline meanwhile.
+    /// Returns a condition that is met once each time this node comes online. The first wait completes immediately if
+    /// the node is online. Each later wait completes when the node has come online again, even if it has since gone
+    /// offline.
     /// </summary>
     /// <returns>The condition.</returns>
     public GroupCondition CameOnline() => GroupCondition.EachTime(
         _status, static s => s.Arrivals, _status.Current.IsOnline, WhyNever);
 
-    /// <summary>It does not.</summary>
+    /// <summary>Returns a condition that is met while this node is not online in the group.</summary>
     /// <returns>The condition.</returns>
     public GroupCondition Offline() => On(static s => !s.IsOnline);
 
-    /// <summary>This node's own tickets satisfy the group; always, if the group asks for none.</summary>
+    /// <summary>
+    /// Returns a condition that is met while this node's tickets satisfy the group's validators. It is always met if
+    /// the group requires no tickets.
+    /// </summary>
     /// <returns>The condition.</returns>
     public GroupCondition Authorized() => On(static s => s.IsAuthorized && s.State != GroupState.Terminated);
 
     /// <summary>
-    /// <see cref="Safety.Majority(int)"/>: online, and all voters of the last committed roster are there: the next process
-    /// of a rolling restart may be stopped. In other profiles: online.
+    /// Returns a condition that is met while this node is online and all voters of the last committed voter set are
+    /// present, so that a rolling restart can stop the next process. With <see cref="Safety.Available"/> it is the same
+    /// as <see cref="Online"/>.
     /// </summary>
     /// <returns>The condition.</returns>
     public GroupCondition RosterComplete() => OnMember(static s => s.IsRosterComplete);
 
-    /// <summary>A watcher of the committed index, from now on.</summary>
+    /// <summary>Returns a watcher for changes of the commit index after this call.</summary>
     /// <returns>The watcher.</returns>
     public PositionWatcher Committed() => new(
         _status, static s => s.Committed.Index, static s => s.CommittedMoves, static s => s.CommittedReverts, WhyNever);
 
-    /// <summary>A watcher of the end of this node's log, from now on.</summary>
+    /// <summary>Returns a watcher for changes of the last index of this node's log after this call.</summary>
     /// <returns>The watcher.</returns>
     public PositionWatcher Log() => new(_status, static s => s.Log.Index, static s => s.LogMoves, static s => s.LogReverts, WhyNever);
 

@@ -8,14 +8,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// A handle to a group whose machine replies to commands: executing one yields what the machine replied to exactly this
-/// command when it was applied on this node.
+/// A handle to a group whose state machine replies to commands. Executing a command returns the reply that the state
+/// machine produced when it applied that command on this node.
 /// </summary>
 /// <inheritdoc cref="Group{TCommand, TQuery, TResult}" path="/remarks"/>
-/// <typeparam name="TCommand">What changes the state.</typeparam>
-/// <typeparam name="TQuery">A question.</typeparam>
-/// <typeparam name="TResult">The answer.</typeparam>
-/// <typeparam name="TReply">What becomes of a command.</typeparam>
+/// <typeparam name="TCommand">The type of the commands that change the state.</typeparam>
+/// <typeparam name="TQuery">The type of the queries.</typeparam>
+/// <typeparam name="TResult">The type of the query results.</typeparam>
+/// <typeparam name="TReply">The type of the replies to commands.</typeparam>
 public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, TQuery, TResult>
 {
     internal Group(NetworkGroups groups, GroupInstance<TCommand, TQuery, TResult> instance)
@@ -23,10 +23,12 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     {
     }
 
-    /// <summary>Executes a command: completes when it is committed and applied here.</summary>
+    /// <summary>
+    /// Executes a command. The task completes when the command is committed and applied on this node.
+    /// </summary>
     /// <param name="command">The command.</param>
-    /// <param name="cancellationToken">Stops the observation, not the command.</param>
-    /// <returns>The machine's reply, and the command's index in the log.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The command may still be executed.</param>
+    /// <returns>The state machine's reply and the log index of the command.</returns>
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteAsync" path="/exception"/>
     public new ValueTask<ReplyAt<TReply>> ExecuteAsync(TCommand command, CancellationToken cancellationToken = default)
     {
@@ -35,12 +37,13 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     }
 
     /// <summary>
-    /// Executes commands that stay together: completes when the last one is committed and applied here.
+    /// Executes commands as one contiguous batch. The task completes when the last command is committed and applied on
+    /// this node.
     /// </summary>
-    /// <param name="commands">At least one command.</param>
-    /// <param name="cancellationToken">Stops the observation, not the commands.</param>
-    /// <returns>The machine's reply to each, and its index in the log.</returns>
-    /// <exception cref="ArgumentException">There is no command.</exception>
+    /// <param name="commands">The commands. There must be at least one.</param>
+    /// <param name="cancellationToken">Cancels the wait. The commands may still be executed.</param>
+    /// <returns>The state machine's reply and the log index for each command.</returns>
+    /// <exception cref="ArgumentException"><paramref name="commands"/> is empty.</exception>
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteAsync" path="/exception"/>
     public new ValueTask<IReadOnlyList<ReplyAt<TReply>>> ExecuteManyAsync(
         IEnumerable<TCommand> commands, CancellationToken cancellationToken = default)
@@ -51,12 +54,14 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     }
 
     /// <summary>
-    /// Executes a command exactly once, whoever leads meanwhile: the call is repeated until it is known to be committed and applied
-    /// here. Needs <see cref="GroupOptions.RepeatableCalls"/>.
+    /// Executes a command exactly once, even across leader changes. The call is retried until the command is committed
+    /// and applied on this node, and the group deduplicates the retries. Requires
+    /// <see cref="GroupOptions.RepeatableCalls"/>.
     /// </summary>
-    /// <returns>The machine's reply, and the command's index in the log.</returns>
+    /// <returns>The state machine's reply and the log index of the command.</returns>
     /// <exception cref="GroupOfflineException{TCommand}">
-    /// <see cref="OfflineReason.ReplyLost"/>: it had been executed before the call, and nobody here remembers the reply.
+    /// The reason is <see cref="OfflineReason.ReplyLost"/>: an earlier call already executed the command, and this node
+    /// no longer has the reply.
     /// </exception>
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteOnceAsync"/>
     public new async ValueTask<ReplyAt<TReply>> ExecuteOnceAsync(

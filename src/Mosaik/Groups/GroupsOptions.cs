@@ -2,15 +2,15 @@ using Mosaik.Networking;
 
 namespace Mosaik.Groups;
 
-/// <summary>Settings of all groups of a network. Immutable.</summary>
+/// <summary>The options that apply to all groups of a node.</summary>
 public sealed record GroupsOptions
 {
-    /// <summary>How long either side of a handshake waits for the other; default 2 s.</summary>
+    /// <summary>How long each side of a group handshake waits for the other. The default is 2 s.</summary>
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Whether nodes tell each other to which trace a command belongs, so that one trace shows what all members did with it; default true.
-    /// Only traces that are recorded are told, and only members of the group learn their ids.
+    /// Whether members propagate the trace context of commands, so that one distributed trace shows how each member
+    /// applied a command. The default is true. Only recorded traces are propagated, and only to members of the group.
     /// </summary>
     public bool SharesTraces { get; init; } = true;
 
@@ -20,7 +20,7 @@ public sealed record GroupsOptions
     /// </summary>
     internal bool SharesConnections { get; init; } = true;
 
-    /// <summary>Checks every value.</summary>
-    /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate() => OptionCheck.Positive(HandshakeTimeout);
 }

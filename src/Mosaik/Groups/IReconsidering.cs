@@ -2,16 +2,20 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Groups;
 
-/// <summary>A state machine that has a say in which commands are executed again (<see cref="GroupOptions.ReexecuteLostCommands"/>).</summary>
-/// <typeparam name="TCommand">The machine's commands.</typeparam>
+/// <summary>
+/// Lets a state machine change or skip rolled-back commands before they are re-executed. See
+/// <see cref="GroupOptions.ReexecuteLostCommands"/>.
+/// </summary>
+/// <typeparam name="TCommand">The type of the state machine's commands.</typeparam>
 public interface IReconsidering<TCommand>
 {
     /// <summary>
-    /// Decides about a command that was taken back, by the state as it is now, which has the lost commands before it. Called like a query:
-    /// it must not change the state, and need not be deterministic. Every member that had the command may be asked; the first one counts that
-    /// does not leave it out.
+    /// Decides whether to re-execute a rolled-back command, based on the current state, which includes the earlier
+    /// re-executed commands. Like a query, this method must not change the state and need not be deterministic. It may
+    /// be called on every member that had the command; the first member that does not skip the command determines the
+    /// result.
     /// </summary>
-    /// <param name="lost">The command.</param>
-    /// <returns>What to execute in its place, which may be the same; none = it is left out.</returns>
+    /// <param name="lost">The command that was rolled back.</param>
+    /// <returns>The command to execute, which may be the same one, or no value to skip it.</returns>
     Optional<TCommand> Reconsider(TCommand lost);
 }

@@ -1,11 +1,11 @@
 namespace Mosaik.Groups;
 
 /// <summary>
-/// A state machine that can be brought back to its initial state, which is needed when committed entries are taken
-/// back. The alternative is to join with a factory.
+/// A state machine that can be reset to its initial state, so that the group can rebuild it after committed entries are
+/// rolled back. The alternative is to join with a factory.
 /// </summary>
 public interface IResettable
 {
-    /// <summary>Returns to the initial state.</summary>
+    /// <summary>Resets the state machine to its initial state.</summary>
     void Reset();
 }

@@ -1,22 +1,25 @@
 namespace Mosaik.Groups;
 
 /// <summary>
-/// A state machine that can save and load itself. With <see cref="SnapshotSync"/> its group keeps only the end of the log, and
-/// members that come late get the state instead of all commands ever given.
+/// A state machine that can save and load snapshots. With <see cref="SnapshotSync"/>, the group compacts its log, and
+/// new or lagging members receive a snapshot instead of replaying every command.
 /// </summary>
 public interface ISnapshotable
 {
-    /// <summary>The greatest size of a piece in bytes: 4 MiB.</summary>
+    /// <summary>The maximum size of a snapshot chunk in bytes (4 MiB).</summary>
     const int MaxPieceBytes = 4 * 1024 * 1024;
 
     /// <summary>
-    /// Saves the state as it is at the call. The group's loop reads the pieces one by one and applies commands between them,
-    /// so they must not show what is applied after the call: give out a copy, or parts of an immutable state.
+    /// Takes a snapshot of the current state. The group enumerates the chunks one at a time and applies commands in
+    /// between, so the chunks must not reflect later commands: return a copy, or parts of an immutable state.
     /// </summary>
-    /// <returns>Pieces of at most <see cref="MaxPieceBytes"/> each. Each one is a message: few large ones travel faster.</returns>
+    /// <returns>
+    /// The snapshot, in chunks of at most <see cref="MaxPieceBytes"/> each. Each chunk is sent as one message, so a few
+    /// large chunks are faster than many small ones.
+    /// </returns>
     IEnumerable<ReadOnlyMemory<byte>> Save();
 
-    /// <summary>Replaces the state, whatever it was, by a saved one. An exception ends the group on this node.</summary>
-    /// <param name="pieces">The pieces, in order and cut as they were given.</param>
+    /// <summary>Replaces the entire state with a snapshot. An exception stops the group on this node.</summary>
+    /// <param name="pieces">The chunks, with the order and boundaries that <see cref="Save"/> gave them.</param>
     void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces);
 }

@@ -3,74 +3,98 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// What a group replicates: every member applies the same commands in the same order to its own instance.
+/// The state machine that a group replicates. Every member applies the same commands in the same order to its own
+/// instance.
 /// </summary>
 /// <remarks>
-/// <para>Applying must be deterministic: no clock, randomness, culture, order of hash tables or floating point, nothing
-/// but state, command, and the members of the context that are equal on all nodes. An exception ends the group on this
-/// node.</para>
-/// <para>Apply and query are called by the group's loop, never concurrently; while they run the group does nothing
-/// else.</para>
+/// <para>
+/// Applying a command must be deterministic. It may depend only on the state, the command and the context properties
+/// that are equal on all nodes, and not on clocks, randomness, culture, hash table order or floating-point arithmetic.
+/// An exception stops the group on this node.
+/// </para>
+/// <para>
+/// The group calls <c>Apply</c> and <c>Query</c> from its event loop, never concurrently, and does no other work while
+/// they run.
+/// </para>
 /// </remarks>
-/// <typeparam name="TCommand">What changes the state: any type with a shape, or with a codec.</typeparam>
-/// <typeparam name="TQuery">A question.</typeparam>
-/// <typeparam name="TResult">The answer.</typeparam>
+/// <typeparam name="TCommand">
+/// The type of the commands that change the state. It needs a type shape or a codec.
+/// </typeparam>
+/// <typeparam name="TQuery">The type of the queries.</typeparam>
+/// <typeparam name="TResult">The type of the query results.</typeparam>
 public interface IStateMachine<TCommand, TQuery, TResult>
 {
     /// <summary>
-    /// Identity of the machine, part of the group's id. Change it whenever the meaning of commands changes. Read at
-    /// join.
+    /// Gets the identity of the state machine, which is part of the group id. Change it whenever the meaning of
+    /// commands changes; a new signature creates a new, empty group. It is read once, on joining.
     /// </summary>
     UniqueId Signature { get; }
 
-    /// <summary>How members that lag behind catch up. Read at join; default log replay.</summary>
+    /// <summary>
+    /// Gets the method by which new and lagging members catch up. The default is log replay. It is read once, on
+    /// joining.
+    /// </summary>
     IStateSync StateSync => new LogReplaySync(GetType());
 
-    /// <summary>How much this node wants to lead. Read again and again; may change.</summary>
+    /// <summary>
+    /// Gets how willing this node is to become leader. It is read repeatedly and may change at run time.
+    /// </summary>
     LeadershipPreference Preference => LeadershipPreference.Normal;
 
-    /// <summary>Whether plain (Rust) members are refused. Read at join.</summary>
+    /// <summary>
+    /// Gets whether to reject members without the .NET protocol extensions, such as Rust nodes. The default is false.
+    /// It is read once, on joining.
+    /// </summary>
     bool RequiresExtendedPeers => false;
 
-    /// <summary>How commands become bytes; null = postcard through the shape. Read at join.</summary>
+    /// <summary>
+    /// Gets a custom codec for commands, or null (the default) for the built-in serialization. It is read once, on
+    /// joining.
+    /// </summary>
     IDatumCodec<TCommand>? CommandCodec => null;
 
-    /// <summary>How queries become bytes; null = postcard through the shape. Read at join.</summary>
+    /// <summary>
+    /// Gets a custom codec for queries, or null (the default) for the built-in serialization. It is read once, on
+    /// joining.
+    /// </summary>
     IDatumCodec<TQuery>? QueryCodec => null;
 
-    /// <summary>How results become bytes; null = postcard through the shape. Read at join.</summary>
+    /// <summary>
+    /// Gets a custom codec for query results, or null (the default) for the built-in serialization. It is read once, on
+    /// joining.
+    /// </summary>
     IDatumCodec<TResult>? ResultCodec => null;
 
-    /// <summary>Applies a command.</summary>
+    /// <summary>Applies a committed command to the state.</summary>
     /// <param name="command">The command.</param>
-    /// <param name="context">Where it is in the log.</param>
+    /// <param name="context">The command's position in the log.</param>
     void Apply(TCommand command, in ApplyContext context);
 
     /// <summary>
-    /// Applies commands of one term in order. Where a batch ends differs from node to node and must not influence
-    /// state.
+    /// Applies a batch of commands from one term, in order. Batch boundaries differ between nodes and must not affect
+    /// the state.
     /// </summary>
     /// <param name="commands">The commands.</param>
-    /// <param name="context">Where the first of them is.</param>
+    /// <param name="context">The log position of the first command.</param>
     void ApplyBatch(ReadOnlySpan<TCommand> commands, in ApplyContext context)
     {
         for (var i = 0; i < commands.Length; i++)
             Apply(commands[i], context.After(i));
     }
 
-    /// <summary>Answers a question from the state as it is, without changing it.</summary>
-    /// <param name="query">The question.</param>
+    /// <summary>Answers a query from the current state. It must not change the state.</summary>
+    /// <param name="query">The query.</param>
     /// <returns>
-    /// The answer. With <see cref="Consistency.Weak"/> the caller gets this very object while the group goes on: copy
-    /// what <see cref="Apply"/> changes.
+    /// The result. With <see cref="Consistency.Weak"/>, the caller receives this same object while the group keeps
+    /// applying commands, so copy anything that <see cref="Apply"/> modifies.
     /// </returns>
     TResult Query(TQuery query);
 
     /// <summary>
-    /// A check of what another member wants to append, in addition to its being decodable; false closes the bond with
-    /// that member. Cheap; called by the leader only.
+    /// Validates a command that another member wants to append, in addition to the check that it can be deserialized.
+    /// Returning false closes the connection to that member. Only the leader calls this method, and it must be fast.
     /// </summary>
-    /// <param name="command">The encoded command.</param>
-    /// <returns>Whether it may enter the log.</returns>
+    /// <param name="command">The serialized command.</param>
+    /// <returns>True if the command may be appended to the log.</returns>
     bool IsWellFormed(ReadOnlySpan<byte> command) => true;
 }

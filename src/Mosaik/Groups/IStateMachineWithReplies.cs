@@ -1,33 +1,38 @@
 namespace Mosaik.Groups;
 
 /// <summary>
-/// A state machine that replies to its commands. The caller that executes a command gets the reply to exactly this command.
+/// A state machine that returns a reply for each command. The caller that executes a command receives the reply to that
+/// command.
 /// </summary>
 /// <remarks>
-/// Every member computes the replies; they are used on the node that called, and never travel. So they need no encoding,
-/// and the group's id does not depend on them: members may have the same machine without replies.
+/// Every member computes the replies, but only the calling node uses them, and they are never sent over the network.
+/// Replies therefore need not be serializable and do not affect the group id: other members may run the same state
+/// machine without replies.
 /// </remarks>
-/// <typeparam name="TCommand">What changes the state: any type with a shape, or with a codec.</typeparam>
-/// <typeparam name="TQuery">A question.</typeparam>
-/// <typeparam name="TResult">The answer.</typeparam>
-/// <typeparam name="TReply">What becomes of a command: any type.</typeparam>
+/// <typeparam name="TCommand">
+/// The type of the commands that change the state. It needs a type shape or a codec.
+/// </typeparam>
+/// <typeparam name="TQuery">The type of the queries.</typeparam>
+/// <typeparam name="TResult">The type of the query results.</typeparam>
+/// <typeparam name="TReply">The type of the replies to commands. It need not be serializable.</typeparam>
 public interface IStateMachine<TCommand, TQuery, TResult, TReply> : IStateMachine<TCommand, TQuery, TResult>
 {
-    /// <summary>Applies a command.</summary>
+    /// <summary>Applies a committed command to the state and returns a reply.</summary>
     /// <param name="command">The command.</param>
-    /// <param name="context">Where it is in the log.</param>
+    /// <param name="context">The command's position in the log.</param>
     /// <returns>
-    /// What became of it. The caller gets this very object while the group goes on: copy what later commands change.
+    /// The reply. The caller receives this same object while the group keeps applying commands, so copy anything that
+    /// later commands modify.
     /// </returns>
     new TReply Apply(TCommand command, in ApplyContext context);
 
     /// <summary>
-    /// Applies commands of one term in order. Where a batch ends differs from node to node and must not influence
-    /// state.
+    /// Applies a batch of commands from one term, in order. Batch boundaries differ between nodes and must not affect
+    /// the state.
     /// </summary>
     /// <param name="commands">The commands.</param>
-    /// <param name="replies">Takes the reply to each.</param>
-    /// <param name="context">Where the first of them is.</param>
+    /// <param name="replies">Receives the reply to each command.</param>
+    /// <param name="context">The log position of the first command.</param>
     void ApplyBatch(ReadOnlySpan<TCommand> commands, Span<TReply> replies, in ApplyContext context)
     {
         for (var i = 0; i < commands.Length; i++)

@@ -2,11 +2,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
-/// <summary>How a member that lags behind catches up.</summary>
+/// <summary>
+/// The method by which a new or lagging member catches up: <see cref="LogReplaySync"/> or <see cref="SnapshotSync"/>.
+/// </summary>
 public interface IStateSync
 {
     /// <summary>
-    /// Identity of the method and its options; part of the group's id. Must not change after joining.
+    /// Gets the identity of the method and its options, which is part of the group id. It must not change after
+    /// joining.
     /// </summary>
     UniqueId Signature { get; }
 }

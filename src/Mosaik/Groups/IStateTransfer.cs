@@ -3,32 +3,38 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// A machine with <see cref="SnapshotSync"/> whose state reaches a late member in a way of its own: as a difference, in chunks from
-/// many members, or from a store that all of them can read.
+/// A state machine that uses <see cref="SnapshotSync"/> and transfers its state to new or lagging members with a custom
+/// mechanism, for example as a diff, in chunks from several members, or through shared storage.
 /// </summary>
 /// <remarks>
-/// The group still decides which state counts: it chooses the member, has the leader confirm the place in the log at which that one
-/// makes its offer, and applies what follows. The machine only moves the bytes. That it does is part of the group's id.
+/// The group still decides which state to use: it chooses the source member, has the leader confirm the log position of
+/// that member's offer, and applies the later entries. The state machine only transfers the bytes. Implementing this
+/// interface changes the group id.
 /// </remarks>
 public interface IStateTransfer : ISnapshotable
 {
-    /// <summary>How long <see cref="FetchAsync"/> may take before it is cancelled and another member is asked; default 10 minutes.</summary>
+    /// <summary>
+    /// Gets how long <see cref="FetchAsync"/> may run before it is canceled and another member is asked. The default is
+    /// 10 minutes.
+    /// </summary>
     TimeSpan FetchTimeout => TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// Says how the state as it is at the call can be had, for example by the hashes of its chunks. Called between two commands, and
-    /// quick like them. What it names has to stay for a while; a fetch that does not find it fails, and a new offer is asked for.
+    /// Describes how to fetch the current state, for example by listing the hashes of its chunks. It is called between
+    /// commands and must be fast. The described data should stay available for a while; if a fetch cannot find it, the
+    /// fetch fails and a new offer is requested.
     /// </summary>
-    /// <returns>At most <see cref="ISnapshotable.MaxPieceBytes"/>.</returns>
+    /// <returns>The offer, of at most <see cref="ISnapshotable.MaxPieceBytes"/> bytes.</returns>
     ReadOnlyMemory<byte> Offer();
 
     /// <summary>
-    /// Gets exactly the state of an offer. It runs beside the group's loop, so it must not change the machine: its result is given to
-    /// <see cref="ISnapshotable.Load"/> if the group still wants it. An exception is logged, and another member is asked.
+    /// Fetches exactly the state that an offer describes. This method runs concurrently with the group's event loop and
+    /// must not modify the state machine. The group passes the result to <see cref="ISnapshotable.Load"/> if it still
+    /// needs it. If the method throws, the exception is logged and another member is asked.
     /// </summary>
-    /// <param name="source">The member that has made the offer.</param>
-    /// <param name="offer">What its <see cref="Offer"/> has returned.</param>
-    /// <param name="cancellationToken">Cancelled when the state is not wanted any more.</param>
-    /// <returns>The pieces, as <see cref="ISnapshotable.Save"/> would have given them there.</returns>
+    /// <param name="source">The member that made the offer.</param>
+    /// <param name="offer">The result of <see cref="Offer"/> on that member.</param>
+    /// <param name="cancellationToken">Canceled when the state is no longer needed.</param>
+    /// <returns>The chunks that <see cref="ISnapshotable.Save"/> would have returned on that member.</returns>
     Task<IReadOnlyList<ReadOnlyMemory<byte>>> FetchAsync(PeerId source, ReadOnlyMemory<byte> offer, CancellationToken cancellationToken);
 }

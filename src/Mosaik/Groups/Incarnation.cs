@@ -4,23 +4,23 @@ using Mosaik.Quic;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// 16 random bytes that name a member's memory: they tell a restarted process from the one before it, whose memory it has not. A voter
-/// with a data directory keeps them there, and is the same member after a restart.
+/// A random 16-byte id that distinguishes a process that restarted without its state from its predecessor. A voter with
+/// a data directory persists its incarnation and remains the same member after a restart.
 /// </summary>
-/// <remarks>Ordered like the bytes. All zero stands for a peer that sends none.</remarks>
+/// <remarks>Incarnations are ordered by their bytes. All zeros represents a peer that sends no incarnation.</remarks>
 public readonly record struct Incarnation : IComparable<Incarnation>
 {
-    /// <summary>The size in bytes.</summary>
+    /// <summary>The length of an incarnation in bytes.</summary>
     public const int Length = 16;
 
     private readonly UInt128 _value;
 
     private Incarnation(UInt128 value) => _value = value;
 
-    /// <summary>That of a peer that sends none.</summary>
+    /// <summary>Gets the value that represents a peer that sends no incarnation.</summary>
     public static Incarnation None => default;
 
-    /// <summary>Exactly these bytes.</summary>
+    /// <summary>Creates an incarnation from its 16 raw bytes.</summary>
     /// <param name="bytes">16 bytes.</param>
     /// <returns>The incarnation.</returns>
     /// <exception cref="ArgumentException">The length is not 16.</exception>
@@ -28,8 +28,8 @@ public readonly record struct Incarnation : IComparable<Incarnation>
         ? new Incarnation(BinaryPrimitives.ReadUInt128BigEndian(bytes))
         : throw new ArgumentException("An incarnation must be 16 bytes long.", nameof(bytes));
 
-    /// <summary>A new one.</summary>
-    /// <param name="source">Where the bytes come from.</param>
+    /// <summary>Creates a random incarnation.</summary>
+    /// <param name="source">The source of random bytes.</param>
     /// <returns>The incarnation.</returns>
     public static Incarnation Random(RandomSource source)
     {
@@ -39,33 +39,33 @@ public readonly record struct Incarnation : IComparable<Incarnation>
         return FromRaw(bytes);
     }
 
-    /// <summary>Copies the 16 bytes.</summary>
-    /// <param name="destination">At least 16 bytes.</param>
+    /// <summary>Copies the 16 bytes to a buffer.</summary>
+    /// <param name="destination">A buffer of at least 16 bytes.</param>
     public void CopyTo(Span<byte> destination) => BinaryPrimitives.WriteUInt128BigEndian(destination, _value);
 
     /// <inheritdoc/>
     public int CompareTo(Incarnation other) => _value.CompareTo(other._value);
 
-    /// <summary>32 hexadecimal characters.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns the incarnation as 32 hexadecimal digits.</summary>
+    /// <returns>The string representation.</returns>
     public override string ToString() => _value.ToString("x32", null);
 
-    /// <summary>Order of the bytes.</summary>
+    /// <summary>Compares two incarnations by their bytes.</summary>
     /// <param name="left">One incarnation.</param>
     /// <param name="right">Another incarnation.</param>
     public static bool operator <(Incarnation left, Incarnation right) => left.CompareTo(right) < 0;
 
-    /// <summary>Order of the bytes.</summary>
+    /// <summary>Compares two incarnations by their bytes.</summary>
     /// <param name="left">One incarnation.</param>
     /// <param name="right">Another incarnation.</param>
     public static bool operator >(Incarnation left, Incarnation right) => left.CompareTo(right) > 0;
 
-    /// <summary>Order of the bytes.</summary>
+    /// <summary>Compares two incarnations by their bytes.</summary>
     /// <param name="left">One incarnation.</param>
     /// <param name="right">Another incarnation.</param>
     public static bool operator <=(Incarnation left, Incarnation right) => left.CompareTo(right) <= 0;
 
-    /// <summary>Order of the bytes.</summary>
+    /// <summary>Compares two incarnations by their bytes.</summary>
     /// <param name="left">One incarnation.</param>
     /// <param name="right">Another incarnation.</param>
     public static bool operator >=(Incarnation left, Incarnation right) => left.CompareTo(right) >= 0;

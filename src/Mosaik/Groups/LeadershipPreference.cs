@@ -1,6 +1,6 @@
 namespace Mosaik.Groups;
 
-/// <summary>How much a node wants to lead. A machine may change its mind at run time.</summary>
+/// <summary>Specifies how willing a node is to become leader. A state machine may change it at run time.</summary>
 public readonly record struct LeadershipPreference
 {
     private readonly int _extra;
@@ -11,16 +11,17 @@ public readonly record struct LeadershipPreference
         IsObserver = isObserver;
     }
 
-    /// <summary>As much as the other members; the default.</summary>
+    /// <summary>Gets the default preference: the node is as likely to become leader as any other member.</summary>
     public static LeadershipPreference Normal => default;
 
     /// <summary>
-    /// Never: it replicates, serves others, and abstains from votes. A voter of <see cref="Safety.Majority(int)"/> votes, and leads where no
-    /// other voter has all that is committed.
+    /// Gets the preference of a node that replicates and serves other members, but neither votes nor becomes leader.
+    /// Under <see cref="Safety.Majority(int)"/>, a voter with this preference still votes, and becomes leader if no
+    /// other voter has all committed entries.
     /// </summary>
     public static LeadershipPreference Observer => new(0, isObserver: true);
 
-    /// <summary>Whether the node never leads.</summary>
+    /// <summary>Gets whether this preference is <see cref="Observer"/>.</summary>
     public bool IsObserver { get; }
 
     /// <summary>
@@ -31,11 +32,14 @@ public readonly record struct LeadershipPreference
     /// <summary>Whether the node leads when nobody else could.</summary>
     internal bool StandsIn { get; private init; }
 
-    /// <summary>By what election timeouts are multiplied; 1 for <see cref="Normal"/>.</summary>
+    /// <summary>Gets the multiplier for the node's election timeouts, which is 1 for <see cref="Normal"/>.</summary>
     public int Factor => _extra + 1;
 
-    /// <summary>Less than others: it waits longer before it asks for votes.</summary>
-    /// <param name="factor">By what its election timeouts are multiplied; at least 1.</param>
+    /// <summary>
+    /// Creates the preference of a node that is less likely to become leader, because it waits longer before it starts
+    /// an election.
+    /// </summary>
+    /// <param name="factor">The multiplier for the node's election timeouts. It must be at least 1.</param>
     /// <returns>The preference.</returns>
     public static LeadershipPreference Reluctant(int factor = 3)
     {

@@ -5,27 +5,32 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Catching up by fetching the log from other members and applying it. The log is never pruned, so that a machine can
-/// be rebuilt; it fits machines whose history stays small enough to keep.
+/// Lets new and lagging members catch up by fetching the log from other members and replaying it. The log is never
+/// compacted, so the state machine can always be rebuilt. Use it when the full history stays small enough to keep.
 /// </summary>
-/// <remarks>Both options are part of the group's id, and so is the machine's wire name.</remarks>
+/// <remarks>Both options and the state machine's wire name are part of the group id.</remarks>
 public sealed record LogReplaySync : IStateSync
 {
     private static readonly UniqueId Root = UniqueId.From("mosaik_log_replay_sync");
 
-    /// <summary>Log replay for a machine.</summary>
-    /// <param name="machine">The machine's type; its wire name is used (<see cref="WireNames"/>).</param>
+    /// <summary>Creates the log replay options for a state machine type.</summary>
+    /// <param name="machine">
+    /// The state machine's type. Its wire name (<see cref="WireNames"/>) becomes part of the group id.
+    /// </param>
     public LogReplaySync(Type machine)
     {
         ArgumentNullException.ThrowIfNull(machine);
         MachineName = WireNames.Of(machine);
     }
 
-    /// <summary>How many entries one request asks for; default 2000.</summary>
+    /// <summary>The number of log entries to fetch per request. The default is 2000.</summary>
     [AffectsGroupId]
     public int BatchSize { get; init; } = 2000;
 
-    /// <summary>How long an answer may take before another member is asked; default 25 s, whole seconds.</summary>
+    /// <summary>
+    /// How long to wait for a response before asking another member. The default is 25 s. The value must be a multiple
+    /// of 1 s.
+    /// </summary>
     [AffectsGroupId]
     public TimeSpan FetchTimeout { get; init; } = TimeSpan.FromSeconds(25);
 
@@ -45,8 +50,8 @@ public sealed record LogReplaySync : IStateSync
     /// <summary>The name of the state machine in the signature.</summary>
     internal string MachineName { get; init; }
 
-    /// <summary>Checks every value.</summary>
-    /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
         OptionCheck.AtLeast(BatchSize, 1);

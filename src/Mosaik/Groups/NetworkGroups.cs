@@ -14,10 +14,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups;
 
-/// <summary>The groups of a network: <c>network.Groups</c>. Thread-safe.</summary>
+/// <summary>Joins Raft groups on a node, through <c>network.Groups</c>. This class is thread-safe.</summary>
 /// <remarks>
-/// What the node's entry lists follows the table of groups: both change under one lock, so that a group that is left
-/// and joined again at the same moment stays listed.
+/// The node's peer entry lists its groups and is updated atomically with each join and leave, so a group that is left
+/// and rejoined concurrently stays listed.
 /// </remarks>
 public sealed class NetworkGroups
 {
@@ -50,8 +50,8 @@ public sealed class NetworkGroups
     }
 
     /// <summary>
-    /// Joins a group with a machine. If a committed entry must be taken back, the machine is rebuilt only if it is
-    /// <see cref="IResettable"/>; the other overload takes a factory.
+    /// Joins a group with a state machine instance. If committed entries must be rolled back, the instance can be
+    /// rebuilt only if it implements <see cref="IResettable"/>. Otherwise, use the overload that takes a factory.
     /// </summary>
     /// <example>
     /// <code>
@@ -62,19 +62,20 @@ public sealed class NetworkGroups
     /// </code>
     /// </example>
     /// <param name="key">The group's key.</param>
-    /// <param name="machine">The machine, in its initial state; belongs to the group after the call.</param>
-    /// <param name="options">Settings; null = the defaults.</param>
-    /// <typeparam name="TCommand">What changes the state.</typeparam>
-    /// <typeparam name="TQuery">A question.</typeparam>
-    /// <typeparam name="TResult">The answer.</typeparam>
+    /// <param name="machine">The state machine, in its initial state. The group owns it after the call.</param>
+    /// <param name="options">The group's options, or null for the defaults.</param>
+    /// <typeparam name="TCommand">The type of the commands that change the state.</typeparam>
+    /// <typeparam name="TQuery">The type of the queries.</typeparam>
+    /// <typeparam name="TResult">The type of the query results.</typeparam>
     /// <returns>
-    /// A handle, at once: everything else happens in the background. Joining a group this node is a member of already
-    /// gives another handle to the same instance; the new machine and what differs in the options are not used.
+    /// A handle to the group. The method returns immediately, and the node joins in the background. If the node is
+    /// already a member, it returns another handle to the same group and ignores the new state machine and any
+    /// differing options.
     /// </returns>
     /// <exception cref="MosaikConfigurationException">
-    /// A setting cannot work, or the group was joined with another type of machine.
+    /// An option is invalid, or this node has already joined the group with a different state machine type.
     /// </exception>
-    /// <exception cref="NetworkClosedException">The network is stopping.</exception>
+    /// <exception cref="NetworkClosedException">The node is stopping.</exception>
     public Group<TCommand, TQuery, TResult> Join<TCommand, TQuery, TResult>(
         GroupKey key, IStateMachine<TCommand, TQuery, TResult> machine, GroupOptions? options = null)
     {
@@ -82,19 +83,22 @@ public sealed class NetworkGroups
         return new(this, Enter(key, machine, new GroupMachine<TCommand, TQuery, TResult>(machine, null, FormatOf(options)), options));
     }
 
-    /// <summary>Joins a group with a factory of machines, so that the machine can be rebuilt.</summary>
+    /// <summary>
+    /// Joins a group with a state machine factory, so that the state machine can be rebuilt after a rollback.
+    /// </summary>
     /// <param name="key">The group's key.</param>
-    /// <param name="machineFactory">Makes a machine in its initial state; called at once, and again for every
-    /// rebuild.</param>
-    /// <param name="options">Settings; null = the defaults.</param>
-    /// <typeparam name="TCommand">What changes the state.</typeparam>
-    /// <typeparam name="TQuery">A question.</typeparam>
-    /// <typeparam name="TResult">The answer.</typeparam>
-    /// <returns>A handle.</returns>
+    /// <param name="machineFactory">
+    /// Creates a state machine in its initial state. It is called immediately, and again for each rebuild.
+    /// </param>
+    /// <param name="options">The group's options, or null for the defaults.</param>
+    /// <typeparam name="TCommand">The type of the commands that change the state.</typeparam>
+    /// <typeparam name="TQuery">The type of the queries.</typeparam>
+    /// <typeparam name="TResult">The type of the query results.</typeparam>
+    /// <returns>A handle to the group.</returns>
     /// <exception cref="MosaikConfigurationException">
-    /// A setting cannot work, or the group was joined with another type of machine.
+    /// An option is invalid, or this node has already joined the group with a different state machine type.
     /// </exception>
-    /// <exception cref="NetworkClosedException">The network is stopping.</exception>
+    /// <exception cref="NetworkClosedException">The node is stopping.</exception>
     public Group<TCommand, TQuery, TResult> Join<TCommand, TQuery, TResult>(
         GroupKey key, Func<IStateMachine<TCommand, TQuery, TResult>> machineFactory, GroupOptions? options = null)
     {
@@ -103,11 +107,11 @@ public sealed class NetworkGroups
         return new(this, Enter(key, machine, new GroupMachine<TCommand, TQuery, TResult>(machine, machineFactory, FormatOf(options)), options));
     }
 
-    /// <summary>Joins a group with a machine that replies to commands.</summary>
-    /// <typeparam name="TCommand">What changes the state.</typeparam>
-    /// <typeparam name="TQuery">A question.</typeparam>
-    /// <typeparam name="TResult">The answer.</typeparam>
-    /// <typeparam name="TReply">What becomes of a command.</typeparam>
+    /// <summary>Joins a group with a state machine that replies to commands.</summary>
+    /// <typeparam name="TCommand">The type of the commands that change the state.</typeparam>
+    /// <typeparam name="TQuery">The type of the queries.</typeparam>
+    /// <typeparam name="TResult">The type of the query results.</typeparam>
+    /// <typeparam name="TReply">The type of the replies to commands.</typeparam>
     /// <inheritdoc cref="Join{TCommand, TQuery, TResult}(GroupKey, IStateMachine{TCommand, TQuery, TResult}, GroupOptions)"/>
     public Group<TCommand, TQuery, TResult, TReply> Join<TCommand, TQuery, TResult, TReply>(
         GroupKey key, IStateMachine<TCommand, TQuery, TResult, TReply> machine, GroupOptions? options = null)
@@ -116,11 +120,11 @@ public sealed class NetworkGroups
         return new(this, Enter(key, machine, new AnsweringMachine<TCommand, TQuery, TResult, TReply>(machine, null, FormatOf(options)), options));
     }
 
-    /// <summary>Joins a group with a factory of machines that reply to commands.</summary>
-    /// <typeparam name="TCommand">What changes the state.</typeparam>
-    /// <typeparam name="TQuery">A question.</typeparam>
-    /// <typeparam name="TResult">The answer.</typeparam>
-    /// <typeparam name="TReply">What becomes of a command.</typeparam>
+    /// <summary>Joins a group with a factory for a state machine that replies to commands.</summary>
+    /// <typeparam name="TCommand">The type of the commands that change the state.</typeparam>
+    /// <typeparam name="TQuery">The type of the queries.</typeparam>
+    /// <typeparam name="TResult">The type of the query results.</typeparam>
+    /// <typeparam name="TReply">The type of the replies to commands.</typeparam>
     /// <inheritdoc cref="Join{TCommand, TQuery, TResult}(GroupKey, Func{IStateMachine{TCommand, TQuery, TResult}}, GroupOptions)"/>
     public Group<TCommand, TQuery, TResult, TReply> Join<TCommand, TQuery, TResult, TReply>(
         GroupKey key, Func<IStateMachine<TCommand, TQuery, TResult, TReply>> machineFactory, GroupOptions? options = null)
@@ -131,12 +135,12 @@ public sealed class NetworkGroups
             this, Enter(key, machine, new AnsweringMachine<TCommand, TQuery, TResult, TReply>(machine, machineFactory, FormatOf(options)), options));
     }
 
-    /// <summary>Joins a group without state: its members elect a leader, and that is all.</summary>
+    /// <summary>Joins a group without state, for leader election only.</summary>
     /// <param name="key">The group's key.</param>
-    /// <param name="options">Settings; null = the defaults.</param>
-    /// <returns>A handle.</returns>
-    /// <exception cref="MosaikConfigurationException">A setting cannot work.</exception>
-    /// <exception cref="NetworkClosedException">The network is stopping.</exception>
+    /// <param name="options">The group's options, or null for the defaults.</param>
+    /// <returns>A handle to the group.</returns>
+    /// <exception cref="MosaikConfigurationException">An option is invalid.</exception>
+    /// <exception cref="NetworkClosedException">The node is stopping.</exception>
     public Group<Unit, Unit, Unit> Join(GroupKey key, GroupOptions? options = null) => Join(key, new NoOp(), options);
 
     /// <summary>A group of this node, for the acceptor.</summary>

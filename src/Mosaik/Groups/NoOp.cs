@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
-/// <summary>A machine without state: for groups that only elect a leader.</summary>
+/// <summary>A state machine without state, for groups that only elect a leader.</summary>
 [WireName("mosaik::groups::machine::noop::NoOp")]
 public sealed class NoOp : IStateMachine<Unit, Unit, Unit>, IResettable
 {

@@ -3,7 +3,7 @@ using Mosaik.Groups.Driver.Telling;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Watches a position in the log that moves forward, and sometimes back. Thread-safe.
+/// Watches a log index, which normally advances but moves back when entries are rolled back. This class is thread-safe.
 /// </summary>
 public sealed class PositionWatcher
 {
@@ -29,15 +29,15 @@ public sealed class PositionWatcher
         _movesAtStart = moves(status.Current);
     }
 
-    /// <summary>The position now.</summary>
+    /// <summary>Gets the current index.</summary>
     public LogIndex Current => _position(_status.Current);
 
-    /// <summary>It has moved since this watcher was made; at once if it has already.</summary>
+    /// <summary>Returns a condition that is met once the index has changed since this watcher was created.</summary>
     /// <returns>A condition that yields the position.</returns>
     public GroupCondition<LogIndex> Changed() =>
         GroupCondition<LogIndex>.On(_status, s => _moves(s) != _movesAtStart, _position, _whyNever);
 
-    /// <summary>It is beyond where it is at this call.</summary>
+    /// <summary>Returns a condition that is met when the index exceeds its value at the time of this call.</summary>
     /// <returns>A condition that yields the position.</returns>
     public GroupCondition<LogIndex> Advanced()
     {
@@ -45,7 +45,7 @@ public sealed class PositionWatcher
         return GroupCondition<LogIndex>.On(_status, s => _position(s) > start, _position, _whyNever);
     }
 
-    /// <summary>It moves backwards after this call.</summary>
+    /// <summary>Returns a condition that is met when the index moves back after this call.</summary>
     /// <returns>A condition that yields the position.</returns>
     public GroupCondition<LogIndex> Reverted()
     {
@@ -53,13 +53,15 @@ public sealed class PositionWatcher
         return GroupCondition<LogIndex>.On(_status, s => _reverts(s) != start, _position, _whyNever);
     }
 
-    /// <summary>It is at an index or beyond; at once if it is already.</summary>
+    /// <summary>Returns a condition that is met when the watched index is at least <paramref name="index"/>.</summary>
     /// <param name="index">The index.</param>
     /// <returns>A condition that yields the position.</returns>
     public GroupCondition<LogIndex> Reaches(LogIndex index) =>
         GroupCondition<LogIndex>.On(_status, s => _position(s) >= index, _position, _whyNever);
 
-    /// <summary>It is at the end of a range or beyond.</summary>
+    /// <summary>
+    /// Returns a condition that is met when the watched index is at least the end of <paramref name="range"/>.
+    /// </summary>
     /// <param name="range">The range.</param>
     /// <returns>A condition that yields the position.</returns>
     public GroupCondition<LogIndex> Reaches(LogRange range) => Reaches(range.End);

@@ -2,8 +2,8 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups;
 
-/// <summary>The answer to a query and the position in the log it reflects. Equal if the answers are.</summary>
-/// <typeparam name="TResult">The answer.</typeparam>
+/// <summary>The result of a query and the log position that it reflects. Equality compares only the results.</summary>
+/// <typeparam name="TResult">The type of the result.</typeparam>
 [StructLayout(LayoutKind.Auto)]
 public readonly struct QueryResultAt<TResult> : IEquatable<QueryResultAt<TResult>>
 {
@@ -13,10 +13,10 @@ public readonly struct QueryResultAt<TResult> : IEquatable<QueryResultAt<TResult
         Position = position;
     }
 
-    /// <summary>The answer.</summary>
+    /// <summary>Gets the result of the query.</summary>
     public TResult Result { get; }
 
-    /// <summary>The committed index of the node that answered, at that time.</summary>
+    /// <summary>Gets the commit index of the answering node at the time of the query.</summary>
     public LogIndex Position { get; }
 
     /// <inheritdoc/>
@@ -28,24 +28,24 @@ public readonly struct QueryResultAt<TResult> : IEquatable<QueryResultAt<TResult
     /// <inheritdoc/>
     public override int GetHashCode() => Result is null ? 0 : Result.GetHashCode();
 
-    /// <summary>The text of the answer.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns the string representation of the result.</summary>
+    /// <returns>The string representation.</returns>
     public override string ToString() => Result?.ToString() ?? "";
 
-    /// <summary>The answer.</summary>
+    /// <summary>Returns the result of the query.</summary>
     /// <returns>The same as <see cref="Result"/>.</returns>
     public TResult ToTResult() => Result;
 
-    /// <summary>The answer.</summary>
-    /// <param name="value">The result.</param>
+    /// <summary>Converts to the result of the query.</summary>
+    /// <param name="value">The result with its log position.</param>
     public static implicit operator TResult(QueryResultAt<TResult> value) => value.Result;
 
-    /// <summary>Whether the answers are equal.</summary>
+    /// <summary>Returns whether two results are equal, ignoring their log positions.</summary>
     /// <param name="left">One result.</param>
     /// <param name="right">Another result.</param>
     public static bool operator ==(QueryResultAt<TResult> left, QueryResultAt<TResult> right) => left.Equals(right);
 
-    /// <summary>Whether the answers differ.</summary>
+    /// <summary>Returns whether two results differ, ignoring their log positions.</summary>
     /// <param name="left">One result.</param>
     /// <param name="right">Another result.</param>
     public static bool operator !=(QueryResultAt<TResult> left, QueryResultAt<TResult> right) => !left.Equals(right);

@@ -18,9 +18,9 @@ public abstract record Safety
     }
 
     /// <summary>
-    /// Progress in any partition, down to a single node; compatible with Rust. After communication is restored all logs
-    /// and states become equal again, and every write that is taken back is announced. An acknowledged write can be
-    /// lost.
+    /// Gets the mode that favors availability: every side of a network partition accepts writes, even a single node.
+    /// When the partition heals, all members converge, and each rolled-back write is reported. Acknowledged writes can
+    /// be lost. This mode is compatible with Rust nodes.
     /// </summary>
     public static Safety Available { get; } = new AvailableProfile();
 
@@ -34,29 +34,34 @@ public abstract record Safety
     internal abstract string Text { get; }
 
     /// <summary>
-    /// An acknowledged write survives while a majority of <paramref name="size"/> voters retains its state. Strong queries are
-    /// linearizable, and writes fail without a quorum. The group is bootstrapped when <paramref name="size"/> members have opened it; any
-    /// further members are standby voters.
+    /// Creates the mode that favors consistency. An acknowledged write survives while a majority of the
+    /// <paramref name="size"/> voters retains its state. Strong queries are linearizable, and writes fail without a
+    /// quorum. The group is bootstrapped when <paramref name="size"/> members have opened it; any further members are
+    /// standby voters.
     /// </summary>
     /// <param name="size">The number of voters; at least 1.</param>
-    /// <returns>The profile.</returns>
+    /// <returns>The safety mode.</returns>
     public static Safety Majority(int size) => new MajorityProfile(size, null);
 
     /// <summary>
-    /// <see cref="Majority(int)"/> for a first start of many members: the group is bootstrapped when more than half of them have opened it,
-    /// and at least <paramref name="size"/>. That rules out two groups even if the members start in a partitioned network.
+    /// Creates a <see cref="Majority(int)"/> mode for a first start with many members. The group is bootstrapped when
+    /// more than half of <paramref name="members"/>, and at least <paramref name="size"/>, have opened it. This rules
+    /// out two separate groups even if the members start in a partitioned network.
     /// </summary>
     /// <param name="size">The number of voters; at least 1.</param>
-    /// <param name="members">The most members that can be voters and run at the same time; at least <paramref name="size"/>.</param>
-    /// <returns>The profile.</returns>
+    /// <param name="members">
+    /// The maximum number of members that can be voters and run at the same time. It must be at least
+    /// <paramref name="size"/>.
+    /// </param>
+    /// <returns>The safety mode.</returns>
     public static Safety Majority(int size, int members) => new MajorityProfile(size, members);
 
     /// <summary>
-    /// <see cref="Majority(int)"/> whose voters are these peers and no others, each with a data directory. The group begins when all of
-    /// them are there. Other members are learners.
+    /// Creates a mode like <see cref="Majority(int)"/> with a fixed set of voters, each of which needs a data
+    /// directory. The group is bootstrapped when all of them are connected. All other members are learners.
     /// </summary>
-    /// <param name="voters">The voters.</param>
-    /// <returns>The profile.</returns>
+    /// <param name="voters">The ids of the voters.</param>
+    /// <returns>The safety mode.</returns>
     public static Safety Strict(params IEnumerable<PeerId> voters) => new StrictProfile([.. voters]);
 
     /// <summary>The mode with this many voters and members; zero voters mean <see cref="Available"/>, and zero members the default.</summary>
@@ -95,7 +100,7 @@ public abstract record Safety
         return UniqueId.Hash(bytes.ToArray());
     }
 
-    /// <summary><see cref="Safety.Available"/>.</summary>
+    /// <summary>The safety mode that <see cref="Safety.Available"/> returns.</summary>
     public sealed record AvailableProfile : Safety
     {
         internal AvailableProfile()
@@ -107,15 +112,17 @@ public abstract record Safety
         internal override string Text => "Available";
     }
 
-    /// <summary><see cref="Safety.Majority(int)"/>.</summary>
+    /// <summary>The safety mode that <see cref="Safety.Majority(int)"/> creates.</summary>
     public sealed record MajorityProfile : Safety
     {
         internal MajorityProfile(int size, int? members) => (Size, Members) = (size, members);
 
-        /// <summary>The number of voters.</summary>
+        /// <summary>Gets the number of voters.</summary>
         public int Size { get; }
 
-        /// <summary>The most members that can be voters; null = 2 × <see cref="Size"/> − 1.</summary>
+        /// <summary>
+        /// Gets the maximum number of members that can be voters. Null means 2 × <see cref="Size"/> − 1.
+        /// </summary>
         public int? Members { get; }
 
         internal override UniqueId? Digest => Members is { } members
@@ -135,12 +142,12 @@ public abstract record Safety
         }
     }
 
-    /// <summary><see cref="Safety.Strict"/>.</summary>
+    /// <summary>The safety mode that <see cref="Safety.Strict"/> creates.</summary>
     public sealed record StrictProfile : Safety
     {
         internal StrictProfile(IEnumerable<PeerId> voters) => Voters = [.. voters.Distinct().Order()];
 
-        /// <summary>The voters, ascending.</summary>
+        /// <summary>Gets the ids of the voters in ascending order.</summary>
         public ImmutableArray<PeerId> Voters { get; }
 
         internal override UniqueId? Digest => DigestOf(2, Voters.Length, 1, Voters);

@@ -4,19 +4,22 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Catching up by the state itself, for machines that are <see cref="ISnapshotable"/>: the log is pruned, and only its end is
-/// kept for members that were away for a short time.
+/// Lets new and lagging members catch up from a snapshot of an <see cref="ISnapshotable"/> state machine. The log is
+/// compacted, and only recent entries are retained for members that were briefly disconnected.
 /// </summary>
 /// <remarks>
-/// Part of the group's id, together with the machine's wire name: all members use it. Rust nodes do not know it. Committed
-/// commands that have to be taken back are replaced by the leader's state.
+/// The use of snapshots and the state machine's wire name are part of the group id, so all members must use this
+/// method. Rust nodes do not support it. When committed commands must be rolled back, the member loads the leader's
+/// state instead.
 /// </remarks>
 public sealed record SnapshotSync : IStateSync
 {
     private static readonly UniqueId Root = UniqueId.From("mosaik.net/groups/snapshot-sync/1");
 
-    /// <summary>Snapshots of a machine.</summary>
-    /// <param name="machine">The machine's type; its wire name is used (<see cref="WireNames"/>).</param>
+    /// <summary>Creates the snapshot options for a state machine type.</summary>
+    /// <param name="machine">
+    /// The state machine's type. Its wire name (<see cref="WireNames"/>) becomes part of the group id.
+    /// </param>
     public SnapshotSync(Type machine)
     {
         ArgumentNullException.ThrowIfNull(machine);
@@ -24,11 +27,15 @@ public sealed record SnapshotSync : IStateSync
     }
 
     /// <summary>
-    /// How many commands are kept for members that were away for a short time; default 100,000. May differ from node to node.
+    /// The number of recent commands to retain for members that were briefly disconnected. The default is 100,000. The
+    /// value may differ between nodes.
     /// </summary>
     public int RetainedCommands { get; init; } = 100_000;
 
-    /// <summary>How many bytes of them; default 64 MiB. May differ from node to node.</summary>
+    /// <summary>
+    /// The maximum total size of the retained commands in bytes. The default is 64 MiB. The value may differ between
+    /// nodes.
+    /// </summary>
     public long RetainedBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <inheritdoc/>
@@ -37,8 +44,8 @@ public sealed record SnapshotSync : IStateSync
     /// <summary>The name of the state machine in the signature.</summary>
     internal string MachineName { get; init; }
 
-    /// <summary>Checks every value.</summary>
-    /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
         OptionCheck.AtLeast(RetainedCommands, 1);

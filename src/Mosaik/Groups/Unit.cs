@@ -4,7 +4,7 @@ using PolyType;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Nothing, as a type: what a group without commands, queries or results uses in their place. Zero bytes on the wire.
+/// A type without data, for groups that have no commands, queries or results. It is serialized as zero bytes.
 /// </summary>
 [GenerateShape]
 [SuppressMessage("Design", "CA1815", Justification = "all values are equal")]

@@ -3,8 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// The state of this node cannot be trusted: committed entries had to be taken back, and the machine could not be
-/// rebuilt. Leave the group and join again.
+/// Thrown when this node's state is invalid, because committed entries had to be rolled back and the state machine
+/// could not be rebuilt. Leave the group and join it again.
 /// </summary>
 public sealed class GroupDivergedException : MosaikException
 {

@@ -4,7 +4,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Commands were not executed, as far as this node knows. <see cref="GroupOfflineException{TCommand}"/> carries them.
+/// Thrown when commands were not executed or their outcome is unknown, usually because the group has no leader.
+/// <see cref="Outcome"/> says whether a retry is safe, and <see cref="GroupOfflineException{TCommand}"/> has the
+/// commands.
 /// </summary>
 public abstract class GroupOfflineException : MosaikException
 {

@@ -2,14 +2,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
-/// <summary>Commands were not executed, as far as this node knows.</summary>
-/// <typeparam name="TCommand">The command.</typeparam>
+/// <summary>Thrown when commands were not executed or their outcome is unknown. Contains the commands.</summary>
+/// <typeparam name="TCommand">The type of the commands.</typeparam>
 public sealed class GroupOfflineException<TCommand> : GroupOfflineException
 {
     internal GroupOfflineException(
         GroupId group, IReadOnlyList<TCommand> commands, OfflineOutcome outcome, OfflineReason reason, LogRange? assigned, string? missingVoters = null)
         : base(group, outcome, reason, assigned, missingVoters) => Commands = commands;
 
-    /// <summary>The commands of the call.</summary>
+    /// <summary>Gets the commands of the failed call.</summary>
     public IReadOnlyList<TCommand> Commands { get; }
 }

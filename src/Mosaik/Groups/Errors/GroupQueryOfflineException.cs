@@ -3,8 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
-/// <summary>No leader answered a strong query in time, or this node has not been online in the group.</summary>
-/// <typeparam name="TQuery">The query.</typeparam>
+/// <summary>
+/// Thrown when no leader answers a strong query in time, or when this node has not been online in the group yet.
+/// </summary>
+/// <typeparam name="TQuery">The type of the query.</typeparam>
 public sealed class GroupQueryOfflineException<TQuery> : MosaikException
 {
     internal GroupQueryOfflineException(GroupId group, TQuery query, OfflineReason reason, string? missingVoters)
@@ -17,9 +19,9 @@ public sealed class GroupQueryOfflineException<TQuery> : MosaikException
     /// <inheritdoc/>
     public override bool IsTransient => true;
 
-    /// <summary>The query.</summary>
+    /// <summary>Gets the query that failed.</summary>
     public TQuery Query { get; }
 
-    /// <summary>Why.</summary>
+    /// <summary>Gets the reason why the query failed.</summary>
     public OfflineReason Reason { get; }
 }

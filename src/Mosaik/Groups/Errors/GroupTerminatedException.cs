@@ -3,7 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// The group has ended on this node: it was left, the node stops, or something failed (the inner exception).
+/// Thrown when a group has stopped on this node, because the node left it, the node is shutting down, or an error
+/// occurred (see the inner exception).
 /// </summary>
 public sealed class GroupTerminatedException : MosaikException
 {
@@ -13,10 +14,10 @@ public sealed class GroupTerminatedException : MosaikException
     /// <inheritdoc/>
     public override bool IsSafeToRepeat => Outcome is OfflineOutcome.NotSubmitted or OfflineOutcome.Lost;
 
-    /// <summary>The group.</summary>
+    /// <summary>Gets the id of the group.</summary>
     public GroupId GroupId { get; }
 
-    /// <summary>What became of the commands of the call; null where it had none.</summary>
+    /// <summary>Gets whether the call's commands may have been executed, or null if the call had no commands.</summary>
     public OfflineOutcome? Outcome { get; }
 
     private static string TextOf(OfflineOutcome? outcome) => outcome switch

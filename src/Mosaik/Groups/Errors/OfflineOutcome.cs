@@ -1,14 +1,17 @@
 namespace Mosaik.Groups;
 
-/// <summary>What became of commands whose call failed.</summary>
+/// <summary>Specifies what happened to the commands of a failed call, and therefore whether a retry is safe.</summary>
 public enum OfflineOutcome
 {
-    /// <summary>They never left this node: the call can be repeated.</summary>
+    /// <summary>The commands never left this node. It is safe to retry.</summary>
     NotSubmitted,
 
-    /// <summary>They may be in the log, or get there: a repeated call can execute them twice.</summary>
+    /// <summary>The commands may have been executed, or may still be. A retry can execute them twice.</summary>
     Unknown,
 
-    /// <summary>Others are committed in their place: they never will be executed, and the call can be repeated.</summary>
+    /// <summary>
+    /// Other entries were committed at the commands' log positions, so the commands will never be executed. It is safe
+    /// to retry.
+    /// </summary>
     Lost,
 }

@@ -1,43 +1,46 @@
 namespace Mosaik.Groups;
 
-/// <summary>Why a call failed.</summary>
+/// <summary>Specifies why a call to a group failed.</summary>
 public enum OfflineReason
 {
     /// <summary>No leader is known.</summary>
     NoLeader,
 
-    /// <summary>This node is asking for votes.</summary>
+    /// <summary>This node is a candidate in an election that is in progress.</summary>
     Candidate,
 
-    /// <summary>This node's own tickets are not valid.</summary>
+    /// <summary>This node has no valid ticket for the group.</summary>
     Unauthorized,
 
-    /// <summary>The leader did not acknowledge in time.</summary>
+    /// <summary>The leader did not acknowledge the forwarded commands in time.</summary>
     ForwardTimeout,
 
-    /// <summary>Term, leader or role changed before the entry was committed.</summary>
+    /// <summary>The term, the leader or this node's role changed before the entry was committed.</summary>
     LeadershipLost,
 
-    /// <summary>The place in the log holds another entry, or a snapshot was installed over it.</summary>
+    /// <summary>The command's log entry was replaced by another entry or by a snapshot.</summary>
     Overwritten,
 
     /// <summary>A strong query was not answered in time.</summary>
     QueryTimeout,
 
-    /// <summary>This node has not been online in the group yet, so that its state says nothing.</summary>
+    /// <summary>This node has not been online in the group yet, so its state may be empty or stale.</summary>
     NotYetOnline,
 
     /// <summary>
-    /// The command was executed, but this node learnt its place in the log too late to tell the machine's reply.
+    /// The command was executed, but the state machine's reply is not available, because this node learned the
+    /// command's log index too late.
     /// </summary>
     ReplyLost,
 
-    /// <summary>This node does not lead, and all commands of a call together are larger than a message to the leader, 64 MiB.</summary>
+    /// <summary>
+    /// This node is not the leader, and the commands of the call exceed the 64 MiB limit of a message to the leader.
+    /// </summary>
     TooLarge,
 
     /// <summary>
-    /// This node has diverged from the group and its machine cannot be rebuilt: leave the group, and join with a factory or a machine that
-    /// is <see cref="IResettable"/>.
+    /// This node has diverged from the group, and its state machine cannot be rebuilt. Leave the group and rejoin with
+    /// a factory or an <see cref="IResettable"/> state machine.
     /// </summary>
     Diverged,
 }

@@ -3,18 +3,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// A data directory cannot be used, or the folder of one group in it. In that case the group ends on this node, with this as the inner
-/// exception of <see cref="GroupTerminatedException"/>; other groups go on.
+/// Thrown when the data directory, or one group's directory in it, cannot be used. In the second case only that group
+/// stops on this node, with this exception as the inner exception of <see cref="GroupTerminatedException"/>.
 /// </summary>
 public sealed class StorageException : MosaikException
 {
     internal StorageException(string path, StorageProblem problem, Exception cause)
         : base(TextOf(path, problem, cause.Message.TrimEnd('.')), cause) => (Path, Problem) = (path, problem);
 
-    /// <summary>The folder.</summary>
+    /// <summary>Gets the path of the affected directory.</summary>
     public string Path { get; }
 
-    /// <summary>What is wrong with it.</summary>
+    /// <summary>Gets the kind of problem.</summary>
     public StorageProblem Problem { get; }
 
     private static string TextOf(string path, StorageProblem problem, string detail) => problem switch

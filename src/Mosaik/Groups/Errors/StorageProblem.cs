@@ -1,20 +1,23 @@
 namespace Mosaik.Groups;
 
-/// <summary>What is wrong with a folder.</summary>
+/// <summary>Specifies why a data directory or a group's directory cannot be used.</summary>
 public enum StorageProblem
 {
-    /// <summary>It could not be read, written or flushed.</summary>
+    /// <summary>A read, write or flush (fsync) failed.</summary>
     Failed,
 
-    /// <summary>Its disk has no room.</summary>
+    /// <summary>The disk is full.</summary>
     Full,
 
-    /// <summary>Something is missing in it that was once on the disk, and no other voter can have it.</summary>
+    /// <summary>Persisted data is missing or corrupted, and no other voter can supply it.</summary>
     Damaged,
 
-    /// <summary>It was put back from a copy: other members know that it has had more.</summary>
+    /// <summary>
+    /// The directory is a stale copy, such as an old volume snapshot: other members have seen this member with newer
+    /// data.
+    /// </summary>
     OldCopy,
 
-    /// <summary>A later version has written it.</summary>
+    /// <summary>A newer version of Mosaik wrote the directory in a format that this version cannot read.</summary>
     NewerFormat,
 }

@@ -1,59 +1,67 @@
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Where a group keeps its log. One owner, the group's loop; no member is called concurrently, and none may block.
+/// Stores a group's Raft log. Only the group's event loop calls it, so calls are never concurrent and must not block.
 /// </summary>
 /// <remarks>
-/// Indices start at 1; index 0 stands for "no entry" and has term 0. After pruning, the index and the term of the last
-/// pruned entry (the boundary) are remembered. An exception ends the group.
+/// Indices start at 1; index 0 means "no entry" and has term 0. After pruning, the store must remember the index and
+/// term of the last pruned entry, which is called the boundary. An exception stops the group on this node.
 /// </remarks>
 public interface ILogStore
 {
     /// <summary>
-    /// The indices that can be asked about: from the boundary (0 when nothing is pruned) to the last entry.
+    /// Gets the range of known indices, from the boundary (0 if nothing is pruned) to the last entry.
     /// </summary>
     LogRange Available { get; }
 
-    /// <summary>The last entry; the boundary when only that is left; (0,0) when there was never an entry.</summary>
+    /// <summary>
+    /// Gets the position of the last entry. This is the boundary if all entries are pruned, and (0,0) if there has
+    /// never been an entry.
+    /// </summary>
     LogCursor Last { get; }
 
-    /// <summary>Adds an entry behind the last one.</summary>
-    /// <param name="term">Its term.</param>
-    /// <param name="entry">Its bytes, which nobody changes afterwards: a store may keep them without copying.</param>
-    /// <returns>Its index.</returns>
+    /// <summary>Appends an entry to the log.</summary>
+    /// <param name="term">The term of the entry.</param>
+    /// <param name="entry">The bytes of the entry. They are never modified, so the store need not copy them.</param>
+    /// <returns>The index of the entry.</returns>
     LogIndex Append(Term term, ReadOnlyMemory<byte> entry);
 
-    /// <summary>Looks an entry up.</summary>
-    /// <param name="index">Its index.</param>
-    /// <param name="entry">The entry.</param>
-    /// <returns>False for index 0, for what is pruned and for what does not exist.</returns>
+    /// <summary>Gets the entry at an index.</summary>
+    /// <param name="index">The index of the entry.</param>
+    /// <param name="entry">The entry, if it exists.</param>
+    /// <returns>False if the index is 0, has been pruned or is past the end of the log.</returns>
     bool TryGet(LogIndex index, out LogEntry entry);
 
-    /// <summary>The entries of a range, clipped to what exists.</summary>
+    /// <summary>Returns the entries that exist within a range.</summary>
     /// <param name="range">The range.</param>
-    /// <returns>The entries in order; none when nothing of the range exists.</returns>
+    /// <returns>The entries in order, or an empty list if none exist in the range.</returns>
     IReadOnlyList<LogEntry> GetRange(LogRange range);
 
-    /// <summary>The term of an entry, without touching its bytes.</summary>
-    /// <param name="index">Its index.</param>
-    /// <returns>0 for index 0, the remembered term for the boundary, null for what is pruned before it or does not
-    /// exist.</returns>
+    /// <summary>Returns the term of an entry without reading its bytes.</summary>
+    /// <param name="index">The index of the entry.</param>
+    /// <returns>
+    /// The term: 0 for index 0, and the remembered term for the boundary. Null if the entry is before the boundary or
+    /// does not exist.
+    /// </returns>
     Term? TermAt(LogIndex index);
 
     /// <summary>
-    /// Removes the entries from an index on. At or below the boundary everything is removed and the boundary stays.
+    /// Removes the entry at an index and all later entries. An index at or below the boundary removes all entries and
+    /// keeps the boundary.
     /// </summary>
-    /// <param name="at">The first index that goes.</param>
+    /// <param name="at">The first index to remove.</param>
     void Truncate(LogIndex at);
 
     /// <summary>
-    /// Forgets the entries up to an index; the others keep their indices. Beyond the end: all of them. At or below the
-    /// boundary: nothing.
+    /// Removes the entries up to and including an index. The remaining entries keep their indices. An index past the
+    /// end removes all entries, and an index at or below the boundary removes none.
     /// </summary>
-    /// <param name="upTo">The last index that goes.</param>
+    /// <param name="upTo">The last index to remove.</param>
     void PrunePrefix(LogIndex upTo);
 
-    /// <summary>Empties the log; the next entry follows the cursor, which becomes the boundary.</summary>
+    /// <summary>
+    /// Clears the log and makes <paramref name="cursor"/> the boundary, so that the next entry follows it.
+    /// </summary>
     /// <param name="cursor">The new boundary.</param>
     void ResetTo(LogCursor cursor);
 }

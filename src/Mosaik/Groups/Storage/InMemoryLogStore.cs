@@ -2,10 +2,11 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Mosaik.Groups;
 
-/// <summary>A log in memory, gone with the process: the default of every group.</summary>
+/// <summary>The default log store, which keeps the log in memory until the process exits.</summary>
 /// <remarks>
-/// Entries lie in segments of a fixed number, terms apart from bytes: a look-up is a few array accesses, and pruning drops whole
-/// segments. A small command takes its own bytes and four more; one of more than 256 bytes is kept as it was given.
+/// Entries are stored in fixed-size segments, with terms separate from bytes, so a lookup takes a few array accesses
+/// and pruning drops whole segments. A small command is copied with four bytes of overhead. A command of more than 256
+/// bytes is kept without copying.
 /// </remarks>
 [SuppressMessage("Naming", "CA1710:Identifiers should have correct suffix", Justification = "The field's word.")]
 public sealed class InMemoryLogStore : ILogStore

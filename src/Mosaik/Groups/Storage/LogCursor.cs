@@ -4,27 +4,28 @@ using Mosaik.Postcard;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// A position in a log: an index together with the term of the entry there. The later term wins, then the greater
+/// A position in a Raft log: an index and the term of the entry at that index. Positions are ordered by term, then by
 /// index.
 /// </summary>
 /// <remarks>
-/// Compared with an index only the index counts, with a term only the term. On the wire: term, index.
+/// A comparison with a <see cref="LogIndex"/> uses only the index, and a comparison with a term uses only the term. The
+/// wire format is the term followed by the index.
 /// </remarks>
 /// <param name="Term">The term of the entry.</param>
-/// <param name="Index">Its index.</param>
+/// <param name="Index">The index of the entry.</param>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct LogCursor(Term Term, LogIndex Index)
     : IComparable<LogCursor>, IComparable<LogIndex>, IComparable<Term>
 {
-    /// <summary>The position before the first entry.</summary>
+    /// <summary>Gets the position before the first entry.</summary>
     public static LogCursor Zero => default;
 
-    /// <summary>Whether this is the position before the first entry.</summary>
+    /// <summary>Gets whether this is the position before the first entry.</summary>
     public bool IsZero => Index.IsZero && Term.IsZero;
 
-    /// <summary>Whether this position is less up to date than another.</summary>
+    /// <summary>Returns whether this position is less up to date than another.</summary>
     /// <param name="other">The other position.</param>
-    /// <returns>True if it is.</returns>
+    /// <returns>True if this position has a lower term, or the same term and a lower index.</returns>
     public bool IsBehind(LogCursor other) => CompareTo(other) < 0;
 
     /// <inheritdoc/>
@@ -36,8 +37,8 @@ public readonly record struct LogCursor(Term Term, LogIndex Index)
     /// <inheritdoc/>
     public int CompareTo(Term other) => Term.CompareTo(other);
 
-    /// <summary><c>(term,index)</c>.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Formats the position as <c>(term,index)</c>.</summary>
+    /// <returns>The string representation.</returns>
     public override string ToString() => $"({Term},{Index})";
 
     internal void Write(ref PostcardWriter writer)
@@ -54,22 +55,22 @@ public readonly record struct LogCursor(Term Term, LogIndex Index)
         return read;
     }
 
-    /// <summary>Term first, then index.</summary>
+    /// <summary>Compares two log positions by term, then by index.</summary>
     /// <param name="left">One position.</param>
     /// <param name="right">Another position.</param>
     public static bool operator <(LogCursor left, LogCursor right) => left.CompareTo(right) < 0;
 
-    /// <summary>Term first, then index.</summary>
+    /// <summary>Compares two log positions by term, then by index.</summary>
     /// <param name="left">One position.</param>
     /// <param name="right">Another position.</param>
     public static bool operator >(LogCursor left, LogCursor right) => left.CompareTo(right) > 0;
 
-    /// <summary>Term first, then index.</summary>
+    /// <summary>Compares two log positions by term, then by index.</summary>
     /// <param name="left">One position.</param>
     /// <param name="right">Another position.</param>
     public static bool operator <=(LogCursor left, LogCursor right) => left.CompareTo(right) <= 0;
 
-    /// <summary>Term first, then index.</summary>
+    /// <summary>Compares two log positions by term, then by index.</summary>
     /// <param name="left">One position.</param>
     /// <param name="right">Another position.</param>
     public static bool operator >=(LogCursor left, LogCursor right) => left.CompareTo(right) >= 0;

@@ -3,26 +3,28 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Groups;
 
-/// <summary>The indices from <paramref name="Start"/> to <paramref name="End"/>, both included.</summary>
-/// <remarks>Empty when the end lies before the start. On the wire: start, end.</remarks>
+/// <summary>An inclusive range of log indices from <paramref name="Start"/> to <paramref name="End"/>.</summary>
+/// <remarks>
+/// The range is empty if the end is before the start. The wire format is the start followed by the end.
+/// </remarks>
 /// <param name="Start">The first index.</param>
 /// <param name="End">The last index.</param>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct LogRange(LogIndex Start, LogIndex End)
 {
-    /// <summary>Whether it holds no index.</summary>
+    /// <summary>Gets whether the range contains no index.</summary>
     public bool IsEmpty => End < Start;
 
-    /// <summary>How many indices it holds; the greatest number if there is one more.</summary>
+    /// <summary>Gets the number of indices in the range, capped at <see cref="ulong.MaxValue"/>.</summary>
     public ulong Count => IsEmpty ? 0 : Math.Max(End.Value - Start.Value, End.Value - Start.Value + 1);
 
-    /// <summary>Whether an index lies in it.</summary>
+    /// <summary>Returns whether the range contains an index.</summary>
     /// <param name="index">The index.</param>
-    /// <returns>True if it does.</returns>
+    /// <returns>True if the index is within the range.</returns>
     public bool Contains(LogIndex index) => index >= Start && index <= End;
 
-    /// <summary><c>start..=end</c>.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Formats the range as <c>start..=end</c>.</summary>
+    /// <returns>The string representation.</returns>
     public override string ToString() => $"{Start}..={End}";
 
     internal static LogRange Of(ulong start, ulong end) => new(new LogIndex(start), new LogIndex(end));
