@@ -5,12 +5,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// Something about a collection that is met or not, and can be awaited: <c>await prices.When.Online()</c>. Event-driven.
+/// An awaitable condition of a collection, as in <c>await prices.When.Online()</c>. Waiting is event-driven and does
+/// not poll.
 /// </summary>
 /// <remarks>
-/// A wait completes at once if the condition is met and otherwise when it is; it fails with
-/// <see cref="CollectionClosedException"/> when the collection was left or the node stops. Thread-safe; nothing has to be
-/// disposed.
+/// A wait completes immediately if the condition is already met, and fails with <see cref="CollectionClosedException"/>
+/// if the collection is closed or the node shuts down first. Conditions are thread-safe and need no disposal.
 /// </remarks>
 public readonly struct CollectionCondition : IEquatable<CollectionCondition>
 {
@@ -19,17 +19,17 @@ public readonly struct CollectionCondition : IEquatable<CollectionCondition>
 
     internal CollectionCondition(GroupCondition condition, StoreId store) => (_condition, _store) = (condition, store);
 
-    /// <summary>Whether it is met now.</summary>
+    /// <summary>Gets whether the condition is currently met.</summary>
     public bool IsMet => _condition.IsMet;
 
-    /// <summary>The opposite condition.</summary>
+    /// <summary>Returns the negation of this condition.</summary>
     /// <returns>A new condition.</returns>
     public CollectionCondition Not() => new(_condition.Not(), _store);
 
-    /// <summary>Waits until it is met.</summary>
-    /// <param name="cancellationToken">Ends this wait only.</param>
-    /// <returns>A task for that.</returns>
-    /// <exception cref="CollectionClosedException">The collection was left, or the node stops.</exception>
+    /// <summary>Waits until the condition is met.</summary>
+    /// <param name="cancellationToken">Cancels this wait.</param>
+    /// <returns>A task that completes when the condition is met.</returns>
+    /// <exception cref="CollectionClosedException">The collection was closed, or the node is shutting down.</exception>
     public async ValueTask WaitAsync(CancellationToken cancellationToken = default)
     {
         try
@@ -42,16 +42,18 @@ public readonly struct CollectionCondition : IEquatable<CollectionCondition>
         }
     }
 
-    /// <summary>The same for a limited time, by the clock of the node.</summary>
-    /// <param name="timeout">How long; <see cref="Timeout.InfiniteTimeSpan"/> for ever.</param>
-    /// <param name="cancellationToken">Ends this wait only.</param>
-    /// <returns>A task for that.</returns>
-    /// <exception cref="TimeoutException">It was not met in time.</exception>
+    /// <summary>Waits until the condition is met or the timeout expires on the node's clock.</summary>
+    /// <param name="timeout">The maximum time to wait, or <see cref="Timeout.InfiniteTimeSpan"/> for no limit.</param>
+    /// <param name="cancellationToken">Cancels this wait.</param>
+    /// <returns>A task that completes when the condition is met.</returns>
+    /// <exception cref="TimeoutException">The condition was not met within the timeout.</exception>
     [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
     public ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default) =>
         TimeLimit.WaitAsync(WaitAsync, timeout, _condition.Time, "a collection", cancellationToken);
 
-    /// <summary>Lets the condition be awaited: the same as <see cref="WaitAsync(CancellationToken)"/> without a token.</summary>
+    /// <summary>
+    /// Makes the condition awaitable. Equivalent to <see cref="WaitAsync(CancellationToken)"/> without a token.
+    /// </summary>
     /// <returns>The awaiter.</returns>
     public ValueTaskAwaiter GetAwaiter() => WaitAsync().GetAwaiter();
 
@@ -64,12 +66,12 @@ public readonly struct CollectionCondition : IEquatable<CollectionCondition>
     /// <inheritdoc/>
     public override int GetHashCode() => _condition.GetHashCode();
 
-    /// <summary>Whether two conditions are the same object's.</summary>
+    /// <summary>Returns whether two values represent the same condition instance.</summary>
     /// <param name="left">One condition.</param>
     /// <param name="right">Another condition.</param>
     public static bool operator ==(CollectionCondition left, CollectionCondition right) => left.Equals(right);
 
-    /// <summary>Whether two conditions are different ones.</summary>
+    /// <summary>Returns whether two values represent different condition instances.</summary>
     /// <param name="left">One condition.</param>
     /// <param name="right">Another condition.</param>
     public static bool operator !=(CollectionCondition left, CollectionCondition right) => !left.Equals(right);

@@ -2,9 +2,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
-/// <summary>A collection as all programs know it. Made by <see cref="CollectionDefinition"/>; immutable.</summary>
-/// <typeparam name="TWriter">The handle to write.</typeparam>
-/// <typeparam name="TReader">The handle to read only.</typeparam>
+/// <summary>
+/// The name, types and options of a collection, for sharing between programs. Create it with
+/// <see cref="CollectionDefinition"/>.
+/// </summary>
+/// <typeparam name="TWriter">The type of the read-write handle.</typeparam>
+/// <typeparam name="TReader">The type of the read-only handle.</typeparam>
 public sealed class CollectionDefinition<TWriter, TReader>
     where TWriter : TReader
     where TReader : CollectionReader
@@ -20,29 +23,29 @@ public sealed class CollectionDefinition<TWriter, TReader>
         Func<NetworkCollections, StoreId, CollectionOptions?, TReader> read) =>
         (StoreId, _options, _write, _read) = (store, options, write, read);
 
-    /// <summary>The collection's name.</summary>
+    /// <summary>Gets the id of the collection, which is derived from its name.</summary>
     public StoreId StoreId { get; }
 
-    /// <summary>Opens the collection.</summary>
-    /// <param name="collections">The collections of the node: <c>network.Collections</c>.</param>
-    /// <returns>A handle, at once.</returns>
+    /// <summary>Opens the collection for reading and writing.</summary>
+    /// <param name="collections">The node's collections: <c>network.Collections</c>.</param>
+    /// <returns>A handle. The collection may not be online yet.</returns>
     public TWriter Writer(NetworkCollections collections) => _write(collections, StoreId, _options?.Invoke());
 
-    /// <summary>Opens the collection to read it.</summary>
-    /// <param name="collections">The collections of the node: <c>network.Collections</c>.</param>
-    /// <returns>A handle, at once.</returns>
+    /// <summary>Opens the collection for reading only.</summary>
+    /// <param name="collections">The node's collections: <c>network.Collections</c>.</param>
+    /// <returns>A handle. The collection may not be online yet.</returns>
     public TReader Reader(NetworkCollections collections) => _read(collections, StoreId, _options?.Invoke());
 
-    /// <summary>Opens the collection and waits until it is online.</summary>
-    /// <param name="collections">The collections of the node: <c>network.Collections</c>.</param>
-    /// <param name="cancellationToken">Ends the wait; the handle is closed then.</param>
+    /// <summary>Opens the collection for reading and writing, and waits until it is online.</summary>
+    /// <param name="collections">The node's collections: <c>network.Collections</c>.</param>
+    /// <param name="cancellationToken">Cancels the wait and closes the handle.</param>
     /// <returns>The handle.</returns>
     public ValueTask<TWriter> OnlineWriterAsync(NetworkCollections collections, CancellationToken cancellationToken = default) =>
         OnlineAsync(Writer(collections), cancellationToken);
 
-    /// <summary>Opens the collection to read it and waits until it is online.</summary>
-    /// <param name="collections">The collections of the node: <c>network.Collections</c>.</param>
-    /// <param name="cancellationToken">Ends the wait; the handle is closed then.</param>
+    /// <summary>Opens the collection for reading only, and waits until it is online.</summary>
+    /// <param name="collections">The node's collections: <c>network.Collections</c>.</param>
+    /// <param name="cancellationToken">Cancels the wait and closes the handle.</param>
     /// <returns>The handle.</returns>
     public ValueTask<TReader> OnlineReaderAsync(NetworkCollections collections, CancellationToken cancellationToken = default) =>
         OnlineAsync(Reader(collections), cancellationToken);

@@ -4,7 +4,7 @@ using Mosaik.Groups.Driver.Telling;
 
 namespace Mosaik.Collections;
 
-/// <summary>Conditions of a collection to await: <c>await prices.When.Online()</c>.</summary>
+/// <summary>The awaitable conditions of a collection, as in <c>await prices.When.Online()</c>.</summary>
 public sealed class CollectionWhen
 {
     private readonly CollectionInstance _instance;
@@ -12,15 +12,23 @@ public sealed class CollectionWhen
 
     internal CollectionWhen(CollectionInstance instance) => (_instance, _when) = (instance, instance.Group.When);
 
-    /// <summary>Writes are possible: this node leads, or follows a leader and has all it has.</summary>
+    /// <summary>
+    /// Returns a condition that is met while the collection accepts writes: this node is the leader, or has caught up
+    /// with the leader.
+    /// </summary>
     /// <returns>The condition.</returns>
     public CollectionCondition Online() => new(_when.Online(), _instance.StoreId);
 
-    /// <summary>They are not: nobody leads, or this node is catching up. Also met once the collection was left.</summary>
+    /// <summary>
+    /// Returns a condition that is met while there is no leader or this node is catching up, and after the collection
+    /// is closed.
+    /// </summary>
     /// <returns>The condition.</returns>
     public CollectionCondition Offline() => new(_when.Offline(), _instance.StoreId);
 
-    /// <summary>There is another revision than at this call.</summary>
+    /// <summary>
+    /// Returns a condition that is met when the revision differs from the revision at the time of this call.
+    /// </summary>
     /// <returns>The condition.</returns>
     public CollectionCondition Updated()
     {
@@ -29,12 +37,18 @@ public sealed class CollectionWhen
         return On(_ => !ReferenceEquals(_instance.State, start));
     }
 
-    /// <summary>The state contains a write, or is newer.</summary>
-    /// <param name="revision">What the write returned, on whatever node.</param>
+    /// <summary>
+    /// Returns a condition that is met when this node's state has reached a revision. Use it to read a write that was
+    /// made on another node.
+    /// </summary>
+    /// <param name="revision">The revision that a write returned, on any node.</param>
     /// <returns>The condition.</returns>
     public CollectionCondition Reaches(Revision revision) => On(s => s.Committed.Index.Value >= revision.Value);
 
-    /// <summary>This node's own tickets satisfy the collection; always, if it asks for none.</summary>
+    /// <summary>
+    /// Returns a condition that is met while this node's tickets satisfy the collection's validators. It is always met
+    /// if the collection requires no tickets.
+    /// </summary>
     /// <returns>The condition.</returns>
     public CollectionCondition Authorized() => new(_when.Authorized(), _instance.StoreId);
 

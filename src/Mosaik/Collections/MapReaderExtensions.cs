@@ -2,15 +2,15 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Mosaik.Collections;
 
-/// <summary>Lookups of text keys without making a string.</summary>
+/// <summary>Provides lookups by character span for maps with string keys.</summary>
 public static class MapReaderExtensions
 {
-    /// <summary>The value of a key.</summary>
-    /// <typeparam name="TValue">The values.</typeparam>
+    /// <summary>Gets the value of a key without allocating a string for the key.</summary>
+    /// <typeparam name="TValue">The type of the values.</typeparam>
     /// <param name="map">The map.</param>
     /// <param name="key">The key.</param>
-    /// <param name="value">Its value, if it is there.</param>
-    /// <returns>Whether it is there.</returns>
+    /// <param name="value">The value, if the key exists.</param>
+    /// <returns>True if the key exists.</returns>
     public static bool TryGetValue<TValue>(
         this MapReader<string, TValue> map, ReadOnlySpan<char> key, [MaybeNullWhen(false)] out TValue value)
     {

@@ -1,18 +1,25 @@
 namespace Mosaik.Collections;
 
-/// <summary>What decides which of two priorities is the lower one.</summary>
+/// <summary>Specifies how a priority queue compares priorities.</summary>
 public enum PriorityOrder
 {
-    /// <summary>As <see cref="ByMembers"/>, with a warning in the log if a type has a comparer of its own, which is not used then.</summary>
+    /// <summary>
+    /// The same as <see cref="ByMembers"/>, but logs a warning if a type implements <c>IComparable</c>, because that
+    /// implementation is ignored.
+    /// </summary>
     Unspecified = 0,
 
-    /// <summary>Numbers by value, text by its UTF-8 bytes, lists and records by what is sent of them, one after the other.</summary>
+    /// <summary>
+    /// Compares numbers by value, strings by their UTF-8 bytes, lists element by element, and records by their
+    /// serialized fields and properties in order.
+    /// </summary>
     ByMembers = 1,
 
     /// <summary>
-    /// The priority's own <see cref="IComparable{T}"/> or <see cref="IComparable"/>. It has to be a total order of what is sent, the same
-    /// on all members for as long as the collection lives, and must not throw: compare text by <see cref="string.CompareOrdinal(string, string)"/>.
-    /// Such a queue is another collection than one of the same name without this, and Rust nodes cannot take part.
+    /// Uses the priority's <see cref="IComparable{T}"/> or <see cref="IComparable"/> implementation. It must define a
+    /// total order on the serialized data, give the same results on all members for the lifetime of the collection, and
+    /// never throw. Compare strings with <see cref="string.CompareOrdinal(string, string)"/>. Choosing this order
+    /// creates a separate collection from a queue of the same name with another order, and Rust nodes cannot join it.
     /// </summary>
     ByComparer = 2,
 }

@@ -1,42 +1,42 @@
 namespace Mosaik.Collections;
 
-/// <summary>Makes ranges of priorities: <c>PriorityRange.Below(25)</c>.</summary>
+/// <summary>Creates ranges of priorities, as in <c>PriorityRange.Below(25)</c>.</summary>
 public static class PriorityRange
 {
-    /// <summary>Priorities lower than one.</summary>
-    /// <typeparam name="T">The priorities.</typeparam>
-    /// <param name="high">The priority, which is not in the range.</param>
+    /// <summary>Creates the range of priorities less than <paramref name="high"/>.</summary>
+    /// <typeparam name="T">The type of the priorities.</typeparam>
+    /// <param name="high">The exclusive upper bound.</param>
     /// <returns>The range.</returns>
     public static PriorityRange<T> Below<T>(T high) => new(default, false, high, false);
 
-    /// <summary>Priorities up to one.</summary>
-    /// <typeparam name="T">The priorities.</typeparam>
-    /// <param name="high">The highest in the range.</param>
+    /// <summary>Creates the range of priorities less than or equal to <paramref name="high"/>.</summary>
+    /// <typeparam name="T">The type of the priorities.</typeparam>
+    /// <param name="high">The inclusive upper bound.</param>
     /// <returns>The range.</returns>
     public static PriorityRange<T> AtMost<T>(T high) => new(default, false, high, true);
 
-    /// <summary>Priorities higher than one.</summary>
-    /// <typeparam name="T">The priorities.</typeparam>
-    /// <param name="low">The priority, which is not in the range.</param>
+    /// <summary>Creates the range of priorities greater than <paramref name="low"/>.</summary>
+    /// <typeparam name="T">The type of the priorities.</typeparam>
+    /// <param name="low">The exclusive lower bound.</param>
     /// <returns>The range.</returns>
     public static PriorityRange<T> Above<T>(T low) => new(low, false, default, false);
 
-    /// <summary>Priorities from one on.</summary>
-    /// <typeparam name="T">The priorities.</typeparam>
-    /// <param name="low">The lowest in the range.</param>
+    /// <summary>Creates the range of priorities greater than or equal to <paramref name="low"/>.</summary>
+    /// <typeparam name="T">The type of the priorities.</typeparam>
+    /// <param name="low">The inclusive lower bound.</param>
     /// <returns>The range.</returns>
     public static PriorityRange<T> AtLeast<T>(T low) => new(low, true, default, false);
 
-    /// <summary>Priorities from one up to another.</summary>
-    /// <typeparam name="T">The priorities.</typeparam>
-    /// <param name="low">The lowest in the range.</param>
-    /// <param name="high">Where it ends.</param>
-    /// <param name="inclusiveHigh">Whether <paramref name="high"/> is in the range too.</param>
-    /// <returns>The range; empty when <paramref name="high"/> is the lower one.</returns>
+    /// <summary>Creates the range of priorities from <paramref name="low"/> to <paramref name="high"/>.</summary>
+    /// <typeparam name="T">The type of the priorities.</typeparam>
+    /// <param name="low">The inclusive lower bound.</param>
+    /// <param name="high">The upper bound.</param>
+    /// <param name="inclusiveHigh">Whether the range includes <paramref name="high"/>. The default is false.</param>
+    /// <returns>The range, which is empty if <paramref name="high"/> is less than <paramref name="low"/>.</returns>
     public static PriorityRange<T> Between<T>(T low, T high, bool inclusiveHigh = false) => new(low, true, high, inclusiveHigh);
 
-    /// <summary>All priorities.</summary>
-    /// <typeparam name="T">The priorities.</typeparam>
+    /// <summary>Creates the range that contains all priorities.</summary>
+    /// <typeparam name="T">The type of the priorities.</typeparam>
     /// <returns>The range.</returns>
     public static PriorityRange<T> All<T>() => default;
 }

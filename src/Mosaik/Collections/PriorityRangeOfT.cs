@@ -3,23 +3,25 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
-/// <summary>Priorities between two ends, either of which may be missing. Made by <see cref="PriorityRange"/>.</summary>
-/// <typeparam name="T">The priorities.</typeparam>
+/// <summary>
+/// A range of priorities with optional lower and upper bounds. Create it with <see cref="PriorityRange"/>.
+/// </summary>
+/// <typeparam name="T">The type of the priorities.</typeparam>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct PriorityRange<T>
 {
     internal PriorityRange(Optional<T> low, bool includesLow, Optional<T> high, bool includesHigh) =>
         (Low, IncludesLow, High, IncludesHigh) = (low, includesLow, high, includesHigh);
 
-    /// <summary>The low end; none = there is no lowest.</summary>
+    /// <summary>Gets the lower bound, or no value if there is none.</summary>
     public Optional<T> Low { get; }
 
-    /// <summary>Whether <see cref="Low"/> itself is in the range.</summary>
+    /// <summary>Gets whether the range includes <see cref="Low"/>.</summary>
     public bool IncludesLow { get; }
 
-    /// <summary>The high end; none = there is no highest.</summary>
+    /// <summary>Gets the upper bound, or no value if there is none.</summary>
     public Optional<T> High { get; }
 
-    /// <summary>Whether <see cref="High"/> itself is in the range.</summary>
+    /// <summary>Gets whether the range includes <see cref="High"/>.</summary>
     public bool IncludesHigh { get; }
 }

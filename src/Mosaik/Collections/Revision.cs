@@ -4,43 +4,43 @@ using Mosaik.Groups;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// A state of a collection, by the place in its log of the last entry it contains; 0 before the first. Means something
-/// within one collection only.
+/// The version of a collection's state: the log index of the last entry that the state includes, or 0 before the first
+/// entry. Revisions of different collections cannot be compared.
 /// </summary>
 /// <remarks>
-/// It grows with every batch of writes. It can go back only when a state that others have replaces one that they lost sight
-/// of.
+/// The revision increases with every batch of writes. It can decrease only when this node's history is replaced by that
+/// of other members, as after a network partition.
 /// </remarks>
-/// <param name="Value">The place.</param>
+/// <param name="Value">The log index.</param>
 public readonly record struct Revision(ulong Value) : IComparable<Revision>
 {
     /// <inheritdoc/>
     public int CompareTo(Revision other) => Value.CompareTo(other.Value);
 
-    /// <summary>The number.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns the revision as a decimal number.</summary>
+    /// <returns>The string representation.</returns>
     public override string ToString() => Value.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>The index in the log of the collection's group.</summary>
+    /// <summary>Converts a revision to the log index in the collection's group.</summary>
     /// <param name="revision">A revision.</param>
     public static explicit operator LogIndex(Revision revision) => new(revision.Value);
 
-    /// <summary>Whether one state is older.</summary>
+    /// <summary>Returns whether the left revision is older than the right one.</summary>
     /// <param name="left">One revision.</param>
     /// <param name="right">Another revision.</param>
     public static bool operator <(Revision left, Revision right) => left.Value < right.Value;
 
-    /// <summary>Whether one state is newer.</summary>
+    /// <summary>Returns whether the left revision is newer than the right one.</summary>
     /// <param name="left">One revision.</param>
     /// <param name="right">Another revision.</param>
     public static bool operator >(Revision left, Revision right) => left.Value > right.Value;
 
-    /// <summary>Whether one state is older or the same.</summary>
+    /// <summary>Returns whether the left revision is older than or equal to the right one.</summary>
     /// <param name="left">One revision.</param>
     /// <param name="right">Another revision.</param>
     public static bool operator <=(Revision left, Revision right) => left.Value <= right.Value;
 
-    /// <summary>Whether one state is newer or the same.</summary>
+    /// <summary>Returns whether the left revision is newer than or equal to the right one.</summary>
     /// <param name="left">One revision.</param>
     /// <param name="right">Another revision.</param>
     public static bool operator >=(Revision left, Revision right) => left.Value >= right.Value;

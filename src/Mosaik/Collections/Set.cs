@@ -4,9 +4,9 @@ using Mosaik.Groups;
 
 namespace Mosaik.Collections;
 
-/// <summary>A replicated set to read and write: <c>network.Collections.Set&lt;string&gt;("members")</c>.</summary>
+/// <summary>A read-write handle to a replicated set: <c>network.Collections.Set&lt;string&gt;("members")</c>.</summary>
 /// <inheritdoc cref="Map{TKey, TValue}" path="/remarks"/>
-/// <typeparam name="T">The elements.</typeparam>
+/// <typeparam name="T">The type of the elements.</typeparam>
 public sealed class Set<T> : SetReader<T>
     where T : notnull
 {
@@ -15,50 +15,56 @@ public sealed class Set<T> : SetReader<T>
     {
     }
 
-    /// <summary>Adds an element, unless it is there.</summary>
+    /// <summary>Adds an element if the set does not contain it.</summary>
     /// <param name="element">The element.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision that contains it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> AddAsync(T element, CancellationToken cancellationToken = default) =>
         SubmitAsync(SetCommands<T>.AddOne, element, cancellationToken);
 
-    /// <summary>Adds an element, and says whether it was new: of all that add it one is told so.</summary>
+    /// <summary>
+    /// Adds an element and returns whether it was new. If several callers add the same element concurrently, only one
+    /// gets true.
+    /// </summary>
     /// <param name="element">The element.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>Whether this call has added it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>True if this call added the element.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryAddAsync(T element, CancellationToken cancellationToken = default) =>
         TryAsync(SetCommands<T>.AddOne, element, cancellationToken);
 
-    /// <summary>Adds several elements, all at once.</summary>
-    /// <param name="elements">The elements.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision that contains them.</returns>
+    /// <summary>Adds several elements in one atomic write.</summary>
+    /// <param name="elements">The elements to add.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> AddManyAsync(IEnumerable<T> elements, CancellationToken cancellationToken = default) =>
         SubmitManyAsync(SetCommands<T>.AddAll, elements, cancellationToken);
 
-    /// <summary>Removes an element, if it is there.</summary>
+    /// <summary>Removes an element if the set contains it.</summary>
     /// <param name="element">The element.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision without it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> RemoveAsync(T element, CancellationToken cancellationToken = default) =>
         SubmitAsync(SetCommands<T>.RemoveOne, element, cancellationToken);
 
-    /// <summary>Removes an element, and says whether it was there: of all that remove it one is told so.</summary>
+    /// <summary>
+    /// Removes an element and returns whether it was present. If several callers remove the same element concurrently,
+    /// only one gets true.
+    /// </summary>
     /// <param name="element">The element.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>Whether this call has removed it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>True if this call removed the element.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryRemoveAsync(T element, CancellationToken cancellationToken = default) =>
         TryAsync(SetCommands<T>.RemoveOne, element, cancellationToken);
 
-    /// <summary>Removes several elements, all at once.</summary>
-    /// <param name="elements">The elements.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision without them.</returns>
+    /// <summary>Removes several elements in one atomic write.</summary>
+    /// <param name="elements">The elements to remove.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> RemoveManyAsync(IEnumerable<T> elements, CancellationToken cancellationToken = default) =>
         SubmitManyAsync(SetCommands<T>.RemoveAll, elements, cancellationToken);

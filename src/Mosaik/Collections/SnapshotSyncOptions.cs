@@ -3,59 +3,74 @@ using Mosaik.Networking;
 
 namespace Mosaik.Collections;
 
-/// <summary>
-/// How members of a collection that were away, or are new, get its state from the others. Immutable.
-/// </summary>
+/// <summary>The options for how new and lagging members of a collection fetch its state from other members.</summary>
 /// <remarks>
-/// The first four settings are part of the group's id: members with other values form another collection.
+/// <see cref="FetchBatchSize"/>, <see cref="SnapshotTtl"/>, <see cref="SnapshotRequestTimeout"/> and
+/// <see cref="FetchTimeout"/> are part of the group id: nodes with different values get separate collections.
 /// </remarks>
 public sealed record SnapshotSyncOptions
 {
-    /// <summary>How many items one request asks for at most; default 2000.</summary>
+    /// <summary>The maximum number of items to fetch per request. The default is 2000.</summary>
     [AffectsGroupId]
     public int FetchBatchSize { get; init; } = 2000;
 
-    /// <summary>How long a member keeps a snapshot that no member fetches from; default 10 s, whole milliseconds.</summary>
+    /// <summary>
+    /// How long a member keeps a snapshot that no member is fetching. The default is 10 s. The value must be a multiple
+    /// of 1 ms.
+    /// </summary>
     [AffectsGroupId]
     public TimeSpan SnapshotTtl { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>After how long without an offer a snapshot is asked for again; default 15 s, whole milliseconds.</summary>
+    /// <summary>
+    /// How long to wait for a member to offer a snapshot before requesting one again. The default is 15 s. The value
+    /// must be a multiple of 1 ms.
+    /// </summary>
     [AffectsGroupId]
     public TimeSpan SnapshotRequestTimeout { get; init; } = TimeSpan.FromSeconds(15);
 
-    /// <summary>How long an answer may take before another member is asked; default 5 s, whole milliseconds.</summary>
+    /// <summary>
+    /// How long to wait for a response before asking another member. The default is 5 s. The value must be a multiple
+    /// of 1 ms.
+    /// </summary>
     [AffectsGroupId]
     public TimeSpan FetchTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Bytes after which an answer ends, though it has one item at least; default 1 MiB.</summary>
+    /// <summary>
+    /// The soft size limit of one response in bytes. A response always contains at least one item. The default is 1
+    /// MiB.
+    /// </summary>
     public int ChunkSoftLimitBytes { get; init; } = 1024 * 1024;
 
     /// <summary>
-    /// How many requests one member is sent at a time at most, while it answers quickly; default 32, which are fewer where items
-    /// are large.
+    /// The maximum number of concurrent requests to one member. The default is 32. Fewer are sent if the member
+    /// responds slowly or the items are large.
     /// </summary>
     public int OutstandingPerSource { get; init; } = 32;
 
     /// <summary>
-    /// The bytes of new entries that a member buffers while it fetches a snapshot; default 64 MiB. A leader also keeps this many bytes of
-    /// its log for such a member, plus twice the snapshot bytes that the member has received.
+    /// The maximum size, in bytes, of the new log entries that a member buffers while it fetches a snapshot. The
+    /// default is 64 MiB. The leader also retains this many bytes of its log for such a member, plus twice the snapshot
+    /// bytes that the member has received.
     /// </summary>
     public long MaxBufferedBytes { get; init; } = 64L * 1024 * 1024;
 
-    /// <summary>How many snapshots a member keeps; default 32. The one unused for longest goes first.</summary>
+    /// <summary>
+    /// The maximum number of snapshots that a member keeps. The default is 32. The least recently used snapshot is
+    /// evicted first.
+    /// </summary>
     public int MaxRetainedSnapshots { get; init; } = 32;
 
     /// <summary>
-    /// How many writes a member keeps for those that were away for a short time: they get these instead of the state; default
-    /// 100,000.
+    /// The number of recent writes that a member retains, so that briefly disconnected members can catch up without a
+    /// snapshot. The default is 100,000.
     /// </summary>
     public int RetainedWrites { get; init; } = 100_000;
 
-    /// <summary>How many bytes of them; default 16 MiB.</summary>
+    /// <summary>The maximum total size of the retained writes in bytes. The default is 16 MiB.</summary>
     public long RetainedBytes { get; init; } = 16L * 1024 * 1024;
 
-    /// <summary>Checks every value.</summary>
-    /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
         OptionCheck.AtLeast(FetchBatchSize, 1);

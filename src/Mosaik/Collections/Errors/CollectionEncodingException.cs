@@ -3,18 +3,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// A write cannot be encoded, or is too large; nothing was submitted. Thrown at the call.
-/// <see cref="CollectionEncodingException{TArguments}"/> carries its arguments.
+/// Thrown synchronously when a write cannot be serialized or is too large. Nothing was submitted.
+/// <see cref="CollectionEncodingException{TArguments}"/> has the arguments of the write.
 /// </summary>
 public abstract class CollectionEncodingException : MosaikException
 {
     private protected CollectionEncodingException(StoreId store, Exception cause)
         : base($"The write to the collection {store:N} cannot be serialized: {cause.Message}", cause) => StoreId = store;
 
-    /// <summary>The collection's name.</summary>
+    /// <summary>Gets the id of the collection, which is derived from its name.</summary>
     public StoreId StoreId { get; }
 
-    /// <summary>As of any exception, without the type of the arguments.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns the usual exception text, without the generic type argument in the type name.</summary>
+    /// <returns>The string representation.</returns>
     public override string ToString() => typeof(CollectionEncodingException).FullName + base.ToString()[GetType().ToString().Length..];
 }

@@ -2,13 +2,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
-/// <summary>A write cannot be encoded, or is too large; nothing was submitted. Thrown at the call.</summary>
-/// <typeparam name="TArguments">What the method was given.</typeparam>
+/// <summary>Thrown synchronously when a write cannot be serialized or is too large. Nothing was submitted.</summary>
+/// <typeparam name="TArguments">The type of the write's arguments.</typeparam>
 public sealed class CollectionEncodingException<TArguments> : CollectionEncodingException
 {
     internal CollectionEncodingException(StoreId store, TArguments arguments, Exception cause)
         : base(store, cause) => Arguments = arguments;
 
-    /// <summary>What the method was given.</summary>
+    /// <summary>Gets the arguments of the failed write.</summary>
     public TArguments Arguments { get; }
 }

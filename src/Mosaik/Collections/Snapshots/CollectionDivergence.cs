@@ -3,22 +3,23 @@ using Mosaik.Collections.Protocol.Merging;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// A divided network is one again, and this node was in a part whose history has given way. What only its part has changed is merged into
-/// that of the others; what both have changed stays as the others have it.
+/// Describes the merge after a network partition in which this node was on the losing side. Changes made only on this
+/// side are merged into the other side's history. Where both sides changed the same item, the other side wins.
 /// </summary>
 public class CollectionDivergence
 {
     internal CollectionDivergence(MergeReport report, long missed) => (Merged, IsComplete, Missed) = (report.Merged, report.IsComplete, missed);
 
-    /// <summary>How many changes of this part are in the collection.</summary>
+    /// <summary>Gets the number of changes from this side that were merged.</summary>
     public int Merged { get; }
 
     /// <summary>
-    /// Whether this node has looked at all changes of its part. False where it could not tell how the collection was when the network was
-    /// divided: it joined later, or the collection has Rust members. Other members of its part may have merged the rest.
+    /// Gets whether this node examined all changes from its side. It is false if the node lacked the state from before
+    /// the partition, because it joined later or the collection has Rust members. Other members of this side may have
+    /// merged the rest.
     /// </summary>
     public bool IsComplete { get; }
 
-    /// <summary>How many earlier divergences this reader was too slow for.</summary>
+    /// <summary>Gets the number of earlier divergences that this reader missed because it was too slow.</summary>
     public long Missed { get; }
 }

@@ -1,8 +1,8 @@
 namespace Mosaik.Collections;
 
-/// <summary>A map as an observer sees it, and what has changed since it looked last.</summary>
-/// <typeparam name="TKey">The keys.</typeparam>
-/// <typeparam name="TValue">The values.</typeparam>
+/// <summary>A snapshot of a watched map and the changes since the previous update.</summary>
+/// <typeparam name="TKey">The type of the keys.</typeparam>
+/// <typeparam name="TValue">The type of the values.</typeparam>
 public sealed class MapUpdate<TKey, TValue>
     where TKey : notnull
 {
@@ -11,15 +11,15 @@ public sealed class MapUpdate<TKey, TValue>
     internal MapUpdate(MapSnapshot<TKey, TValue>? before, MapSnapshot<TKey, TValue> snapshot) =>
         (_before, Snapshot) = (before, snapshot);
 
-    /// <summary>Whether it is the first one: the state that the observer began with.</summary>
+    /// <summary>Gets whether this is the first update, which contains the state at the start of the watch.</summary>
     public bool IsInitial => _before is null;
 
-    /// <summary>The state.</summary>
+    /// <summary>Gets a snapshot of the collection as of this update.</summary>
     public MapSnapshot<TKey, TValue> Snapshot { get; }
 
     /// <summary>
-    /// The keys whose values differ from those of the update before; of the first update all keys. Found out when it is asked
-    /// for, in about the time that the number of changes takes.
+    /// Gets the entries that changed since the previous update, or all entries for the first update. The list is
+    /// computed on first access, in time roughly proportional to the number of changes.
     /// </summary>
     public IReadOnlyList<EntryChange<TKey, TValue>> Changes => field ??= Snapshot.ChangesSince(_before);
 }

@@ -1,9 +1,9 @@
 namespace Mosaik.Collections;
 
-/// <summary>A priority queue as an observer sees it, and what has changed since it looked last.</summary>
-/// <typeparam name="TPriority">The priorities.</typeparam>
-/// <typeparam name="TKey">The keys.</typeparam>
-/// <typeparam name="TValue">The values.</typeparam>
+/// <summary>A snapshot of a watched priority queue and the changes since the previous update.</summary>
+/// <typeparam name="TPriority">The type of the priorities.</typeparam>
+/// <typeparam name="TKey">The type of the keys.</typeparam>
+/// <typeparam name="TValue">The type of the values.</typeparam>
 public sealed class PriorityQueueUpdate<TPriority, TKey, TValue>
     where TPriority : notnull
     where TKey : notnull
@@ -14,12 +14,12 @@ public sealed class PriorityQueueUpdate<TPriority, TKey, TValue>
         PriorityQueueSnapshot<TPriority, TKey, TValue>? before, PriorityQueueSnapshot<TPriority, TKey, TValue> snapshot) =>
         (_before, Snapshot) = (before, snapshot);
 
-    /// <summary>Whether it is the first one: the state that the observer began with.</summary>
+    /// <summary>Gets whether this is the first update, which contains the state at the start of the watch.</summary>
     public bool IsInitial => _before is null;
 
-    /// <summary>The state.</summary>
+    /// <summary>Gets a snapshot of the collection as of this update.</summary>
     public PriorityQueueSnapshot<TPriority, TKey, TValue> Snapshot { get; }
 
-    /// <summary>The entries that differ from those of the update before; of the first update all entries.</summary>
+    /// <summary>Gets the entries that changed since the previous update, or all entries for the first update.</summary>
     public IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> Changes => field ??= Snapshot.ChangesSince(_before);
 }

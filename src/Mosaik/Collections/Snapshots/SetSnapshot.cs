@@ -5,12 +5,14 @@ using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Collections;
 
-/// <summary>A state of a set, which later writes leave alone. Costs nothing to take or to keep but memory.</summary>
+/// <summary>
+/// An immutable snapshot of a set. Taking a snapshot copies nothing, and keeping one costs only memory.
+/// </summary>
 /// <remarks>
-/// Elements are in the same order on all members, which is no order of their own. Those that are objects are shared by all
-/// readers: treat them as immutable.
+/// The order of the elements is arbitrary, but the same on all members. Elements of a reference type are shared by all
+/// readers on this node, so do not modify them.
 /// </remarks>
-/// <typeparam name="T">The elements.</typeparam>
+/// <typeparam name="T">The type of the elements.</typeparam>
 public sealed class SetSnapshot<T> : IReadOnlySet<T>
     where T : notnull
 {
@@ -18,7 +20,7 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
 
     internal SetSnapshot(CollectionState state) => _state = state;
 
-    /// <summary>Which state it is.</summary>
+    /// <summary>Gets the revision of this snapshot.</summary>
     public Revision Revision => new(_state.Revision);
 
     /// <inheritdoc/>

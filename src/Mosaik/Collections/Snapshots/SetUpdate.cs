@@ -1,7 +1,7 @@
 namespace Mosaik.Collections;
 
-/// <summary>A set as an observer sees it, and what has changed since it looked last.</summary>
-/// <typeparam name="T">The elements.</typeparam>
+/// <summary>A snapshot of a watched set and the changes since the previous update.</summary>
+/// <typeparam name="T">The type of the elements.</typeparam>
 public sealed class SetUpdate<T>
     where T : notnull
 {
@@ -9,12 +9,14 @@ public sealed class SetUpdate<T>
 
     internal SetUpdate(SetSnapshot<T>? before, SetSnapshot<T> snapshot) => (_before, Snapshot) = (before, snapshot);
 
-    /// <summary>Whether it is the first one: the state that the observer began with.</summary>
+    /// <summary>Gets whether this is the first update, which contains the state at the start of the watch.</summary>
     public bool IsInitial => _before is null;
 
-    /// <summary>The state.</summary>
+    /// <summary>Gets a snapshot of the collection as of this update.</summary>
     public SetSnapshot<T> Snapshot { get; }
 
-    /// <summary>The elements that have come or gone since the update before; of the first update all.</summary>
+    /// <summary>
+    /// Gets the elements that were added or removed since the previous update, or all elements for the first update.
+    /// </summary>
     public IReadOnlyList<SetChange<T>> Changes => field ??= Snapshot.ChangesSince(_before);
 }

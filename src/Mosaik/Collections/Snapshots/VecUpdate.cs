@@ -1,7 +1,7 @@
 namespace Mosaik.Collections;
 
-/// <summary>A sequence as an observer sees it, and from where on it has changed since it looked last.</summary>
-/// <typeparam name="T">The elements.</typeparam>
+/// <summary>A snapshot of a watched list and the first index that changed since the previous update.</summary>
+/// <typeparam name="T">The type of the elements.</typeparam>
 public sealed class VecUpdate<T>
 {
     internal VecUpdate(VecSnapshot<T>? before, VecSnapshot<T> snapshot)
@@ -11,15 +11,15 @@ public sealed class VecUpdate<T>
         FirstChangedIndex = snapshot.FirstChangeSince(before);
     }
 
-    /// <summary>Whether it is the first one: the state that the observer began with.</summary>
+    /// <summary>Gets whether this is the first update, which contains the state at the start of the watch.</summary>
     public bool IsInitial { get; }
 
-    /// <summary>The state.</summary>
+    /// <summary>Gets a snapshot of the collection as of this update.</summary>
     public VecSnapshot<T> Snapshot { get; }
 
     /// <summary>
-    /// The first position at which it differs from the update before; the shorter length, if only the length differs; null
-    /// when they are equal.
+    /// Gets the first index at which the list differs from the previous update. If only the length differs, this is the
+    /// shorter length. It is null if the lists are equal.
     /// </summary>
     public int? FirstChangedIndex { get; }
 }
