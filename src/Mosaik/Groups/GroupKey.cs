@@ -66,10 +66,10 @@ public sealed class GroupKey : IEquatable<GroupKey>
                     + $"{nameof(FromSecret)}.");
     }
 
-    /// <summary>The string to parse.</summary>
-    /// <param name="text">The parsed key, or null if the string is invalid.</param>
-    /// <param name="key">True if the string is a valid key.</param>
-    /// <returns>Whether it is one.</returns>
+    /// <summary>Tries to parse a key in the format of <see cref="ToSecretText"/>.</summary>
+    /// <param name="text">The string to parse.</param>
+    /// <param name="key">The parsed key, or null if the string is invalid.</param>
+    /// <returns>True if the string is a valid key.</returns>
     public static bool TryParse([NotNullWhen(true)] string? text, [NotNullWhen(true)] out GroupKey? key)
     {
         Span<byte> secret = stackalloc byte[Length];
@@ -80,18 +80,19 @@ public sealed class GroupKey : IEquatable<GroupKey>
         return isKey;
     }
 
-    /// <summary>The source of random bytes. Outside tests, it must be cryptographically secure.</summary>
-    /// <param name="source">Where the bytes come from; must be cryptographic outside of tests.</param>
+    /// <summary>Creates a random key from the given source.</summary>
+    /// <param name="source">The source of random bytes. Outside tests, it must be cryptographically secure.</param>
     /// <returns>The key.</returns>
     public static GroupKey Random(RandomSource source) => new(UniqueId.Random(source));
 
-    /// <summary>A new random key, from the generator of the operating system.</summary>
+    /// <summary>Creates a random key with the operating system's secure random number generator.</summary>
     /// <returns>The key.</returns>
     public static GroupKey Generate() => Random(RandomSource.Cryptographic);
 
     /// <summary>
-    /// The key of a group that is open to all nodes that the validator accepts: its signature. As public as the validator's
-    /// configuration is; combine it with <see cref="GroupOptions.Tickets"/>.
+    /// Derives a key from a validator's signature, for a group that is open to all nodes that the validator accepts.
+    /// Anyone who knows the validator's configuration can derive this key, so also set
+    /// <see cref="GroupOptions.Tickets"/>.
     /// </summary>
     /// <param name="validator">The validator.</param>
     /// <returns>The key.</returns>
@@ -102,14 +103,14 @@ public sealed class GroupKey : IEquatable<GroupKey>
     }
 
     /// <summary>
-    /// The whole secret as text, for a configuration or a secret store, and for <see cref="Parse"/>. It must stay
-    /// secret: it is all that a node needs to join.
+    /// Returns the full key as a string that <see cref="Parse"/> accepts, for a configuration or secret store. Keep it
+    /// secret: it is all that a node needs to join the group.
     /// </summary>
     /// <returns>64 hexadecimal digits.</returns>
     public string ToSecretText() => Convert.ToHexStringLower(_secret.AsSpan());
 
-    /// <summary>A buffer of at least <see cref="Length"/> bytes.</summary>
-    /// <param name="destination">At least <see cref="Length"/> bytes.</param>
+    /// <summary>Copies the 32 bytes of the key to a buffer.</summary>
+    /// <param name="destination">A buffer of at least <see cref="Length"/> bytes.</param>
     public void CopyTo(Span<byte> destination) => _secret.CopyTo(destination);
 
     /// <inheritdoc/>
@@ -122,7 +123,7 @@ public sealed class GroupKey : IEquatable<GroupKey>
     /// <inheritdoc/>
     public override int GetHashCode() => _secret.Hashed().GetHashCode();
 
-    /// <summary>The first and the last byte.</summary>
+    /// <summary>Returns a redacted form of the key that shows only its first and last byte.</summary>
     /// <returns>For example <c>c5****50</c>.</returns>
     public override string ToString()
     {

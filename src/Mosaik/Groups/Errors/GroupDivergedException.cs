@@ -17,9 +17,9 @@ public sealed class GroupDivergedException : MosaikException
         Verified = verified;
     }
 
-    /// <summary>The group.</summary>
+    /// <summary>Gets the id of the group.</summary>
     public GroupId GroupId { get; }
 
-    /// <summary>The last entry that this node has in common with the leader.</summary>
+    /// <summary>Gets the position of the last log entry that this node has in common with the leader.</summary>
     public LogCursor Verified { get; }
 }

@@ -31,12 +31,14 @@ public abstract class GroupOfflineException : MosaikException
     /// <inheritdoc/>
     public override bool IsSafeToRepeat => Outcome != OfflineOutcome.Unknown;
 
-    /// <summary>What became of the commands.</summary>
+    /// <summary>Gets whether the commands may still be executed, which determines whether a retry is safe.</summary>
     public OfflineOutcome Outcome { get; }
 
-    /// <summary>Why.</summary>
+    /// <summary>Gets the reason why the call failed.</summary>
     public OfflineReason Reason { get; }
 
-    /// <summary>The indices they had been given; null if none, or if they are not known.</summary>
+    /// <summary>
+    /// Gets the log indices assigned to the commands, or null if none were assigned or they are unknown.
+    /// </summary>
     public LogRange? Assigned { get; }
 }
