@@ -11,16 +11,22 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// Entries that may be lost, shared by all nodes without a leader: <c>network.Collections.Cache&lt;string, byte[]&gt;("pages")</c>.
+/// A distributed in-memory cache with expiration and eviction, which needs no leader and can lose entries:
+/// <c>network.Collections.Cache&lt;string, byte[]&gt;("pages")</c>.
 /// </summary>
 /// <remarks>
-/// <para>Each node hears of every write, keeps what it has room for, and asks the others for what it lacks. Of two writes of a key the
-/// later one wins, a removal like any other. The synchronous methods never wait; the asynchronous ones wait for the nodes that answer.</para>
-/// <para>Values are kept encoded: each read gives an object of its own. Thread-safe. The node leaves the cache, and forgets it, when its
-/// last handle is disposed.</para>
+/// <para>
+/// Every node receives every write, keeps as many entries as fit into its memory limit, and asks other nodes on a miss.
+/// The last write to a key wins, and a removal counts as a write. The synchronous methods never wait; the asynchronous
+/// methods wait for the nodes that respond.
+/// </para>
+/// <para>
+/// Values are stored serialized, so each read returns a new object. This class is thread-safe. When the node's last
+/// handle is disposed, the node leaves the cache and drops its entries.
+/// </para>
 /// </remarks>
-/// <typeparam name="TKey">The keys.</typeparam>
-/// <typeparam name="TValue">The values.</typeparam>
+/// <typeparam name="TKey">The type of the keys.</typeparam>
+/// <typeparam name="TValue">The type of the values.</typeparam>
 public sealed class Cache<TKey, TValue> : IAsyncDisposable
     where TKey : notnull
 {
@@ -36,33 +42,34 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
     internal Cache(NetworkCollections collections, CacheDriver driver, TimeSpan lifetime) =>
         (_collections, _driver, _lifetime, _values) = (collections, driver, lifetime, (ValueCodec<TValue>)driver.Values); // checked at opening
 
-    /// <summary>The cache's name.</summary>
+    /// <summary>Gets the name of the cache.</summary>
     public string Name => _driver.Name;
 
-    /// <summary>How many values this node has. One that has expired counts for some seconds more.</summary>
+    /// <summary>Gets the number of values on this node. Expired values are still counted for a few seconds.</summary>
     public int Count => _driver.Count;
 
-    /// <summary>How much of <see cref="CacheOptions.MaxBytes"/> is taken.</summary>
+    /// <summary>Gets the number of bytes in use, out of <see cref="CacheOptions.MaxBytes"/>.</summary>
     public long Bytes => _driver.Bytes;
 
-    /// <summary>The other nodes that share the cache with this one now.</summary>
+    /// <summary>Gets the other nodes that currently share the cache.</summary>
     public IReadOnlyList<PeerId> Members => _driver.Members;
 
     /// <summary>
-    /// Whether this node has met the others and copied what they had, or has tried so for a minute. It works before; but when nodes are
-    /// replaced one by one, entries survive only if each new one is warm before the next old one ends.
+    /// Gets whether this node has connected to the other nodes and copied their entries, or has tried for a minute. The
+    /// cache is usable before it is warm. In a rolling update, however, entries survive only if each new node is warm
+    /// before the next old node stops.
     /// </summary>
     public bool IsWarm => _driver.Warm.IsCompletedSuccessfully;
 
-    /// <summary>Waits until <see cref="IsWarm"/>.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="NetworkClosedException">The cache was left, or the node stops.</exception>
+    /// <summary>Waits until <see cref="IsWarm"/> is true.</summary>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="NetworkClosedException">The cache was closed, or the node is shutting down.</exception>
     public ValueTask WaitUntilWarmAsync(CancellationToken cancellationToken = default) => _driver.Warm.WaitAsync(cancellationToken);
 
-    /// <summary>The value of a key, if this node has it. Takes no lock, and asks nobody.</summary>
+    /// <summary>Gets the value of a key from this node's memory, without locking or asking other nodes.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="value">Its value.</param>
-    /// <returns>Whether there is one.</returns>
+    /// <param name="value">The value, if this node has it.</param>
+    /// <returns>True if this node has a value for the key.</returns>
     public bool TryGet(TKey key, [MaybeNullWhen(false)] out TValue value)
     {
         var bytes = Find(key);
@@ -72,25 +79,37 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
         return bytes is not null;
     }
 
-    /// <summary>The value of a key: at once if this node has it, else from the first node that has.</summary>
+    /// <summary>
+    /// Gets the value of a key. On a local miss, it asks the other nodes and returns the first value found.
+    /// </summary>
     /// <param name="key">The key.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>The value; none if no node has it that answers.</returns>
-    /// <exception cref="NetworkClosedException">The node stops.</exception>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The value, or no value if none of the responding nodes has one.</returns>
+    /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
     public ValueTask<Optional<TValue>> GetAsync(TKey key, CancellationToken cancellationToken = default) =>
         Find(key) is { } bytes ? new(new Optional<TValue>(_values.Decode(bytes))) : FetchAsync(key, cancellationToken);
 
-    /// <summary>The value of a key; if no node has it, one caller on one of the nodes that reach each other makes it for all.</summary>
+    /// <summary>
+    /// Gets the value of a key, and computes it if no node has it. Only one caller among all connected nodes runs the
+    /// value factory while the others wait, which prevents a cache stampede.
+    /// </summary>
     /// <remarks>
-    /// If the key is written or removed while its value is being made, that value is returned to those who wait for it and not kept. What the
-    /// maker throws, the callers on its node get too; another node then makes the value, as it does when the maker's node dies.
+    /// If the key is written or removed while the factory is running, the computed value is returned to the waiting
+    /// callers but not cached. If the factory throws, the callers on its node receive the exception. Another node then
+    /// runs its factory, as it does when the computing node crashes.
     /// </remarks>
     /// <param name="key">The key.</param>
-    /// <param name="make">Makes the value. It gets the token of its caller, and must not ask for the same key.</param>
-    /// <param name="lifetime">How long a value that is made lives; null = <see cref="CacheOptions.Lifetime"/>.</param>
-    /// <param name="slidingLifetime">How long it lives without being read on any node; null = reading makes no difference.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>The value.</returns>
+    /// <param name="make">
+    /// The value factory. It receives its caller's cancellation token and must not request the same key.
+    /// </param>
+    /// <param name="lifetime">
+    /// The absolute time to live (TTL) of a computed value. If null, <see cref="CacheOptions.Lifetime"/> applies.
+    /// </param>
+    /// <param name="slidingLifetime">
+    /// The sliding expiration: the entry expires when no node has read it for this long. Null disables it.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The cached or computed value.</returns>
     /// <inheritdoc cref="Set" path="/exception"/>
     public ValueTask<TValue> GetOrAddAsync(
         TKey key,
@@ -104,13 +123,21 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
         return Find(key) is { } bytes ? new(_values.Decode(bytes)) : MakeAsync(key, make, expiry, cancellationToken);
     }
 
-    /// <summary>Gives a key a value: here at once, on the other nodes a moment later. Never waits.</summary>
+    /// <summary>
+    /// Sets the value of a key on this node and replicates it in the background. This method never waits.
+    /// </summary>
     /// <param name="key">The key.</param>
-    /// <param name="value">Its new value.</param>
-    /// <param name="lifetime">How long it lives; null = <see cref="CacheOptions.Lifetime"/>. It may be infinite.</param>
-    /// <param name="slidingLifetime">How long it lives without being read on any node; null = reading makes no difference.</param>
-    /// <exception cref="CollectionEncodingException{TArguments}">The entry cannot be encoded, or is too large; it names the key.</exception>
-    /// <exception cref="NetworkClosedException">The node stops.</exception>
+    /// <param name="value">The new value.</param>
+    /// <param name="lifetime">
+    /// The absolute time to live (TTL), which may be infinite. If null, <see cref="CacheOptions.Lifetime"/> applies.
+    /// </param>
+    /// <param name="slidingLifetime">
+    /// The sliding expiration: the entry expires when no node has read it for this long. Null disables it.
+    /// </param>
+    /// <exception cref="CollectionEncodingException{TArguments}">
+    /// The entry cannot be serialized or is too large. The exception contains the key.
+    /// </exception>
+    /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
     public void Set(TKey key, TValue value, TimeSpan? lifetime = null, TimeSpan? slidingLifetime = null)
     {
         var (expiry, bytes) = (ExpiryOf(lifetime, slidingLifetime), EncodeKey(key));
@@ -118,14 +145,22 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
     }
 
     /// <summary>
-    /// Gives a key a value, and returns when all <see cref="Members"/> have it: whichever of them is asked next, it does not give an older one.
+    /// Sets the value of a key and waits until all <see cref="Members"/> have it, so that none of them returns an older
+    /// value afterwards.
     /// </summary>
-    /// <remarks>A node that does not answer is waited for once, for <see cref="CacheOptions.AnswerTimeout"/>. That is no error.</remarks>
+    /// <remarks>
+    /// An unresponsive node is waited for only once, for <see cref="CacheOptions.AnswerTimeout"/>. The call then
+    /// succeeds without it.
+    /// </remarks>
     /// <param name="key">The key.</param>
-    /// <param name="value">Its new value.</param>
-    /// <param name="lifetime">How long it lives; null = <see cref="CacheOptions.Lifetime"/>. It may be infinite.</param>
-    /// <param name="slidingLifetime">How long it lives without being read on any node; null = reading makes no difference.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
+    /// <param name="value">The new value.</param>
+    /// <param name="lifetime">
+    /// The absolute time to live (TTL), which may be infinite. If null, <see cref="CacheOptions.Lifetime"/> applies.
+    /// </param>
+    /// <param name="slidingLifetime">
+    /// The sliding expiration: the entry expires when no node has read it for this long. Null disables it.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
     /// <inheritdoc cref="Set" path="/exception"/>
     public ValueTask SetAsync(
         TKey key, TValue value, TimeSpan? lifetime = null, TimeSpan? slidingLifetime = null, CancellationToken cancellationToken = default)
@@ -134,27 +169,32 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
         return _driver.WriteAsync(bytes, EncodeValue(key, bytes, value), expiry, cancellationToken);
     }
 
-    /// <summary>Removes a key: here at once, on the other nodes a moment later. Never waits.</summary>
+    /// <summary>
+    /// Removes a key on this node and replicates the removal in the background. This method never waits.
+    /// </summary>
     /// <param name="key">The key.</param>
     /// <inheritdoc cref="Set" path="/exception"/>
     public void Remove(TKey key) => _driver.Write(EncodeKey(key), null, default);
 
-    /// <summary>Removes a key, and returns when all <see cref="Members"/> have.</summary>
+    /// <summary>Removes a key and waits until all <see cref="Members"/> have removed it.</summary>
     /// <inheritdoc cref="SetAsync" path="/remarks"/>
     /// <param name="key">The key.</param>
-    /// <param name="cancellationToken">Stops the wait, not the removal.</param>
+    /// <param name="cancellationToken">Cancels the wait. The removal still takes effect.</param>
     /// <inheritdoc cref="Set" path="/exception"/>
     public ValueTask RemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
         _driver.WriteAsync(EncodeKey(key), null, default, cancellationToken);
 
-    /// <summary>Closes the handle. Others to the same cache stay open.</summary>
-    /// <returns>A task for that; the last handle sends what was written, and leaves.</returns>
+    /// <summary>Closes this handle. Other handles to the same cache stay open.</summary>
+    /// <returns>
+    /// A task that completes when the handle is closed. The last handle first sends pending writes and leaves the
+    /// cache.
+    /// </returns>
     public ValueTask DisposeAsync() => Interlocked.Exchange(ref _disposed, 1) == 0 ? _collections.ReleaseAsync(_driver) : default;
 
     private static TimeSpan Bounded(TimeSpan time, string name) =>
         time == Timeout.InfiniteTimeSpan || time > CacheSettings.Forever ? CacheSettings.Forever
         : time > TimeSpan.Zero ? time
-        : throw new ArgumentOutOfRangeException(name, time, "A lifetime is longer than zero, or infinite.");
+        : throw new ArgumentOutOfRangeException(name, time, "The lifetime must be positive or infinite.");
 
     private Expiry ExpiryOf(TimeSpan? lifetime, TimeSpan? slidingLifetime) => new(
         Bounded(lifetime ?? _lifetime, nameof(lifetime)),
@@ -211,7 +251,8 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
         {
             var bytes = encode(codec, part);
             return bytes.Length <= limit ? bytes : throw new InvalidDataException(
-                $"It has {bytes.Length} bytes, and there is room for {limit}: an entry takes a quarter of MaxBytes and 16 MiB at most, its key 16 KiB.");
+                $"The serialized size is {bytes.Length} bytes, but the limit is {limit}. A cache entry may use a "
+                    + "quarter of MaxBytes and at most 16 MiB, and its key at most 16 KiB.");
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {

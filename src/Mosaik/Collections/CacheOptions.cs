@@ -5,56 +5,69 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
-/// <summary>Settings of a cache on one node. They may differ from node to node. Immutable; <c>with</c> makes a changed copy.</summary>
+/// <summary>
+/// The options of a cache on one node. Except for <see cref="Format"/>, they may differ between nodes. The record is
+/// immutable; use <c>with</c> to create a modified copy.
+/// </summary>
 public sealed record CacheOptions
 {
     private const int LeastBytes = 4096;
 
     /// <summary>
-    /// The memory of this node's entries: their encoded keys and values, and 224 bytes each. Default 128 MiB. What is read least goes first.
-    /// One entry may have a quarter of it, and 16 MiB at most.
+    /// The memory limit for this node's entries in bytes, counting the serialized keys and values plus 224 bytes per
+    /// entry. The default is 128 MiB. The least-read entries are evicted first. One entry may use a quarter of the
+    /// limit, and at most 16 MiB.
     /// </summary>
     public long MaxBytes { get; init; } = 128L * 1024 * 1024;
 
-    /// <summary>How long an entry lives whose write names no lifetime; by default until its room is needed.</summary>
+    /// <summary>
+    /// The time to live (TTL) of entries that are written without a lifetime. By default they do not expire, and stay
+    /// until they are evicted.
+    /// </summary>
     public TimeSpan Lifetime { get; init; } = Timeout.InfiniteTimeSpan;
 
     /// <summary>
-    /// How long the asynchronous methods wait for a node that does not answer, before they go on without it; default 1 s. Counted in
-    /// quarters of a second.
+    /// How long the asynchronous methods wait for an unresponsive node before they continue without it. The default is
+    /// 1 s, and the resolution is 250 ms.
     /// </summary>
     public TimeSpan AnswerTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long <c>GetOrAddAsync</c> waits for another node that makes the value, before it makes one too; default 30 s.</summary>
+    /// <summary>
+    /// How long <c>GetOrAddAsync</c> waits for a value factory on another node before it runs its own. The default is
+    /// 30 s.
+    /// </summary>
     public TimeSpan MakeTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// When this node has missed writes and cannot get them: over which time it forgets the entries that they may have changed, so that
-    /// not all are made anew at once; default 5 s.
+    /// The period over which this node invalidates possibly stale entries after it has missed writes that it cannot
+    /// recover. Spreading the invalidation avoids recomputing all entries at the same time. The default is 5 s.
     /// </summary>
     public TimeSpan ForgetWithin { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Tickets that other nodes must have to share the cache with this one, one for each validator; by default none.</summary>
+    /// <summary>
+    /// The ticket validators that other nodes must satisfy to share the cache with this node. The default is none.
+    /// </summary>
     public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
 
     /// <summary>
-    /// Whether the cache counts for <see cref="Network.CheckReadiness()"/> and the health checks of a host. The default is true.
-    /// The first handle that this node opens decides.
+    /// Whether the cache is included in <see cref="Network.CheckReadiness()"/> and in the .NET host's health checks.
+    /// The default is true. The first handle that this node opens determines the value.
     /// </summary>
     public bool AffectsReadiness { get; init; } = true;
 
     /// <summary>
-    /// How values are serialized; null (the default) = <see cref="NetworkOptions.Format"/>. Keys always use postcard. Only nodes that use
-    /// the same format share the cache.
+    /// The serialization format of values. If null (the default), <see cref="NetworkOptions.Format"/> applies. Keys
+    /// always use postcard. Only nodes that use the same format share the cache.
     /// </summary>
     public DatumFormat? Format { get; init; }
 
-    /// <summary>Checks every value.</summary>
-    /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
         OptionCheck.AtLeast(MaxBytes, LeastBytes);
-        OptionCheck.Require(Lifetime > TimeSpan.Zero || Lifetime == Timeout.InfiniteTimeSpan, nameof(Lifetime), "must be longer than zero, or infinite");
+        OptionCheck.Require(Lifetime > TimeSpan.Zero || Lifetime == Timeout.InfiniteTimeSpan, nameof(Lifetime),
+            "must be positive or infinite");
         OptionCheck.PositiveUpTo(1, AnswerTimeout);
         OptionCheck.PositiveUpTo(1, MakeTimeout);
         OptionCheck.Require(ForgetWithin >= TimeSpan.Zero && ForgetWithin <= TimeSpan.FromDays(1), nameof(ForgetWithin), "must be from zero to one day");

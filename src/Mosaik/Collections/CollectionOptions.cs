@@ -6,29 +6,36 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
-/// <summary>Settings of a collection on one node. Immutable; <c>with</c> makes a changed copy.</summary>
+/// <summary>
+/// The options of a collection on one node. The record is immutable; use <c>with</c> to create a modified copy.
+/// </summary>
 /// <remarks>
 /// All members must agree on the options that are marked with <see cref="AffectsGroupIdAttribute"/>, except for the numbers of
 /// <see cref="Safety.Majority(int)"/>. A node with other values is suspended, unless it sets <see cref="AllowEmptyStart"/>.
 /// </remarks>
 public sealed record CollectionOptions
 {
-    /// <summary>How members that are behind get the state.</summary>
+    /// <summary>The options for how new and lagging members fetch the state.</summary>
     public SnapshotSyncOptions Sync { get; init; } = new();
 
-    /// <summary>Validators that every member must satisfy, this node included; their order matters. Default none.</summary>
+    /// <summary>
+    /// The ticket validators that every member must satisfy, including this node. All members must list them in the
+    /// same order. The default is none.
+    /// </summary>
     [AffectsGroupId]
     public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
 
     /// <summary>
-    /// What members must know besides the name; null = nothing. Without it, any node that knows the name can join.
+    /// A shared secret that nodes must know to join the collection. If null (the default), any node in the network that
+    /// knows the name can join.
     /// </summary>
     [AffectsGroupId]
     public UniqueId? Secret { get; init; }
 
     /// <summary>
-    /// What is given up when members are unreachable. If it is not set: <see cref="Safety.Available"/>, or what
-    /// <see cref="NetworkOptions.Replicas"/> says.
+    /// The safety mode: whether the collection favors availability or consistency in a network partition. The default
+    /// is derived from <see cref="NetworkOptions.Replicas"/> if that is set, and is <see cref="Safety.Available"/>
+    /// otherwise.
     /// </summary>
     [AffectsGroupId]
     public Safety Safety { get; init => (field, NamesSafety) = (value, new(true)); } = Safety.Available;
@@ -37,69 +44,79 @@ public sealed record CollectionOptions
     internal Uncompared<bool> NamesSafety { get; private init; }
 
     /// <summary>
-    /// How much this node wants to lead while it has a writer open; readers lead when no writer could. A program that only visits a
-    /// collection to change something says <see cref="LeadershipPreference.Observer"/>: it writes, and can neither begin the
-    /// collection nor divide it.
+    /// How willing this node is to become leader while it has a writer open. Readers become leader only when no writer
+    /// can. A short-lived program that only changes something should use <see cref="LeadershipPreference.Observer"/>:
+    /// it can write, but cannot bootstrap the collection or cause a split brain.
     /// </summary>
     public LeadershipPreference Preference { get; init; }
 
     /// <summary>
-    /// Whether the collection is kept in <see cref="NetworkOptions.DataDirectory"/>; null (the default) = if there is one, true = it is an error
-    /// if there is none.
+    /// Whether the collection is persisted in <see cref="NetworkOptions.DataDirectory"/>. Null (the default) persists
+    /// it if the node has a data directory, true requires a data directory, and false keeps the collection in memory
+    /// only.
     /// </summary>
     public bool? IsStored { get; init; }
 
     /// <summary>
-    /// Whether this node takes part in beginning the collection empty; default true. Set it to false in a system that has its data: a volume
-    /// that was not mounted looks like a first start.
+    /// Whether this node may bootstrap a new, empty collection. The default is true. Set it to false once the system
+    /// holds data, so that a missing volume is not mistaken for a first start.
     /// </summary>
     public bool MayFound { get; init; } = true;
 
     /// <summary>
-    /// Whether the collection counts for <see cref="Network.CheckReadiness()"/> and the health checks of a host. The default is true.
-    /// The first handle that this node opens decides.
+    /// Whether the collection is included in <see cref="Network.CheckReadiness()"/> and in the .NET host's health
+    /// checks. The default is true. The first handle that this node opens determines the value.
     /// </summary>
     public bool AffectsReadiness { get; init; } = true;
 
     /// <summary>
-    /// Whether this node may start the collection empty although its name exists with another definition, in the data directory or on a peer.
-    /// The default is false: the node suspends the collection, fails its calls and names the difference. The other data is never changed.
+    /// Whether this node may start the collection empty although its name already exists with a different definition,
+    /// in the data directory or on a peer. The default is false: the node suspends the collection, fails its calls and
+    /// reports the difference. The existing data is never changed.
     /// </summary>
     public bool AllowEmptyStart { get; init; }
 
     /// <summary>
-    /// <see cref="Safety.Available"/> with a data directory: how long a restarted member waits for a majority of those that were there at
-    /// its last write, before it leads without them; default 30 s, infinite = for ever. They may have newer data.
+    /// How long a restarted member waits before it becomes leader without a majority of the members that were present
+    /// at its last write, which may have newer data. This applies to <see cref="Safety.Available"/> with a data
+    /// directory. The default is 30 s, and the value may be infinite.
     /// </summary>
     public TimeSpan ReunionTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// How values are serialized; null (the default) = <see cref="NetworkOptions.Format"/>. Keys, priorities and the elements of a set always
-    /// use postcard. The format's name is part of the collection's identity, so existing data cannot be opened with another format.
+    /// The serialization format of values. If null (the default), <see cref="NetworkOptions.Format"/> applies. Keys,
+    /// priorities and the elements of a set always use postcard. The format's name is part of the collection's
+    /// identity, so existing data cannot be opened with another format.
     /// </summary>
     [AffectsGroupId]
     public DatumFormat? Format { get; init; }
 
-    /// <summary>Priority queues: what orders their priorities. Only <see cref="PriorityOrder.ByComparer"/> makes another collection.</summary>
+    /// <summary>
+    /// How a priority queue compares priorities. Choosing <see cref="PriorityOrder.ByComparer"/> creates a separate
+    /// collection; the other values are interchangeable.
+    /// </summary>
     [AffectsGroupId]
     public PriorityOrder PriorityOrder { get; init; }
 
-    /// <summary>Largest encoded write in bytes; default 16 MiB. A larger one is refused at the call.</summary>
+    /// <summary>
+    /// The maximum size of a serialized write in bytes. The default is 16 MiB. A larger write throws immediately.
+    /// </summary>
     public int MaxCommandBytes { get; init; } = 16 * 1024 * 1024;
 
     /// <summary>
-    /// How long a write waits for a leader, be it the first one or the next; default 15 s, zero = it fails at once. Meanwhile it is sent
-    /// again if it is known to be lost, in its place among the writes of this node. It does not limit a write that moves.
-    /// Unless it is longer than the default, a write fails at once when it is evident that too few replicas have opened the collection.
-    /// <c>GetAsync</c> and <see cref="CollectionReader.CatchUpAsync"/> wait for a leader equally long.
+    /// How long a write waits for a leader, at startup or during a failover. The default is 15 s; with zero, the write
+    /// fails immediately. Within this time, a write that is known to be lost is retried, in order with this node's
+    /// other writes. A write that is making progress does not time out. Unless the value exceeds the default, a write
+    /// fails immediately when too few replicas have evidently opened the collection. <c>GetAsync</c> and
+    /// <see cref="CollectionReader.CatchUpAsync"/> use the same timeout.
     /// </summary>
     public TimeSpan WriteTimeout { get; init; } = Patience.Default;
 
     /// <summary>For tests and the simulation: a member that neither sends nor reads extensions, as one of Rust.</summary>
     internal bool IsPlain { get; init; }
 
-    /// <summary>Checks every value.</summary>
-    /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
     {
         OptionCheck.NotNull(Sync);
@@ -107,11 +124,11 @@ public sealed record CollectionOptions
         OptionCheck.AtLeast(MaxCommandBytes, 1);
         OptionCheck.Require(Enum.IsDefined(PriorityOrder), nameof(PriorityOrder), "must be ByMembers or ByComparer");
         OptionCheck.NotNegative(WriteTimeout);
-        OptionCheck.Require(WriteTimeout <= TimeSpan.FromDays(1), nameof(WriteTimeout), "must be a day at most");
+        OptionCheck.Require(WriteTimeout <= TimeSpan.FromDays(1), nameof(WriteTimeout), "must be at most one day");
     }
 
-    /// <summary>The settings, and of the secret only whether there is one.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns the options as a string, with the secret redacted.</summary>
+    /// <returns>The string representation.</returns>
     public override string ToString() =>
         $"{nameof(CollectionOptions)} {{ Safety = {Safety}, Preference = {Preference}, Secret = {(Secret is null ? "none" : "(hidden)")}, "
         + $"Tickets = {Tickets?.Count ?? 0}, MaxCommandBytes = {MaxCommandBytes}, WriteTimeout = {WriteTimeout}, "

@@ -11,11 +11,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// What the handles of all collections have in common. Reads look at the last state this node has: they take no lock, never
-/// wait, and work offline and after the handle was closed. If the collection has failed on this node, reads throw
-/// <see cref="CollectionClosedException"/>.
+/// The base class of all collection handles. Synchronous reads use this node's latest state, which may be stale: they
+/// take no lock, never wait, and work while offline and after the handle is closed. If the collection has failed on
+/// this node, reads throw <see cref="CollectionClosedException"/>.
 /// </summary>
-/// <remarks>Thread-safe. The collection is left when its last handle on this node is disposed.</remarks>
+/// <remarks>Handles are thread-safe. The node leaves the collection when its last handle is disposed.</remarks>
 public abstract partial class CollectionReader : IAsyncDisposable
 {
     private readonly CollectionHandle _handle;
@@ -27,22 +27,24 @@ public abstract partial class CollectionReader : IAsyncDisposable
         When = new CollectionWhen(Instance);
     }
 
-    /// <summary>The collection's name.</summary>
+    /// <summary>Gets the id of the collection, which is derived from its name.</summary>
     public StoreId StoreId => Instance.StoreId;
 
-    /// <summary>The group that replicates it. Members with other types or options have another one.</summary>
+    /// <summary>
+    /// Gets the id of the group that replicates the collection. Different types or options give a different id.
+    /// </summary>
     public GroupId GroupId => Instance.Group.Id;
 
-    /// <summary>The state that reads see.</summary>
+    /// <summary>Gets the revision that local reads currently see.</summary>
     public Revision Revision => new(Instance.State.Revision);
 
-    /// <summary>How many items there are; 0 also before this node has seen any state.</summary>
+    /// <summary>Gets the number of items. It is 0 until this node has received the collection's state.</summary>
     public int Count => State.Items.Count;
 
-    /// <summary>Whether there is nothing.</summary>
+    /// <summary>Gets whether the collection has no items on this node.</summary>
     public bool IsEmpty => Count == 0;
 
-    /// <summary>Conditions to await.</summary>
+    /// <summary>Gets awaitable conditions of the collection, such as <c>When.Online()</c>.</summary>
     public CollectionWhen When { get; }
 
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.MissingVoters"/>
@@ -52,8 +54,8 @@ public abstract partial class CollectionReader : IAsyncDisposable
     public bool HasSettled => Instance.Group.HasSettled;
 
     /// <summary>
-    /// Completes when the collection has ended on this node. Faults with <see cref="GroupTerminatedException"/> if it ended by a failure, such as
-    /// that of its disk.
+    /// Gets a task that completes when the collection stops on this node. It faults with
+    /// <see cref="GroupTerminatedException"/> if an error, such as a disk failure, stopped it.
     /// </summary>
     public Task Completion => Instance.Group.Completion;
 
@@ -83,12 +85,17 @@ public abstract partial class CollectionReader : IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The revision of this replica after the wait.</returns>
     /// <exception cref="CollectionOfflineException">No leader confirmed the state in time.</exception>
-    /// <exception cref="CollectionClosedException">The collection was left or has failed, or the node stops.</exception>
+    /// <exception cref="CollectionClosedException">
+    /// The collection was closed or has failed, or the node is shutting down.
+    /// </exception>
     public async ValueTask<Revision> CatchUpAsync(CancellationToken cancellationToken = default) =>
         new((await CurrentStateAsync(cancellationToken).ConfigureAwait(false)).Revision);
 
-    /// <summary>Closes the handle. Others to the same collection stay open.</summary>
-    /// <returns>A task for that; the last handle leaves the collection, within a second.</returns>
+    /// <summary>Closes this handle. Other handles to the same collection stay open.</summary>
+    /// <returns>
+    /// A task that completes when the handle is closed. The last handle also leaves the collection, usually within a
+    /// second.
+    /// </returns>
     public async ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);

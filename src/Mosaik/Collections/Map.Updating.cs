@@ -6,30 +6,43 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
-/// <content>Writes that depend on what is there. All are made of comparisons, which members of Rust and of every version carry out.</content>
+/// <content>
+/// Read-modify-write operations. They are built on compare-and-swap, which Rust members and all versions support.
+/// </content>
 public sealed partial class Map<TKey, TValue>
 {
     private const int RemovalsAtOnce = 4096;
 
     private readonly KeyUpdates<TKey> _updates;
 
-    /// <summary>Computes the value of a key from the one it has. No update of any node is lost: if another write is faster, it begins again.</summary>
+    /// <summary>
+    /// Atomically computes a key's new value from its current value. If another write changes the key first, the update
+    /// is retried, so concurrent updates are not lost.
+    /// </summary>
     /// <remarks>
-    /// Updates of one key that wait on this handle are written together, in the order of their calls. They keep no order with other writes that
-    /// were not awaited. With <c>Safety.Available</c> a key that both parts of a divided network have updated keeps the updates of one.
-    /// Members of the stored value that this release does not know are kept.
+    /// Pending updates of one key on this handle are combined into one write, in call order. They are not ordered
+    /// relative to other writes that you have not awaited. With <c>Safety.Available</c>, if both sides of a network
+    /// partition update a key, only one side's updates survive. Fields of the stored value that this release does not
+    /// know are preserved.
     /// </remarks>
     /// <param name="key">The key.</param>
     /// <param name="update">
-    /// Gets a copy of the value, or <c>default</c> if there is none; a null reference that it returns removes the key. It may be called several
-    /// times, on another thread: quick, and without other effects. What it throws, this call throws.
+    /// Receives a copy of the current value, or <c>default</c> if the key does not exist, and returns the new value, or
+    /// null to remove the key. It may be called several times and on another thread, so it must be fast and have no
+    /// side effects. Its exceptions propagate to the caller.
     /// </param>
-    /// <param name="cancellationToken">Stops the wait, and the update unless it is under way.</param>
-    /// <returns>The value that it has made.</returns>
-    /// <exception cref="CollectionOfflineException{TArguments}">It was not carried out, or it is not known whether; it names the key.</exception>
+    /// <param name="cancellationToken">
+    /// Cancels the wait. An update that is already in flight may still be applied.
+    /// </param>
+    /// <returns>The new value.</returns>
+    /// <exception cref="CollectionOfflineException{TArguments}">
+    /// The update was not applied, or its outcome is unknown. The exception contains the key.
+    /// </exception>
     /// <exception cref="CollectionDecodingException">This release cannot decode the stored value; nothing was written.</exception>
-    /// <exception cref="CollectionEncodingException{TArguments}">It cannot be encoded, or is too large.</exception>
-    /// <exception cref="NetworkClosedException">The collection was left, or the node stops.</exception>
+    /// <exception cref="CollectionEncodingException{TArguments}">
+    /// The write cannot be serialized or is too large.
+    /// </exception>
+    /// <exception cref="NetworkClosedException">The collection was closed, or the node is shutting down.</exception>
     public async ValueTask<TValue> UpdateAsync(TKey key, Func<TValue?, TValue> update, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(key);
@@ -38,12 +51,20 @@ public sealed partial class Map<TKey, TValue>
         return ValueOf(key, made)!; // null only where the caller has returned that
     }
 
-    /// <summary>The value of a key; if it has none, it gets one. Of all callers on all nodes one adds its value, and all get that one.</summary>
-    /// <remarks>A value that this node has is returned at once, as any read. Several callers may make one.</remarks>
+    /// <summary>
+    /// Gets the value of a key, and adds one if the key does not exist. If callers on several nodes race, one value is
+    /// stored and all of them receive it.
+    /// </summary>
+    /// <remarks>
+    /// If this node already has a value, it is returned immediately, like any local read. Several racing callers may
+    /// each run their value factory.
+    /// </remarks>
     /// <param name="key">The key.</param>
-    /// <param name="make">Makes the value, which is no null reference; called once at most.</param>
-    /// <param name="cancellationToken">Stops the wait, not a write that is under way.</param>
-    /// <returns>The value.</returns>
+    /// <param name="make">The value factory. It is called at most once and must not return null.</param>
+    /// <param name="cancellationToken">
+    /// Cancels the wait. A write that is already in flight may still be applied.
+    /// </param>
+    /// <returns>The existing or added value.</returns>
     /// <inheritdoc cref="TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<TValue> GetOrAddAsync(TKey key, Func<TKey, TValue> make, CancellationToken cancellationToken = default)
     {
@@ -61,11 +82,19 @@ public sealed partial class Map<TKey, TValue>
             : await AddUnlessThereAsync(key, await make(key, cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Removes each of several keys if it still has a value: for sweeping out what has expired, and may have been set anew since.</summary>
-    /// <remarks>Each is a write of its own, and thousands are under way together. So readers, and a failure, can find a part of them done.</remarks>
-    /// <param name="entries">The keys, and the values that they must have.</param>
-    /// <param name="cancellationToken">Stops the wait, not the writes that are under way.</param>
-    /// <returns>How many this call has removed.</returns>
+    /// <summary>
+    /// Removes each key only if it still has the given value. Use it to remove expired entries without removing those
+    /// that were set again in the meantime.
+    /// </summary>
+    /// <remarks>
+    /// The operation is not atomic: each key is a separate write, and thousands are in flight concurrently. Readers can
+    /// see partial progress, and a failure can leave some keys unprocessed.
+    /// </remarks>
+    /// <param name="entries">The keys and their expected values.</param>
+    /// <param name="cancellationToken">
+    /// Cancels the wait. Writes that are already in flight may still be applied.
+    /// </param>
+    /// <returns>The number of keys that this call removed.</returns>
     /// <inheritdoc cref="TryCompareExchangeAsync" path="/exception"/>
     [OverloadResolutionPriority(-1)] // an empty collection expression goes on meaning keys
     public async ValueTask<int> RemoveManyAsync(IEnumerable<KeyValuePair<TKey, TValue>> entries, CancellationToken cancellationToken = default)
@@ -90,7 +119,7 @@ public sealed partial class Map<TKey, TValue>
     private async ValueTask<TValue> AddUnlessThereAsync(TKey key, TValue made, CancellationToken cancellationToken)
     {
         if ((Optional<TValue>)made is not { HasValue: true } value)
-            throw new InvalidOperationException("The value that was made is null, which a map cannot hold.");
+            throw new InvalidOperationException("The value factory returned null, which a map cannot store.");
         while (!await TryCompareExchangeAsync(key, default, value, cancellationToken).ConfigureAwait(false))
         {
             if (TryGetValue(key, out var other))

@@ -6,94 +6,116 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
-/// <summary>A replicated map to read and write: <c>network.Collections.Map&lt;string, double&gt;("prices")</c>.</summary>
+/// <summary>
+/// A read-write handle to a replicated dictionary: <c>network.Collections.Map&lt;string, double&gt;("prices")</c>.
+/// </summary>
 /// <remarks>
-/// Every member applies the writes of all writers in one order. A write is submitted at the call and returns when it is
-/// applied here: the awaiting caller reads it. It returns a revision also where it had no effect.
+/// Every member applies all writes in the same order. A write is submitted when you call the method and completes when
+/// it is applied on this node, so you can read your own writes. A write returns a revision even if it changed nothing.
 /// </remarks>
-/// <typeparam name="TKey">The keys.</typeparam>
-/// <typeparam name="TValue">The values.</typeparam>
+/// <typeparam name="TKey">The type of the keys.</typeparam>
+/// <typeparam name="TValue">The type of the values.</typeparam>
 public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     where TKey : notnull
 {
     internal Map(CollectionHandle handle)
         : base(handle) => _updates = new KeyUpdates<TKey>(handle.Collections.Context, EncodedValueOf, ExchangeEncodedAsync);
 
-    /// <summary>Gives a key a value, on all members: returns when that is committed, and is read here.</summary>
-    /// <remarks>Without a leader it waits for one, for <see cref="CollectionOptions.WriteTimeout"/>.</remarks>
+    /// <summary>
+    /// Sets the value of a key. The task completes when the write is committed and visible on this node.
+    /// </summary>
+    /// <remarks>
+    /// If there is no leader, the write waits for one for up to <see cref="CollectionOptions.WriteTimeout"/>.
+    /// </remarks>
     /// <param name="key">The key.</param>
-    /// <param name="value">Its new value.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision that contains it.</returns>
-    /// <exception cref="CollectionOfflineException{TArguments}">It was not carried out, or it is not known whether.</exception>
-    /// <exception cref="CollectionEncodingException{TArguments}">It cannot be encoded, or is too large.</exception>
-    /// <exception cref="NetworkClosedException">The collection was left, or the node stops.</exception>
+    /// <param name="value">The new value.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
+    /// <exception cref="CollectionOfflineException{TArguments}">
+    /// The write was not applied, or its outcome is unknown.
+    /// </exception>
+    /// <exception cref="CollectionEncodingException{TArguments}">
+    /// The write cannot be serialized or is too large.
+    /// </exception>
+    /// <exception cref="NetworkClosedException">The collection was closed, or the node is shutting down.</exception>
     public ValueTask<Revision> SetAsync(TKey key, TValue value, CancellationToken cancellationToken = default) =>
         SubmitAsync(MapCommands<TKey, TValue>.SetOne, Codec, KeyValuePair.Create(key, value), cancellationToken);
 
-    /// <summary>Gives several keys values, all at once.</summary>
-    /// <param name="entries">The keys and their values; of several for one key the last one counts.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision that contains them.</returns>
+    /// <summary>Sets the values of several keys in one atomic write.</summary>
+    /// <param name="entries">The keys and their values. If a key occurs more than once, its last value wins.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public ValueTask<Revision> SetManyAsync(
         IEnumerable<KeyValuePair<TKey, TValue>> entries, CancellationToken cancellationToken = default) =>
         SubmitManyAsync(MapCommands<TKey, TValue>.SetAll, Codec, entries, cancellationToken);
 
-    /// <summary>Removes a key, if it is there.</summary>
+    /// <summary>Removes a key if it exists.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision without it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public ValueTask<Revision> RemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
         SubmitAsync(MapCommands<TKey, TValue>.RemoveOne, key, cancellationToken);
 
-    /// <summary>Removes a key, and says whether it was there: of all that remove it one is told so.</summary>
+    /// <summary>
+    /// Removes a key and returns whether it existed. If several callers remove the same key concurrently, only one gets
+    /// true.
+    /// </summary>
     /// <param name="key">The key.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>Whether this call has removed it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>True if this call removed the key.</returns>
     /// <inheritdoc cref="TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryRemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
         TryAsync(MapCommands<TKey, TValue>.RemoveOne, key, cancellationToken);
 
-    /// <summary>Removes several keys, all at once.</summary>
-    /// <param name="keys">The keys.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision without them.</returns>
+    /// <summary>Removes several keys in one atomic write.</summary>
+    /// <param name="keys">The keys to remove.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public ValueTask<Revision> RemoveManyAsync(IEnumerable<TKey> keys, CancellationToken cancellationToken = default) =>
         SubmitManyAsync(MapCommands<TKey, TValue>.RemoveAll, keys, cancellationToken);
 
-    /// <summary>Replaces the value of a key if it is the expected one.</summary>
-    /// <remarks><see cref="TryCompareExchangeAsync"/> says whether it was.</remarks>
+    /// <summary>Replaces the value of a key if it equals the expected value (compare-and-swap).</summary>
+    /// <remarks>Use <see cref="TryCompareExchangeAsync"/> to find out whether the value matched.</remarks>
     /// <param name="key">The key.</param>
-    /// <param name="expected">The value it must have; <c>default</c> or a null reference = it must not be there.</param>
-    /// <param name="replacement">The value it gets; <c>default</c> or a null reference = it is removed.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision after it.</returns>
+    /// <param name="expected">
+    /// The expected value. Pass <c>default</c> or null to require that the key does not exist.
+    /// </param>
+    /// <param name="replacement">The new value. Pass <c>default</c> or null to remove the key.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public ValueTask<Revision> CompareExchangeAsync(
         TKey key, Optional<TValue> expected, Optional<TValue> replacement, CancellationToken cancellationToken = default) =>
         RevisionOf(ExchangeAsync(key, expected, replacement, cancellationToken));
 
-    /// <summary>Replaces the value of a key if it is the expected one, and says whether it was.</summary>
+    /// <summary>
+    /// Replaces the value of a key if it equals the expected value (compare-and-swap), and returns whether it did.
+    /// </summary>
     /// <param name="key">The key.</param>
-    /// <param name="expected">The value it must have; <c>default</c> or a null reference = it must not be there.</param>
-    /// <param name="replacement">The value it gets; <c>default</c> or a null reference = it is removed.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>Whether it was, when the write had its turn.</returns>
+    /// <param name="expected">
+    /// The expected value. Pass <c>default</c> or null to require that the key does not exist.
+    /// </param>
+    /// <param name="replacement">The new value. Pass <c>default</c> or null to remove the key.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>True if the value matched when the write was applied.</returns>
     /// <exception cref="CollectionOfflineException{TArguments}">
-    /// It was not carried out, or it is not known whether, or what it found there.
+    /// The write was not applied, its outcome is unknown, or it was applied but its result is not available on this
+    /// node.
     /// </exception>
-    /// <exception cref="CollectionEncodingException{TArguments}">It cannot be encoded, or is too large.</exception>
-    /// <exception cref="NetworkClosedException">The collection was left, or the node stops.</exception>
+    /// <exception cref="CollectionEncodingException{TArguments}">
+    /// The write cannot be serialized or is too large.
+    /// </exception>
+    /// <exception cref="NetworkClosedException">The collection was closed, or the node is shutting down.</exception>
     public ValueTask<bool> TryCompareExchangeAsync(
         TKey key, Optional<TValue> expected, Optional<TValue> replacement, CancellationToken cancellationToken = default) =>
         OutcomeOf(ExchangeAsync(key, expected, replacement, cancellationToken));
 
-    /// <summary>Removes everything.</summary>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision without anything.</returns>
+    /// <summary>Removes all items.</summary>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default) =>
         SubmitAsync(MapCommands<TKey, TValue>.ClearAll, default(Unit), cancellationToken);

@@ -8,10 +8,12 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
-/// <summary>A replicated map to read: <c>network.Collections.MapReader&lt;string, double&gt;("prices")</c>.</summary>
+/// <summary>
+/// A read-only handle to a replicated dictionary: <c>network.Collections.MapReader&lt;string, double&gt;("prices")</c>.
+/// </summary>
 /// <inheritdoc cref="MapSnapshot{TKey, TValue}" path="/remarks"/>
-/// <typeparam name="TKey">The keys.</typeparam>
-/// <typeparam name="TValue">The values.</typeparam>
+/// <typeparam name="TKey">The type of the keys.</typeparam>
+/// <typeparam name="TValue">The type of the values.</typeparam>
 public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKey, TValue>
     where TKey : notnull
 {
@@ -29,7 +31,7 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     /// <inheritdoc/>
     public TValue this[TKey key] => Snapshot()[key];
 
-    /// <summary>The state as it is now, with its revision.</summary>
+    /// <summary>Returns an immutable snapshot of this node's current state, with its revision.</summary>
     /// <returns>An immutable map.</returns>
     public MapSnapshot<TKey, TValue> Snapshot() => ViewOf(State);
 
@@ -42,7 +44,7 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     /// <summary>Reads the current value of a key: the result reflects every write that was acknowledged before the call, on any node.</summary>
     /// <param name="key">The key.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>A copy of the value, which the caller may change; none if the key does not exist.</returns>
+    /// <returns>A copy of the value, which the caller may change, or no value if the key does not exist.</returns>
     /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<TValue>> GetAsync(TKey key, CancellationToken cancellationToken = default)
@@ -54,10 +56,11 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     }
 
     /// <summary>
-    /// The state first, then an update whenever it has changed. A slow reader gets the changes of several writes at once.
+    /// Watches the collection for changes. The first update contains the current state, and each later one follows a
+    /// change. A slow reader receives the changes of several writes in one update.
     /// </summary>
-    /// <param name="cancellationToken">Ends the enumeration.</param>
-    /// <returns>The updates; ends by an exception when the collection was left.</returns>
+    /// <param name="cancellationToken">Cancels the enumeration.</param>
+    /// <returns>The updates. The enumeration throws when the collection is closed.</returns>
     public async IAsyncEnumerable<MapUpdate<TKey, TValue>> WatchAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
@@ -69,15 +72,17 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     }
 
     /// <summary>
-    /// From this call on, every time this node was in a part of a divided network whose history has given way, once its changes are merged:
-    /// what both parts have changed, and is not as this node had it any more.
+    /// Reports each network partition after this call in which this node was on the losing side. A report follows the
+    /// merge of this side's changes and describes the conflicts, where the other side's values replaced this node's.
     /// </summary>
-    /// <param name="cancellationToken">Ends the enumeration.</param>
-    /// <returns>The divergences; can be enumerated once. Ends when the collection was left.</returns>
+    /// <param name="cancellationToken">Cancels the enumeration.</param>
+    /// <returns>
+    /// The reports. The sequence can be enumerated only once, and ends when the collection is closed.
+    /// </returns>
     public IAsyncEnumerable<MapDivergence<TKey, TValue>> DivergencesAsync(CancellationToken cancellationToken = default) =>
         Instance.Merger.ReportsAsync((report, missed) => new MapDivergence<TKey, TValue>(report, missed, Codec), cancellationToken);
 
-    /// <summary>The entries of the state as it is now; later writes do not show.</summary>
+    /// <summary>Enumerates a snapshot of the entries. Later writes do not affect the enumeration.</summary>
     /// <returns>The entries.</returns>
     public IEnumerator<KeyValuePair<TKey, TValue>> GetEnumerator() => Snapshot().GetEnumerator();
 

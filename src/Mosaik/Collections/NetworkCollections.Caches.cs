@@ -4,15 +4,19 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
-/// <content>Caches, which are no groups.</content>
+/// <content>Opening caches, which do not use groups.</content>
 public sealed partial class NetworkCollections
 {
     private readonly Dictionary<string, CacheDriver> _caches = new(StringComparer.Ordinal);
 
-    /// <summary>Opens a cache: for what may be lost. It has no leader, works at once, and its entries expire and make room.</summary>
+    /// <summary>
+    /// Opens a distributed cache, for data that may be lost. A cache needs no leader and is usable immediately. Its
+    /// entries can expire or be evicted.
+    /// </summary>
     /// <remarks>
-    /// All nodes that open it with the same name and types share it. Opened again on a node it is the same one, with the settings of its first
-    /// handle; only <see cref="CacheOptions.Lifetime"/> is each handle's own.
+    /// All nodes that open a cache with the same name and types share it. Opening it again on the same node returns
+    /// another handle to the same cache, with the options of the first handle; only <see cref="CacheOptions.Lifetime"/>
+    /// applies per handle.
     /// </remarks>
     /// <example>
     /// <code>
@@ -21,14 +25,18 @@ public sealed partial class NetworkCollections
     /// var page = await pages.GetOrAddAsync("about", RenderAsync);
     /// </code>
     /// </example>
-    /// <typeparam name="TKey">The keys. Their encodings decide which are equal.</typeparam>
-    /// <typeparam name="TValue">The values.</typeparam>
-    /// <param name="name">Its name.</param>
-    /// <param name="options">Settings; null = the defaults.</param>
-    /// <returns>A handle, at once.</returns>
-    /// <exception cref="MosaikConfigurationException">A setting or a type cannot work.</exception>
-    /// <exception cref="NotSupportedException">A type, or the member of it that is named, cannot be sent.</exception>
-    /// <exception cref="NetworkClosedException">The network is stopping.</exception>
+    /// <typeparam name="TKey">The type of the keys. Two keys are equal if their serialized bytes are equal.</typeparam>
+    /// <typeparam name="TValue">The type of the values.</typeparam>
+    /// <param name="name">The name of the cache.</param>
+    /// <param name="options">The options, or null for the defaults.</param>
+    /// <returns>A handle. The method returns without waiting for other nodes.</returns>
+    /// <exception cref="MosaikConfigurationException">
+    /// An option is invalid, or a type cannot be used in this collection.
+    /// </exception>
+    /// <exception cref="NotSupportedException">
+    /// A type, or the field or property that the message names, cannot be serialized.
+    /// </exception>
+    /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
     public Cache<TKey, TValue> Cache<TKey, TValue>(string name, CacheOptions? options = null)
         where TKey : notnull
     {
@@ -48,11 +56,13 @@ public sealed partial class NetworkCollections
             else if (driver.Values.Type != typeof(TValue))
             {
                 throw new MosaikConfigurationException(
-                    typeof(TValue).Name, "is not the type that the cache was opened with, though it has the same name on the wire");
+                    typeof(TValue).Name, "has the same wire name as the type that the cache is already open with, but "
+                        + "is a different type");
             }
             else if (!driver.Options.Tickets.Select(static t => t.Class).SequenceEqual(options.Tickets.Select(static t => t.Class)))
             {
-                throw new MosaikConfigurationException(nameof(options.Tickets), "are not those that the cache is open with on this node");
+                throw new MosaikConfigurationException(nameof(options.Tickets), "must be the same as when the cache "
+                    + "was first opened on this node");
             }
 
             driver.Handles++;

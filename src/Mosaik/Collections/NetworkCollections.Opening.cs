@@ -8,10 +8,11 @@ namespace Mosaik.Collections;
 // One pair of methods for each kind: a handle to write and one to read only.
 public sealed partial class NetworkCollections
 {
-    /// <summary>Opens a map.</summary>
+    /// <summary>Opens a replicated dictionary for reading and writing.</summary>
     /// <remarks>
-    /// All nodes that open it with the same name, types and options share it; other ones give another, empty map. It is empty here until
-    /// <see cref="CollectionWhen.Online"/>; writes wait for a leader by themselves. Dispose the handle to leave.
+    /// All nodes that open a map with the same name, types and options share it; a map with a different definition does
+    /// not have its data. The map appears empty on this node until <see cref="CollectionWhen.Online"/> is met. Writes
+    /// wait for a leader automatically. Dispose the handle to leave the map.
     /// </remarks>
     /// <example>
     /// <code>
@@ -20,97 +21,128 @@ public sealed partial class NetworkCollections
     /// Console.WriteLine(prices["ETH"]);
     /// </code>
     /// </example>
-    /// <typeparam name="TKey">The keys. Their encodings decide which are equal.</typeparam>
-    /// <typeparam name="TValue">The values.</typeparam>
-    /// <param name="store">Its name.</param>
-    /// <param name="options">Settings; null = the defaults.</param>
-    /// <returns>A handle, at once.</returns>
-    /// <exception cref="MosaikConfigurationException">A setting or a type cannot work.</exception>
-    /// <exception cref="NotSupportedException">A type, or the member of it that is named, cannot be sent.</exception>
-    /// <exception cref="NetworkClosedException">The network is stopping.</exception>
+    /// <typeparam name="TKey">The type of the keys. Two keys are equal if their serialized bytes are equal.</typeparam>
+    /// <typeparam name="TValue">The type of the values.</typeparam>
+    /// <param name="store">The name of the collection.</param>
+    /// <param name="options">The options, or null for the defaults.</param>
+    /// <returns>A handle. The method returns without waiting for other nodes.</returns>
+    /// <exception cref="MosaikConfigurationException">
+    /// An option is invalid, or a type cannot be used in this collection.
+    /// </exception>
+    /// <exception cref="NotSupportedException">
+    /// A type, or the field or property that the message names, cannot be serialized.
+    /// </exception>
+    /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
     public Map<TKey, TValue> Map<TKey, TValue>(StoreId store, CollectionOptions? options = null)
         where TKey : notnull => new(OpenMap<TKey, TValue>(store, options, isWriter: true));
 
-    /// <summary>Opens a map to read it. The node replicates it, and leads only when no writer could.</summary>
+    /// <summary>
+    /// Opens a map for reading only. The node replicates it, and becomes leader only when no writer can.
+    /// </summary>
     /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public MapReader<TKey, TValue> MapReader<TKey, TValue>(StoreId store, CollectionOptions? options = null)
         where TKey : notnull => new(OpenMap<TKey, TValue>(store, options, isWriter: false));
 
-    /// <summary>Opens a sequence.</summary>
-    /// <typeparam name="T">The elements.</typeparam>
+    /// <summary>Opens a replicated list for reading and writing.</summary>
+    /// <typeparam name="T">The type of the elements.</typeparam>
     /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public Vec<T> Vec<T>(StoreId store, CollectionOptions? options = null) => new(OpenVec<T>(store, options, isWriter: true));
 
-    /// <summary>Opens a sequence to read it. The node replicates it, and leads only when no writer could.</summary>
-    /// <typeparam name="T">The elements.</typeparam>
+    /// <summary>
+    /// Opens a list for reading only. The node replicates it, and becomes leader only when no writer can.
+    /// </summary>
+    /// <typeparam name="T">The type of the elements.</typeparam>
     /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public VecReader<T> VecReader<T>(StoreId store, CollectionOptions? options = null) =>
         new(OpenVec<T>(store, options, isWriter: false));
 
-    /// <summary>Opens a set.</summary>
-    /// <typeparam name="T">The elements. Their encodings decide which are equal.</typeparam>
+    /// <summary>Opens a replicated set for reading and writing.</summary>
+    /// <typeparam name="T">
+    /// The type of the elements. Two elements are equal if their serialized bytes are equal.
+    /// </typeparam>
     /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public Set<T> Set<T>(StoreId store, CollectionOptions? options = null)
         where T : notnull => new(OpenSet<T>(store, options, isWriter: true));
 
-    /// <summary>Opens a set to read it. The node replicates it, and leads only when no writer could.</summary>
-    /// <typeparam name="T">The elements.</typeparam>
+    /// <summary>
+    /// Opens a set for reading only. The node replicates it, and becomes leader only when no writer can.
+    /// </summary>
+    /// <typeparam name="T">The type of the elements.</typeparam>
     /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public SetReader<T> SetReader<T>(StoreId store, CollectionOptions? options = null)
         where T : notnull => new(OpenSet<T>(store, options, isWriter: false));
 
-    /// <summary>Opens a single value.</summary>
-    /// <typeparam name="T">The value.</typeparam>
+    /// <summary>Opens a register, which holds a single replicated value, for reading and writing.</summary>
+    /// <typeparam name="T">The type of the value.</typeparam>
     /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public Register<T> Register<T>(StoreId store, CollectionOptions? options = null) =>
         new(OpenRegister<T>(CollectionKind.Register, store, options, isWriter: true));
 
-    /// <summary>Opens a single value to read it. The node replicates it, and leads only when no writer could.</summary>
-    /// <typeparam name="T">The value.</typeparam>
+    /// <summary>
+    /// Opens a register for reading only. The node replicates it, and becomes leader only when no writer can.
+    /// </summary>
+    /// <typeparam name="T">The type of the value.</typeparam>
     /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public RegisterReader<T> RegisterReader<T>(StoreId store, CollectionOptions? options = null) =>
         new(OpenRegister<T>(CollectionKind.Register, store, options, isWriter: false));
 
-    /// <summary>Opens a single value that Rust members call a cell; another collection than a register of the same name.</summary>
-    /// <typeparam name="T">The value.</typeparam>
+    /// <summary>
+    /// Opens a single replicated value that Rust nodes open as a <c>Cell</c>. It is a separate collection from a
+    /// register of the same name.
+    /// </summary>
+    /// <typeparam name="T">The type of the value.</typeparam>
     /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public Register<T> Cell<T>(StoreId store, CollectionOptions? options = null) =>
         new(OpenRegister<T>(CollectionKind.Cell, store, options, isWriter: true));
 
-    /// <summary>Opens a cell to read it. The node replicates it, and leads only when no writer could.</summary>
-    /// <typeparam name="T">The value.</typeparam>
+    /// <summary>
+    /// Opens a cell for reading only. The node replicates it, and becomes leader only when no writer can.
+    /// </summary>
+    /// <typeparam name="T">The type of the value.</typeparam>
     /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public RegisterReader<T> CellReader<T>(StoreId store, CollectionOptions? options = null) =>
         new(OpenRegister<T>(CollectionKind.Cell, store, options, isWriter: false));
 
-    /// <summary>Opens a value that is written once.</summary>
-    /// <typeparam name="T">The value.</typeparam>
+    /// <summary>Opens a replicated write-once value for reading and writing.</summary>
+    /// <typeparam name="T">The type of the value.</typeparam>
     /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public Once<T> Once<T>(StoreId store, CollectionOptions? options = null) => new(OpenOnce<T>(store, options, isWriter: true));
 
-    /// <summary>Opens a value that is written once, to read it. The node replicates it, and leads only when no writer could.</summary>
-    /// <typeparam name="T">The value.</typeparam>
+    /// <summary>
+    /// Opens a write-once value for reading only. The node replicates it, and becomes leader only when no writer can.
+    /// </summary>
+    /// <typeparam name="T">The type of the value.</typeparam>
     /// <inheritdoc cref="Map{TKey, TValue}(StoreId, CollectionOptions?)" path="/*[not(self::remarks or self::example)]"/>
     public OnceReader<T> OnceReader<T>(StoreId store, CollectionOptions? options = null) =>
         new(OpenOnce<T>(store, options, isWriter: false));
 
-    /// <summary>Opens a priority queue.</summary>
-    /// <typeparam name="TPriority">The priorities: integers, text, times, ids, or records and lists of them.</typeparam>
-    /// <typeparam name="TKey">The keys. Their encodings decide which are equal.</typeparam>
-    /// <typeparam name="TValue">The values.</typeparam>
-    /// <param name="store">Its name.</param>
-    /// <param name="capacity">How many entries there are at most; members must agree on it.</param>
-    /// <param name="options">Settings; null = the defaults.</param>
-    /// <returns>A handle, at once.</returns>
-    /// <exception cref="MosaikConfigurationException">A setting or a type cannot work.</exception>
-    /// <exception cref="NotSupportedException">A type, or the member of it that is named, cannot be sent.</exception>
-    /// <exception cref="NetworkClosedException">The network is stopping.</exception>
+    /// <summary>Opens a replicated priority queue for reading and writing.</summary>
+    /// <typeparam name="TPriority">
+    /// The type of the priorities: integers, strings, times, ids, or records and lists of those.
+    /// </typeparam>
+    /// <typeparam name="TKey">The type of the keys. Two keys are equal if their serialized bytes are equal.</typeparam>
+    /// <typeparam name="TValue">The type of the values.</typeparam>
+    /// <param name="store">The name of the collection.</param>
+    /// <param name="capacity">
+    /// The maximum number of entries. All members must use the same value. The default is unbounded.
+    /// </param>
+    /// <param name="options">The options, or null for the defaults.</param>
+    /// <returns>A handle. The method returns without waiting for other nodes.</returns>
+    /// <exception cref="MosaikConfigurationException">
+    /// An option is invalid, or a type cannot be used in this collection.
+    /// </exception>
+    /// <exception cref="NotSupportedException">
+    /// A type, or the field or property that the message names, cannot be serialized.
+    /// </exception>
+    /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
     public PriorityQueue<TPriority, TKey, TValue> PriorityQueue<TPriority, TKey, TValue>(
         StoreId store, ulong capacity = ulong.MaxValue, CollectionOptions? options = null)
         where TPriority : notnull
         where TKey : notnull => new(OpenQueue<TPriority, TKey, TValue>(store, capacity, options, isWriter: true), capacity);
 
-    /// <summary>Opens a priority queue to read it. The node replicates it, and leads only when no writer could.</summary>
+    /// <summary>
+    /// Opens a priority queue for reading only. The node replicates it, and becomes leader only when no writer can.
+    /// </summary>
     /// <inheritdoc cref="PriorityQueue{TPriority, TKey, TValue}(StoreId, ulong, CollectionOptions?)"/>
     public PriorityQueueReader<TPriority, TKey, TValue> PriorityQueueReader<TPriority, TKey, TValue>(
         StoreId store, ulong capacity = ulong.MaxValue, CollectionOptions? options = null)

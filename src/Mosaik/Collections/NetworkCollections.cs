@@ -15,13 +15,17 @@ using Mosaik.Streams;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// The replicated collections of a network: <c>network.Collections</c>. Ordinary collections to read, at once and offline
-/// too; writes are replicated to all members in one order.
+/// Opens replicated collections and caches on a node, through <c>network.Collections</c>. Reads use local memory and
+/// work offline; writes are replicated to all members in the same order.
 /// </summary>
 /// <remarks>
-/// <para>Opening takes no time and waits for nobody: await <see cref="CollectionWhen.Online"/>. A collection is what its
-/// name, its kind, its types and its options say: members must agree on all of them.</para>
-/// <para>Opened again, a collection is the same one: what a node replicates it replicates once. Thread-safe.</para>
+/// <para>
+/// Opening a collection returns immediately; await <see cref="CollectionWhen.Online"/> before you read. A collection is
+/// identified by its name, kind, types and options, and all members must agree on them.
+/// </para>
+/// <para>
+/// Opening a collection again on the same node returns another handle to the same replica. This class is thread-safe.
+/// </para>
 /// </remarks>
 public sealed partial class NetworkCollections
 {
@@ -120,7 +124,7 @@ public sealed partial class NetworkCollections
                 throw new MosaikConfigurationException(
                     string.Join(", ", types.Select(static t => t.Name)),
                     $"are not the types that the collection was opened with ({string.Join(", ", instance.Types.Select(static t => t.Name))}), "
-                    + "though they have the same names on the wire");
+                    + "although they have the same wire names");
             }
             else
             {
@@ -163,7 +167,8 @@ public sealed partial class NetworkCollections
     {
         RequireSendable<T>();
         if (KeyRules.WhyNot<T>() is { } reason)
-            throw new MosaikConfigurationException(name, $"cannot be {typeof(T).Name}: {reason}. Keys are compared by their encodings");
+            throw new MosaikConfigurationException(name, $"cannot be {typeof(T).Name}: {reason}. Keys are compared by "
+                + "their serialized bytes");
         if (KeyRules.MutablePart<T>() is { } part)
             CollectionsLog.MutableKey(_logger, typeof(T).Name, part);
     }
@@ -174,10 +179,12 @@ public sealed partial class NetworkCollections
         var name = typeof(TPriority).Name;
         if (order == PriorityOrder.ByComparer)
         {
-            OptionCheck.Require(KeyRules.IsComparable<TPriority>(), nameof(PriorityOrder), $"is ByComparer, but {name} is not IComparable<{name}>");
+            OptionCheck.Require(KeyRules.IsComparable<TPriority>(), nameof(PriorityOrder), $"is ByComparer, but {name} "
+                + $"does not implement IComparable<{name}>");
             OptionCheck.Require(
                 !KeyRules.ComparesByCulture(typeof(TPriority)), nameof(PriorityOrder),
-                $"is ByComparer, but {name} compares text by the culture of the process, on which members do not agree. Use ByMembers");
+                $"is ByComparer, but {name} compares strings using the current culture, which can differ between "
+                    + "nodes. Use ByMembers");
             return new ComparedPriorityForm<TPriority>();
         }
 
@@ -187,7 +194,7 @@ public sealed partial class NetworkCollections
         }
         catch (NotSupportedException e)
         {
-            throw new MosaikConfigurationException("TPriority", $"has no order: {e.Message.TrimEnd('.')}");
+            throw new MosaikConfigurationException("TPriority", $"cannot be ordered: {e.Message.TrimEnd('.')}");
         }
 
         if (order == PriorityOrder.Unspecified && KeyRules.ComparablePart<TPriority>() is { } priority)

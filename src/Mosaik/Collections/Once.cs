@@ -4,10 +4,10 @@ using Mosaik.Collections.Protocol;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// A replicated value that never changes once there is one, to read and write:
+/// A read-write handle to a replicated value that can be written only once:
 /// <c>network.Collections.Once&lt;Genesis&gt;("genesis")</c>.
 /// </summary>
-/// <typeparam name="T">The value.</typeparam>
+/// <typeparam name="T">The type of the value.</typeparam>
 public sealed class Once<T> : OnceReader<T>
 {
     internal Once(CollectionHandle handle)
@@ -15,19 +15,21 @@ public sealed class Once<T> : OnceReader<T>
     {
     }
 
-    /// <summary>Writes the value, unless there is one: of all writers the first counts.</summary>
-    /// <remarks><see cref="TryWriteAsync"/> says whether it was this one.</remarks>
+    /// <summary>Writes the value if none has been written yet. The first write wins.</summary>
+    /// <remarks>Use <see cref="TryWriteAsync"/> to find out whether this write won.</remarks>
     /// <param name="value">The value.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision after it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> WriteAsync(T value, CancellationToken cancellationToken = default) =>
         SubmitAsync(OnceCommands<T>.Put, Codec, value, cancellationToken);
 
-    /// <summary>Writes the value, unless there is one, and says whether this one counts: one writer is told so.</summary>
+    /// <summary>
+    /// Writes the value if none has been written yet, and returns whether this write won. Only one writer gets true.
+    /// </summary>
     /// <param name="value">The value.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>Whether this call has written it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>True if this call wrote the value.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryWriteAsync(T value, CancellationToken cancellationToken = default) =>
         TryAsync(OnceCommands<T>.Put, Codec, value, cancellationToken);

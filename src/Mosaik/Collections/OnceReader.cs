@@ -4,10 +4,10 @@ using Mosaik.Networking;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// A replicated value that never changes once there is one, to read:
+/// A read-only handle to a replicated value that can be written only once:
 /// <c>network.Collections.OnceReader&lt;Genesis&gt;("genesis")</c>.
 /// </summary>
-/// <typeparam name="T">The value.</typeparam>
+/// <typeparam name="T">The type of the value.</typeparam>
 public class OnceReader<T> : ValueReader<T>
 {
     internal OnceReader(CollectionHandle handle)
@@ -15,10 +15,10 @@ public class OnceReader<T> : ValueReader<T>
     {
     }
 
-    /// <summary>Waits until there is a value.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <summary>Waits until the value has been written, and returns it.</summary>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The value.</returns>
-    /// <exception cref="NetworkClosedException">The collection was left, or the node stops.</exception>
+    /// <exception cref="NetworkClosedException">The collection was closed, or the node is shutting down.</exception>
     public async ValueTask<T> WaitForValueAsync(CancellationToken cancellationToken = default)
     {
         while (true)

@@ -9,12 +9,13 @@ using Mosaik.Postcard;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// A replicated priority queue to read: <c>network.Collections.PriorityQueueReader&lt;int, string, Job&gt;("jobs")</c>.
+/// A read-only handle to a replicated priority queue: <c>network.Collections.PriorityQueueReader&lt;int, string,
+/// Job&gt;("jobs")</c>.
 /// </summary>
 /// <inheritdoc cref="PriorityQueueSnapshot{TPriority, TKey, TValue}" path="/remarks"/>
-/// <typeparam name="TPriority">The priorities.</typeparam>
-/// <typeparam name="TKey">The keys.</typeparam>
-/// <typeparam name="TValue">The values.</typeparam>
+/// <typeparam name="TPriority">The type of the priorities.</typeparam>
+/// <typeparam name="TKey">The type of the keys.</typeparam>
+/// <typeparam name="TValue">The type of the values.</typeparam>
 public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IReadOnlyCollection<PriorityEntry<TPriority, TKey, TValue>>
     where TPriority : notnull
     where TKey : notnull
@@ -24,28 +25,28 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
 
     private protected ValueCodec<TValue> Codec { get; }
 
-    /// <summary>How many entries there are at most; above that the lowest goes.</summary>
+    /// <summary>Gets the maximum number of entries. Above it, the entry with the lowest priority is dropped.</summary>
     public ulong Capacity { get; }
 
-    /// <summary>The lowest priority, or none.</summary>
+    /// <summary>Gets the lowest priority, or no value if the queue is empty.</summary>
     public Optional<TPriority> MinPriority => State.ByPriority is { Count: > 0 } items ? PriorityOf(items[0]) : default(Optional<TPriority>);
 
-    /// <summary>The highest priority, or none.</summary>
+    /// <summary>Gets the highest priority, or no value if the queue is empty.</summary>
     public Optional<TPriority> MaxPriority => State.ByPriority is { Count: > 0 } items
         ? PriorityOf(items[items.Count - 1])
         : default(Optional<TPriority>);
 
-    /// <summary>The state as it is now, with its revision.</summary>
+    /// <summary>Returns an immutable snapshot of this node's current state, with its revision.</summary>
     /// <returns>An immutable queue.</returns>
     public PriorityQueueSnapshot<TPriority, TKey, TValue> Snapshot() => ViewOf(State);
 
     /// <inheritdoc cref="PriorityQueueSnapshot{TPriority, TKey, TValue}.ContainsKey"/>
     public bool ContainsKey(TKey key) => Snapshot().ContainsKey(key);
 
-    /// <summary>The value of a key.</summary>
+    /// <summary>Gets the value of a key from this node's state.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="value">Its value, if it is there.</param>
-    /// <returns>Whether it is there.</returns>
+    /// <param name="value">The value, if the key exists.</param>
+    /// <returns>True if the key exists.</returns>
     public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
     {
         var isThere = Snapshot().TryGet(key, out var entry);
@@ -56,7 +57,9 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     /// <summary>Reads the current entry of a key: the result reflects every write that was acknowledged before the call, on any node.</summary>
     /// <param name="key">The key.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>The entry, with a copy of the value that the caller may change; none if the key does not exist.</returns>
+    /// <returns>
+    /// The entry, with a copy of the value that the caller may change, or no value if the key does not exist.
+    /// </returns>
     /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<PriorityEntry<TPriority, TKey, TValue>>> GetAsync(TKey key, CancellationToken cancellationToken = default)
@@ -69,10 +72,10 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
             : default;
     }
 
-    /// <summary>The priority of a key.</summary>
+    /// <summary>Gets the priority of a key from this node's state.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="priority">Its priority, if it is there.</param>
-    /// <returns>Whether it is there.</returns>
+    /// <param name="priority">The priority, if the key exists.</param>
+    /// <returns>True if the key exists.</returns>
     public bool TryGetPriority(TKey key, [MaybeNullWhen(false)] out TPriority priority)
     {
         var isThere = Stored.TryFind(State.Items, key, out var item);
@@ -108,7 +111,9 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     public IAsyncEnumerable<PriorityQueueDivergence<TPriority, TKey, TValue>> DivergencesAsync(CancellationToken cancellationToken = default) =>
         Instance.Merger.ReportsAsync((report, missed) => new PriorityQueueDivergence<TPriority, TKey, TValue>(report, missed, Codec), cancellationToken);
 
-    /// <summary>The entries of the state as it is now, the lowest priority first; later writes do not show.</summary>
+    /// <summary>
+    /// Enumerates a snapshot of the entries, lowest priority first. Later writes do not affect the enumeration.
+    /// </summary>
     /// <returns>The entries.</returns>
     public IEnumerator<PriorityEntry<TPriority, TKey, TValue>> GetEnumerator() => Snapshot().GetEnumerator();
 

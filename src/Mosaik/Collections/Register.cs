@@ -5,9 +5,11 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
-/// <summary>A replicated value to read and write: <c>network.Collections.Register&lt;Config&gt;("config")</c>.</summary>
+/// <summary>
+/// A read-write handle to a single replicated value: <c>network.Collections.Register&lt;Config&gt;("config")</c>.
+/// </summary>
 /// <inheritdoc cref="Map{TKey, TValue}" path="/remarks"/>
-/// <typeparam name="T">The value.</typeparam>
+/// <typeparam name="T">The type of the value.</typeparam>
 public sealed class Register<T> : RegisterReader<T>
 {
     internal Register(CollectionHandle handle)
@@ -17,36 +19,42 @@ public sealed class Register<T> : RegisterReader<T>
 
     /// <summary>Replaces the value.</summary>
     /// <param name="value">The new value.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision that contains it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> WriteAsync(T value, CancellationToken cancellationToken = default) =>
         SubmitAsync(RegisterCommands<T>.Put, Codec, value, cancellationToken);
 
-    /// <summary>Replaces the value if it is the expected one.</summary>
-    /// <remarks><see cref="TryCompareExchangeAsync"/> says whether it was.</remarks>
-    /// <param name="expected">The value there must be; <c>default</c> or a null reference = none.</param>
-    /// <param name="replacement">The value from then on; <c>default</c> or a null reference = none.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision after it.</returns>
+    /// <summary>Replaces the value if it equals the expected value (compare-and-swap).</summary>
+    /// <remarks>Use <see cref="TryCompareExchangeAsync"/> to find out whether the value matched.</remarks>
+    /// <param name="expected">
+    /// The expected value. Pass <c>default</c> or null to require that the register is empty.
+    /// </param>
+    /// <param name="replacement">The new value. Pass <c>default</c> or null to clear the register.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> CompareExchangeAsync(
         Optional<T> expected, Optional<T> replacement, CancellationToken cancellationToken = default) =>
         RevisionOf(ExchangeAsync(expected, replacement, cancellationToken));
 
-    /// <summary>Replaces the value if it is the expected one, and says whether it was.</summary>
-    /// <param name="expected">The value there must be; <c>default</c> or a null reference = none.</param>
-    /// <param name="replacement">The value from then on; <c>default</c> or a null reference = none.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>Whether it was, when the write had its turn.</returns>
+    /// <summary>
+    /// Replaces the value if it equals the expected value (compare-and-swap), and returns whether it did.
+    /// </summary>
+    /// <param name="expected">
+    /// The expected value. Pass <c>default</c> or null to require that the register is empty.
+    /// </param>
+    /// <param name="replacement">The new value. Pass <c>default</c> or null to clear the register.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>True if the value matched when the write was applied.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryCompareExchangeAsync(
         Optional<T> expected, Optional<T> replacement, CancellationToken cancellationToken = default) =>
         OutcomeOf(ExchangeAsync(expected, replacement, cancellationToken));
 
     /// <summary>Removes the value.</summary>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision without it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default) =>
         SubmitAsync(RegisterCommands<T>.Empty, default(Unit), cancellationToken);

@@ -5,9 +5,11 @@ using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Collections;
 
-/// <summary>A replicated set to read: <c>network.Collections.SetReader&lt;string&gt;("members")</c>.</summary>
+/// <summary>
+/// A read-only handle to a replicated set: <c>network.Collections.SetReader&lt;string&gt;("members")</c>.
+/// </summary>
 /// <inheritdoc cref="SetSnapshot{T}" path="/remarks"/>
-/// <typeparam name="T">The elements.</typeparam>
+/// <typeparam name="T">The type of the elements.</typeparam>
 public class SetReader<T> : CollectionReader, IReadOnlySet<T>
     where T : notnull
 {
@@ -16,17 +18,20 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
     {
     }
 
-    /// <summary>The state as it is now, with its revision.</summary>
+    /// <summary>Returns an immutable snapshot of this node's current state, with its revision.</summary>
     /// <returns>An immutable set.</returns>
     public SetSnapshot<T> Snapshot() => ViewOf(State);
 
     /// <inheritdoc/>
     public bool Contains(T item) => Snapshot().Contains(item);
 
-    /// <summary>Whether the set currently has an element: the result reflects every write that was acknowledged before the call, on any node.</summary>
+    /// <summary>
+    /// Returns whether the set currently contains an element. The result reflects every write that was acknowledged
+    /// before the call, on any node.
+    /// </summary>
     /// <param name="item">The element.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>Whether the set has the element.</returns>
+    /// <returns>True if the set contains the element.</returns>
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<bool> ContainsAsync(T item, CancellationToken cancellationToken = default)
     {
@@ -67,8 +72,8 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
     public IAsyncEnumerable<CollectionDivergence> DivergencesAsync(CancellationToken cancellationToken = default) =>
         Instance.Merger.ReportsAsync(static (report, missed) => new CollectionDivergence(report, missed), cancellationToken);
 
-    /// <summary>The elements of the state as it is now; later writes do not show.</summary>
-    /// <returns>The elements.</returns>
+    /// <summary>Enumerates a snapshot of the elements. Later writes do not affect the enumeration.</summary>
+    /// <returns>An enumerator over the elements.</returns>
     public IEnumerator<T> GetEnumerator() => Snapshot().GetEnumerator();
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();

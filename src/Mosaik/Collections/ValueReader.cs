@@ -7,8 +7,8 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
-/// <summary>What a replicated single value has, whether it can be written once or again and again.</summary>
-/// <typeparam name="T">The value.</typeparam>
+/// <summary>The base class of handles to a single replicated value, such as a register or a write-once value.</summary>
+/// <typeparam name="T">The type of the value.</typeparam>
 public abstract class ValueReader<T> : CollectionReader
 {
     private protected ValueReader(CollectionHandle handle)
@@ -16,15 +16,18 @@ public abstract class ValueReader<T> : CollectionReader
 
     private protected ValueCodec<T> Codec { get; }
 
-    /// <summary>Whether there is a value.</summary>
+    /// <summary>Gets whether this node's state contains a value.</summary>
     public bool HasValue => Count > 0;
 
-    /// <summary>The value, or none. An object is shared by all readers: treat it as immutable.</summary>
+    /// <summary>
+    /// Gets the value from this node's state, if there is one. A value of a reference type is shared by all readers on
+    /// this node, so do not modify it.
+    /// </summary>
     public Optional<T> Value => ValueOf(State);
 
-    /// <summary>Reads the value.</summary>
+    /// <summary>Reads the value from this node's state.</summary>
     /// <param name="value">The value, if there is one.</param>
-    /// <returns>Whether there is one.</returns>
+    /// <returns>True if there is a value.</returns>
     public bool TryRead([MaybeNullWhen(false)] out T value)
     {
         var now = Value;
@@ -34,7 +37,7 @@ public abstract class ValueReader<T> : CollectionReader
 
     /// <summary>Reads the current value: the result reflects every write that was acknowledged before the call, on any node.</summary>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>A copy of the value, which the caller may change; none if there is no value.</returns>
+    /// <returns>A copy of the value, which the caller may change, or no value if none is stored.</returns>
     /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<T>> GetAsync(CancellationToken cancellationToken = default)

@@ -4,13 +4,15 @@ using Mosaik.Groups;
 
 namespace Mosaik.Collections;
 
-/// <summary>A replicated sequence to read and write: <c>network.Collections.Vec&lt;Message&gt;("messages")</c>.</summary>
+/// <summary>
+/// A read-write handle to a replicated list: <c>network.Collections.Vec&lt;Message&gt;("messages")</c>.
+/// </summary>
 /// <remarks>
-/// Every member applies the writes of all writers in one order. A write is submitted at the call and returns when it is
-/// applied here. Positions are those of the moment when it is applied, after the writes of others before it; one that does
-/// not exist then makes the write do nothing.
+/// Every member applies all writes in the same order. A write is submitted when you call the method and completes when
+/// it is applied on this node. An index refers to the list at the time the write is applied, after any earlier writes
+/// from other nodes. If the index is then out of range, the write has no effect.
 /// </remarks>
-/// <typeparam name="T">The elements.</typeparam>
+/// <typeparam name="T">The type of the elements.</typeparam>
 public sealed class Vec<T> : VecReader<T>
 {
     internal Vec(CollectionHandle handle)
@@ -20,35 +22,35 @@ public sealed class Vec<T> : VecReader<T>
 
     private protected override bool WritesAddUp => true;
 
-    /// <summary>Puts an element behind the last.</summary>
+    /// <summary>Appends an element to the end of the list.</summary>
     /// <param name="element">The element.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision that contains it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PushBackAsync(T element, CancellationToken cancellationToken = default) =>
         SubmitAsync(VecCommands<T>.Back, Codec, element, cancellationToken);
 
-    /// <summary>Puts several elements behind the last, all at once.</summary>
-    /// <param name="elements">The elements.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision that contains them.</returns>
+    /// <summary>Appends several elements to the end of the list in one atomic write.</summary>
+    /// <param name="elements">The elements to append.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PushBackManyAsync(IEnumerable<T> elements, CancellationToken cancellationToken = default) =>
         SubmitManyAsync(VecCommands<T>.AllBack, Codec, elements, cancellationToken);
 
-    /// <summary>Puts an element before the first.</summary>
+    /// <summary>Inserts an element at the start of the list.</summary>
     /// <param name="element">The element.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision that contains it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PushFrontAsync(T element, CancellationToken cancellationToken = default) =>
         SubmitAsync(VecCommands<T>.Front, Codec, element, cancellationToken);
 
-    /// <summary>Puts an element at a position; those from there on move back.</summary>
-    /// <param name="index">The position, at most the length.</param>
+    /// <summary>Inserts an element at an index and shifts the later elements toward the end.</summary>
+    /// <param name="index">The zero-based index, which may equal the length of the list.</param>
     /// <param name="element">The element.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision after it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> InsertAsync(long index, T element, CancellationToken cancellationToken = default)
     {
@@ -57,23 +59,23 @@ public sealed class Vec<T> : VecReader<T>
     }
 
     /// <summary>Removes the last element.</summary>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision without it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PopBackAsync(CancellationToken cancellationToken = default) =>
         SubmitAsync(VecCommands<T>.RemoveBack, default(Unit), cancellationToken);
 
     /// <summary>Removes the first element.</summary>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision without it.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> PopFrontAsync(CancellationToken cancellationToken = default) =>
         SubmitAsync(VecCommands<T>.RemoveFront, default(Unit), cancellationToken);
 
-    /// <summary>Removes the element at a position.</summary>
-    /// <param name="index">The position.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision without it.</returns>
+    /// <summary>Removes the element at an index.</summary>
+    /// <param name="index">The zero-based index.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> RemoveAtAsync(long index, CancellationToken cancellationToken = default)
     {
@@ -81,11 +83,11 @@ public sealed class Vec<T> : VecReader<T>
         return SubmitAsync(VecCommands<T>.RemoveOne, index, cancellationToken);
     }
 
-    /// <summary>Exchanges two elements.</summary>
-    /// <param name="index">One position.</param>
-    /// <param name="other">The other position.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision after it.</returns>
+    /// <summary>Swaps two elements.</summary>
+    /// <param name="index">The index of one element.</param>
+    /// <param name="other">The index of the other element.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> SwapAsync(long index, long other, CancellationToken cancellationToken = default)
     {
@@ -94,10 +96,10 @@ public sealed class Vec<T> : VecReader<T>
         return SubmitAsync(VecCommands<T>.Exchange, (index, other), cancellationToken);
     }
 
-    /// <summary>Keeps the first elements only.</summary>
-    /// <param name="length">How many stay at most.</param>
-    /// <param name="cancellationToken">Stops the wait, not the write.</param>
-    /// <returns>The revision after it.</returns>
+    /// <summary>Shortens the list to a maximum length by removing elements from the end.</summary>
+    /// <param name="length">The maximum number of elements to keep.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The revision that includes this write.</returns>
     /// <inheritdoc cref="Map{TKey, TValue}.SetAsync" path="/exception"/>
     public ValueTask<Revision> TruncateAsync(long length, CancellationToken cancellationToken = default)
     {

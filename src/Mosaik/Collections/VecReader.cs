@@ -8,9 +8,11 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
-/// <summary>A replicated sequence to read: <c>network.Collections.VecReader&lt;Message&gt;("messages")</c>.</summary>
+/// <summary>
+/// A read-only handle to a replicated list: <c>network.Collections.VecReader&lt;Message&gt;("messages")</c>.
+/// </summary>
 /// <inheritdoc cref="VecSnapshot{T}" path="/remarks"/>
-/// <typeparam name="T">The elements.</typeparam>
+/// <typeparam name="T">The type of the elements.</typeparam>
 public class VecReader<T> : CollectionReader, IReadOnlyList<T>
 {
     internal VecReader(CollectionHandle handle)
@@ -21,30 +23,30 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
     /// <inheritdoc/>
     public T this[int index] => Snapshot()[index];
 
-    /// <summary>The state as it is now, with its revision.</summary>
-    /// <returns>An immutable sequence.</returns>
+    /// <summary>Returns an immutable snapshot of this node's current state, with its revision.</summary>
+    /// <returns>An immutable list.</returns>
     public VecSnapshot<T> Snapshot() => ViewOf(State);
 
     /// <inheritdoc cref="VecSnapshot{T}.TryGet"/>
     public bool TryGet(long index, [MaybeNullWhen(false)] out T element) => Snapshot().TryGet(index, out element);
 
-    /// <summary>The first element.</summary>
+    /// <summary>Gets the first element.</summary>
     /// <param name="element">The element, if there is one.</param>
-    /// <returns>Whether there is one.</returns>
+    /// <returns>False if the list is empty.</returns>
     public bool TryGetFirst([MaybeNullWhen(false)] out T element) => Snapshot().TryGet(0, out element);
 
-    /// <summary>The last element.</summary>
+    /// <summary>Gets the last element.</summary>
     /// <param name="element">The element, if there is one.</param>
-    /// <returns>Whether there is one.</returns>
+    /// <returns>False if the list is empty.</returns>
     public bool TryGetLast([MaybeNullWhen(false)] out T element)
     {
         var state = Snapshot();
         return state.TryGet(state.Count - 1, out element);
     }
 
-    /// <summary>Whether an element is there; looks at all of them.</summary>
+    /// <summary>Returns whether the list contains an element, by a linear search.</summary>
     /// <param name="element">The element.</param>
-    /// <returns>Whether it is.</returns>
+    /// <returns>True if the element is found.</returns>
     public bool Contains(T element) => IndexOf(element) >= 0;
 
     /// <inheritdoc cref="VecSnapshot{T}.IndexOf"/>
@@ -53,7 +55,7 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
     /// <summary>Reads the current element at an index: the result reflects every write that was acknowledged before the call, on any node.</summary>
     /// <param name="index">The index.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>A copy of the element, which the caller may change; none if the index is out of range.</returns>
+    /// <returns>A copy of the element, which the caller may change, or no value if the index is out of range.</returns>
     /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<T>> GetAsync(long index, CancellationToken cancellationToken = default)
@@ -76,8 +78,8 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
     public IAsyncEnumerable<VecDivergence<T>> DivergencesAsync(CancellationToken cancellationToken = default) =>
         Instance.Merger.ReportsAsync((report, missed) => new VecDivergence<T>(report, missed, Codec), cancellationToken);
 
-    /// <summary>The elements of the state as it is now; later writes do not show.</summary>
-    /// <returns>The elements.</returns>
+    /// <summary>Enumerates a snapshot of the elements. Later writes do not affect the enumeration.</summary>
+    /// <returns>An enumerator over the elements.</returns>
     public IEnumerator<T> GetEnumerator() => Snapshot().GetEnumerator();
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();

@@ -258,7 +258,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(commands);
         TCommand[] array = [.. commands];
-        return array.Length > 0 ? array : throw new ArgumentException("There is no command.", nameof(commands));
+        return array.Length > 0 ? array : throw new ArgumentException(
+            "At least one command is required.", nameof(commands));
     }
 
     /// <summary>Encodes and queues, and only then becomes asynchronous.</summary>
@@ -348,7 +349,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
                 Id, query, Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout, MissingVoters);
         return _instance.Machine.Results.TryDecode(answer.Result.Span, out var result)
             ? new QueryResultAt<TResult>(result, answer.Position)
-            : throw new MosaikDecodeException($"the answer is no {typeof(TResult).Name}", 0);
+            : throw new MosaikDecodeException($"the query result is not a valid {typeof(TResult).Name}", 0);
     }
 
     private async IAsyncEnumerable<Divergence<TCommand>> ReadDivergencesAsync(

@@ -136,9 +136,9 @@ public sealed record GroupOptions
     public bool AgreesOnTime { get; init; }
 
     /// <summary>
-    /// How commands, queries and results are serialized if the state machine has no codec for them; null (the default) =
-    /// <see cref="NetworkOptions.Format"/>. With any format except postcard, the format's name replaces the name of the state machine's
-    /// class in the group's id.
+    /// The serialization format of commands, queries and results for which the state machine has no codec. If null (the
+    /// default), <see cref="NetworkOptions.Format"/> applies. With any format except postcard, the format's name
+    /// replaces the name of the state machine's class in the group id.
     /// </summary>
     [AffectsGroupId]
     public DatumFormat? Format { get; init; }
@@ -212,7 +212,8 @@ public sealed record GroupOptions
         Safety.Validate();
         ValidateRole();
         OptionCheck.Require(
-            RepeatableCalls || !ReexecuteLostCommands, nameof(ReexecuteLostCommands), $"needs {nameof(RepeatableCalls)} = true, on all members");
+            RepeatableCalls || !ReexecuteLostCommands, nameof(ReexecuteLostCommands),
+                $"requires {nameof(RepeatableCalls)} to be true on all members");
         OptionCheck.Require(
             ReunionTimeout == Timeout.InfiniteTimeSpan || (ReunionTimeout >= TimeSpan.Zero && ReunionTimeout <= TimeSpan.FromDays(365)),
             nameof(ReunionTimeout),
@@ -229,7 +230,7 @@ public sealed record GroupOptions
         if (Safety.RosterSize > 0)
             OptionCheck.Require(Role is null or GroupRole.Voter or GroupRole.Learner, nameof(Role), "must be Voter or Learner");
         else
-            OptionCheck.Require(Role is null, nameof(Role), "must not be set with this Safety");
+            OptionCheck.Require(Role is null, nameof(Role), "must not be set with Safety.Available");
         OptionCheck.Require(
             VoterReplacementDelay == Timeout.InfiniteTimeSpan || VoterReplacementDelay >= Consensus.ElectionTimeout,
             nameof(VoterReplacementDelay),

@@ -103,7 +103,8 @@ public sealed class NetworkGroups
         GroupKey key, Func<IStateMachine<TCommand, TQuery, TResult>> machineFactory, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machineFactory);
-        var machine = machineFactory() ?? throw new ArgumentException("The factory made no machine.", nameof(machineFactory));
+        var machine = machineFactory() ?? throw new ArgumentException(
+            "The state machine factory returned null.", nameof(machineFactory));
         return new(this, Enter(key, machine, new GroupMachine<TCommand, TQuery, TResult>(machine, machineFactory, FormatOf(options)), options));
     }
 
@@ -130,7 +131,8 @@ public sealed class NetworkGroups
         GroupKey key, Func<IStateMachine<TCommand, TQuery, TResult, TReply>> machineFactory, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machineFactory);
-        var machine = machineFactory() ?? throw new ArgumentException("The factory made no machine.", nameof(machineFactory));
+        var machine = machineFactory() ?? throw new ArgumentException(
+            "The state machine factory returned null.", nameof(machineFactory));
         return new(
             this, Enter(key, machine, new AnsweringMachine<TCommand, TQuery, TResult, TReply>(machine, machineFactory, FormatOf(options)), options));
     }
@@ -199,7 +201,7 @@ public sealed class NetworkGroups
     /// </summary>
     private static List<string> Differences(Type machineType, GroupOptions first, GroupOptions second)
     {
-        List<string> names = machineType == typeof(NoOp) ? [] : ["the machine"];
+        List<string> names = machineType == typeof(NoOp) ? [] : ["the state machine"];
         if (first.Consensus != second.Consensus)
             names.Add(nameof(GroupOptions.Consensus));
         if (first with { Consensus = second.Consensus, Tickets = second.Tickets, Name = second.Name, Format = second.Format } != second)
@@ -231,7 +233,8 @@ public sealed class NetworkGroups
         options.Validate();
         options = ForThisNode(options);
         if (options.AnnouncedRole == GroupRole.Voter && machine.Preference.IsObserver)
-            throw new MosaikConfigurationException(nameof(GroupOptions.Role), "must be Learner for a machine that observes only");
+            throw new MosaikConfigurationException(nameof(GroupOptions.Role), "must be Learner for a state machine "
+                + "whose Preference is Observer");
         var sync = machine.StateSync;
         if (sync is LogReplaySync replay)
             replay.Validate();
@@ -239,11 +242,12 @@ public sealed class NetworkGroups
             snapshots.Validate();
         else if (sync is SnapshotSync)
             throw new MosaikConfigurationException(
-                nameof(machine.StateSync), $"is {nameof(SnapshotSync)}, for which {machine.GetType().Name} has to be {nameof(ISnapshotable)}");
+                nameof(machine.StateSync), $"is {nameof(SnapshotSync)}, so {machine.GetType().Name} must implement "
+                    + $"{nameof(ISnapshotable)}");
         else if (sync is not ISyncSchemeSource)
             throw new MosaikConfigurationException(
                 nameof(machine.StateSync),
-                $"is {sync?.GetType().Name ?? "null"}; groups catch up by {nameof(LogReplaySync)} or {nameof(SnapshotSync)}");
+                $"is {sync?.GetType().Name ?? "null"}, but must be {nameof(LogReplaySync)} or {nameof(SnapshotSync)}");
         if (adapter.Format.IsPostcard)
             _names.Resolve(machine.GetType());
         var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
@@ -286,13 +290,15 @@ public sealed class NetworkGroups
     private GroupOptions ForThisNode(GroupOptions options)
     {
         if (options.IsStored == true && Context.Data is null)
-            throw new MosaikConfigurationException(nameof(options.IsStored), "is true, so NetworkOptions.DataDirectory has to be set");
+            throw new MosaikConfigurationException(nameof(options.IsStored),
+                "is true, so NetworkOptions.DataDirectory must be set");
         if (options.Safety is not Safety.StrictProfile)
             return options;
         if (!options.Safety.Admits(Context.LocalId))
             return options with { Role = GroupRole.Learner };
         return Context.Data is not null && options.IsStored != false ? options : throw new MosaikConfigurationException(
-            nameof(options.Safety), "is Strict and names this node as a voter, which has to be stored: set NetworkOptions.DataDirectory");
+            nameof(options.Safety), "is Strict and lists this node as a voter, so the group must be persisted: set "
+                + "NetworkOptions.DataDirectory");
     }
 
     /// <summary>Makes a group once it has a place in the node's entry: one that does not fit there is refused before it exists.</summary>
@@ -320,10 +326,12 @@ public sealed class NetworkGroups
         var machineType = adapter.MachineType;
         if (existing is not GroupInstance<TCommand, TQuery, TResult> same || existing.MachineType != machineType)
             throw new MosaikConfigurationException(
-                "machine", $"is a {machineType.Name}, but the group was joined with a {existing.MachineType.Name}");
+                "machine", $"is a {machineType.Name}, but this node has already joined the group with a "
+                    + $"{existing.MachineType.Name}");
         if (adapter.HasReplies && !existing.HasReplies)
             throw new MosaikConfigurationException(
-                "machine", "replies to commands, but the group was joined before as if it did not; join it the same way everywhere");
+                "machine", "replies to commands, but this node has already joined the group without replies; use the "
+                    + "same Join overload in every call");
         var differences = Differences(machineType, existing.Options, options);
         if (differences.Count > 0)
             GroupsLog.JoinedAgain(Context.Logger, existing.Id, string.Join(", ", differences));

@@ -69,7 +69,7 @@ public sealed class HandleTests : IDisposable
         var error = Assert.Throws<MosaikConfigurationException>(() => node.Collections.Register<UniqueId>("ids") is { } first
             ? node.Collections.Register<NetworkId>("ids")
             : null);
-        Assert.Contains("same names on the wire", error.Message, StringComparison.Ordinal);
+        Assert.Contains("same wire names", error.Message, StringComparison.Ordinal);
     });
 
     [Fact]
@@ -189,7 +189,7 @@ public sealed class HandleTests : IDisposable
         {
             var error = await Assert.ThrowsAsync<CollectionClosedException>(() => write);
             Assert.Equal((OfflineOutcome.Unknown, false), (error.Outcome, error.IsSafeToRepeat));
-            Assert.Contains("may have been carried out", error.Message, StringComparison.Ordinal);
+            Assert.Contains("may have been applied", error.Message, StringComparison.Ordinal);
         }
     });
 

@@ -35,7 +35,7 @@ public sealed class LostLeaderTests : IDisposable
         var error = await Assert.ThrowsAnyAsync<CollectionOfflineException>(() => write);
         Assert.Equal((OfflineOutcome.NotSubmitted, OfflineReason.NoLeader), (error.Outcome, error.Reason));
         Assert.InRange((_world.Nodes.Now - start).TotalSeconds, seconds, seconds + 0.1);
-        Assert.StartsWith($"{typeof(CollectionOfflineException)}: The collection {error.StoreId:N} did not", error.ToString(), StringComparison.Ordinal);
+        Assert.StartsWith($"{typeof(CollectionOfflineException)}: The collection {error.StoreId:N} could not", error.ToString(), StringComparison.Ordinal);
         Assert.Equal("list", error.StoreId);
     });
 

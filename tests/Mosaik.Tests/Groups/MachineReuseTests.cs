@@ -53,7 +53,7 @@ public sealed class MachineReuseTests : IDisposable
         await using var group = GroupWorld.Join(node, machine);
         await _world.WithinAsync(group.When.Online().WaitAsync(), 30);
         await group.ExecuteAsync(GroupWorld.Increment(7));
-        Refuses(() => node.Groups.Join(GroupKey.FromSecret("another group"), machine), "still belongs to another group");
+        Refuses(() => node.Groups.Join(GroupKey.FromSecret("another group"), machine), "still used by another group");
         Assert.Equal(7L, (await group.QueryAsync(default)).Result);
     });
 

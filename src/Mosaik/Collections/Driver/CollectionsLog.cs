@@ -6,7 +6,9 @@ namespace Mosaik.Collections.Driver;
 /// <summary>What collections log: event ids 5xxx.</summary>
 internal static partial class CollectionsLog
 {
-    [LoggerMessage(5000, LogLevel.Information, "Opened {Kind} {Store:N} of {Types}. Members with another group than {Group} have other types or options.")]
+    [LoggerMessage(5000, LogLevel.Information,
+        "Opened {Kind} {Store:N} of {Types} in group {Group}. Nodes that log a different group id use different "
+        + "types or options.")]
     public static partial void Opened(ILogger logger, string kind, StoreId store, string types, GroupId group);
 
     [LoggerMessage(5020, LogLevel.Warning,

@@ -5,17 +5,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// The collection was closed on this node, or the node stops. If something has failed, the inner exception is the cause.
+/// Thrown when a collection has been closed on this node, or the node is shutting down. If an error stopped the
+/// collection, the inner exception is the cause.
 /// </summary>
 public sealed class CollectionClosedException : NetworkClosedException
 {
     internal CollectionClosedException(StoreId store, GroupTerminatedException cause)
-        : base($"The collection {store:N} was closed on this node, or the node stops.{TextOf(cause.Outcome)}", cause) =>
+        : base($"The collection {store:N} was closed on this node, or the node is stopping.{TextOf(cause.Outcome)}", cause) =>
         (StoreId, Outcome) = (store, cause.Outcome);
 
     /// <summary>For a cache, which is no group.</summary>
     internal CollectionClosedException(StoreId store)
-        : base($"The collection {store:N} was closed on this node, or the node stops.", null) => StoreId = store;
+        : base($"The collection {store:N} was closed on this node, or the node is stopping.", null) => StoreId = store;
 
     private CollectionClosedException(StoreId store, string message, Exception? cause)
         : base(message, cause) => StoreId = store;
@@ -23,10 +24,10 @@ public sealed class CollectionClosedException : NetworkClosedException
     /// <inheritdoc/>
     public override bool IsSafeToRepeat => Outcome is OfflineOutcome.NotSubmitted or OfflineOutcome.Lost;
 
-    /// <summary>The collection's name.</summary>
+    /// <summary>Gets the id of the collection, which is derived from its name.</summary>
     public StoreId StoreId { get; }
 
-    /// <summary>What became of the write; null where there was none.</summary>
+    /// <summary>Gets whether the write may have been applied, or null if the call was not a write.</summary>
     public OfflineOutcome? Outcome { get; }
 
     /// <summary>For a read of a collection that has failed on this node.</summary>
@@ -36,7 +37,8 @@ public sealed class CollectionClosedException : NetworkClosedException
     private static string TextOf(OfflineOutcome? outcome) => outcome switch
     {
         OfflineOutcome.NotSubmitted => " Nothing was written.",
-        OfflineOutcome.Unknown => " The write was under way: it may have been carried out, or still be. Read before you repeat it.",
+        OfflineOutcome.Unknown => " The write was in flight: it may have been applied, or may still be. Read the value "
+            + "before you retry.",
         _ => "",
     };
 }

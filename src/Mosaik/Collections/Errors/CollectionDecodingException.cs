@@ -3,8 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// A stored value cannot be decoded by this release of the application. The collection keeps the value's bytes and continues to work: other
-/// values can be read, and this value can be overwritten or removed.
+/// Thrown when this release of the application cannot deserialize a stored value. The collection keeps the value's
+/// bytes and continues to work: other values can be read, and this value can be overwritten or removed.
 /// </summary>
 public sealed class CollectionDecodingException : MosaikException
 {
@@ -15,9 +15,11 @@ public sealed class CollectionDecodingException : MosaikException
             cause) =>
         (StoreId, Key) = (store, key);
 
-    /// <summary>The collection's name.</summary>
+    /// <summary>Gets the id of the collection, which is derived from its name.</summary>
     public StoreId StoreId { get; }
 
-    /// <summary>The key of the value, or its index in a sequence; null if the collection holds a single value.</summary>
+    /// <summary>
+    /// Gets the key of the value or its index in a list, or null if the collection holds a single value.
+    /// </summary>
     public object? Key { get; }
 }

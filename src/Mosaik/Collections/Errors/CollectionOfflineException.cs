@@ -5,16 +5,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// A write was not carried out as far as this node knows, no leader confirmed a current read, or the collection was read while it is
-/// suspended on this node. <see cref="CollectionOfflineException{TArguments}"/> carries the arguments of a write.
+/// Thrown when a write was not applied or its outcome is unknown, when no leader confirmed a read, or when the
+/// collection is read while it is suspended on this node. <see cref="Outcome"/> says whether a retry is safe, and
+/// <see cref="CollectionOfflineException{TArguments}"/> has the arguments of the call.
 /// </summary>
 public abstract class CollectionOfflineException : MosaikException
 {
     private protected CollectionOfflineException(StoreId store, GroupOfflineException cause)
         : base(
             cause.Reason == OfflineReason.ReplyLost
-                ? $"The collection {store:N} has taken the write, but what it found there is not known here. Read before you repeat it."
-                : $"The collection {store:N} did not take the write ({cause.Reason}): "
+                ? $"The collection {store:N} applied the write, but its result is not available on this node. Read the "
+                    + "value before you retry."
+                : $"The collection {store:N} could not complete the write ({cause.Reason}): "
                     + $"{OfflineText.Of(cause.Reason, cause.MissingVoters)}. {OfflineText.Of(cause.Outcome, cause.Reason)}",
             cause) =>
         (StoreId, Outcome, Reason) = (store, cause.Outcome, cause.Reason);
@@ -27,7 +29,7 @@ public abstract class CollectionOfflineException : MosaikException
         : base($"The collection {store:N} cannot be read, because it is suspended on this node: {suspension}.", null) =>
         (StoreId, Outcome, Reason) = (store, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
 
-    /// <summary>The collection's name.</summary>
+    /// <summary>Gets the id of the collection, which is derived from its name.</summary>
     public StoreId StoreId { get; }
 
     /// <inheritdoc/>
@@ -36,13 +38,16 @@ public abstract class CollectionOfflineException : MosaikException
     /// <inheritdoc/>
     public override bool IsSafeToRepeat => Outcome != OfflineOutcome.Unknown;
 
-    /// <summary>What became of the write; <see cref="OfflineOutcome.NotSubmitted"/> for a read.</summary>
+    /// <summary>
+    /// Gets whether the write may still be applied, which determines whether a retry is safe. For a read, it is
+    /// <see cref="OfflineOutcome.NotSubmitted"/>.
+    /// </summary>
     public OfflineOutcome Outcome { get; }
 
-    /// <summary>Why.</summary>
+    /// <summary>Gets the reason why the call failed.</summary>
     public OfflineReason Reason { get; }
 
-    /// <summary>As of any exception, without the type of the arguments.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns the usual exception text, without the generic type argument in the type name.</summary>
+    /// <returns>The string representation.</returns>
     public override string ToString() => typeof(CollectionOfflineException).FullName + base.ToString()[GetType().ToString().Length..];
 }

@@ -3,9 +3,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
-/// <summary>A write was not carried out, as far as this node knows.</summary>
+/// <summary>
+/// Thrown when a write was not applied or its outcome is unknown. Contains the arguments of the call.
+/// </summary>
 /// <typeparam name="TArguments">
-/// What the method was given: its argument, a tuple of them, or a list; <see cref="Unit"/> for none.
+/// The type of the call's arguments: a single argument, a tuple, a list, or <see cref="Unit"/> if there are none.
 /// </typeparam>
 public sealed class CollectionOfflineException<TArguments> : CollectionOfflineException
 {
@@ -18,6 +20,6 @@ public sealed class CollectionOfflineException<TArguments> : CollectionOfflineEx
     internal CollectionOfflineException(StoreId store, TArguments arguments, string suspension)
         : base(store, suspension) => Arguments = arguments;
 
-    /// <summary>What the method was given, to call it again.</summary>
+    /// <summary>Gets the arguments of the failed call, for a retry.</summary>
     public TArguments Arguments { get; }
 }

@@ -3,15 +3,18 @@ using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections;
 
-/// <summary>What has become of the changes of a map in a part of a divided network.</summary>
-/// <typeparam name="TKey">The keys.</typeparam>
-/// <typeparam name="TValue">The values.</typeparam>
+/// <summary>Describes how this side's changes to a map were merged after a network partition.</summary>
+/// <typeparam name="TKey">The type of the keys.</typeparam>
+/// <typeparam name="TValue">The type of the values.</typeparam>
 public sealed class MapDivergence<TKey, TValue> : CollectionDivergence
     where TKey : notnull
 {
     internal MapDivergence(MergeReport report, long missed, ValueCodec<TValue> values)
         : base(report, missed) => Contested = MapSnapshot<TKey, TValue>.ChangesOf(report.Contested, values);
 
-    /// <summary>The keys that both parts have changed: old is what this part had, new is what has taken its place.</summary>
+    /// <summary>
+    /// Gets the keys that both sides changed. <c>Old</c> is this side's value, and <c>New</c> is the value that
+    /// replaced it.
+    /// </summary>
     public IReadOnlyList<EntryChange<TKey, TValue>> Contested { get; }
 }

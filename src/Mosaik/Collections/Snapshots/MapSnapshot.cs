@@ -8,13 +8,15 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
-/// <summary>A state of a map, which later writes leave alone. Costs nothing to take or to keep but memory.</summary>
+/// <summary>
+/// An immutable snapshot of a map. Taking a snapshot copies nothing, and keeping one costs only memory.
+/// </summary>
 /// <remarks>
-/// Entries are in the same order on all members, which is no order of the keys. Keys and values that are objects are shared
-/// by all readers: treat them as immutable.
+/// Entries are not sorted by key, but their order is the same on all members. Keys and values of a reference type are
+/// shared by all readers on this node, so do not modify them.
 /// </remarks>
-/// <typeparam name="TKey">The keys.</typeparam>
-/// <typeparam name="TValue">The values.</typeparam>
+/// <typeparam name="TKey">The type of the keys.</typeparam>
+/// <typeparam name="TValue">The type of the values.</typeparam>
 public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue>
     where TKey : notnull
 {
@@ -23,7 +25,7 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
 
     internal MapSnapshot(CollectionState state, ValueCodec<TValue> values) => (_state, _values) = (state, values);
 
-    /// <summary>Which state it is.</summary>
+    /// <summary>Gets the revision of this snapshot.</summary>
     public Revision Revision => new(_state.Revision);
 
     /// <inheritdoc/>

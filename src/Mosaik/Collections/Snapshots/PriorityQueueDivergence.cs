@@ -3,10 +3,10 @@ using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections;
 
-/// <summary>What has become of the changes of a priority queue in a part of a divided network.</summary>
-/// <typeparam name="TPriority">The priorities.</typeparam>
-/// <typeparam name="TKey">The keys.</typeparam>
-/// <typeparam name="TValue">The values.</typeparam>
+/// <summary>Describes how this side's changes to a priority queue were merged after a network partition.</summary>
+/// <typeparam name="TPriority">The type of the priorities.</typeparam>
+/// <typeparam name="TKey">The type of the keys.</typeparam>
+/// <typeparam name="TValue">The type of the values.</typeparam>
 public sealed class PriorityQueueDivergence<TPriority, TKey, TValue> : CollectionDivergence
     where TPriority : notnull
     where TKey : notnull
@@ -14,6 +14,9 @@ public sealed class PriorityQueueDivergence<TPriority, TKey, TValue> : Collectio
     internal PriorityQueueDivergence(MergeReport report, long missed, ValueCodec<TValue> values)
         : base(report, missed) => Contested = PriorityQueueSnapshot<TPriority, TKey, TValue>.ChangesOf(report.Contested, values);
 
-    /// <summary>The entries that both parts have changed: old is what this part had, new is what has taken its place.</summary>
+    /// <summary>
+    /// Gets the entries that both sides changed. <c>Old</c> is this side's entry, and <c>New</c> is the entry that
+    /// replaced it.
+    /// </summary>
     public IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> Contested { get; }
 }

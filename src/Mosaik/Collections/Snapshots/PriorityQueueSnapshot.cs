@@ -7,14 +7,17 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
-/// <summary>A state of a priority queue, which later writes leave alone. Costs nothing to take or to keep but memory.</summary>
+/// <summary>
+/// An immutable snapshot of a priority queue. Taking a snapshot copies nothing, and keeping one costs only memory.
+/// </summary>
 /// <remarks>
-/// Entries are in ascending order of their priorities; those of one priority are in the same order on all members. Keys and
-/// values that are objects are shared by all readers: treat them as immutable.
+/// Entries are in ascending order of priority. Entries with equal priority are in the same order on all members, which
+/// is not first in, first out. Keys and values of a reference type are shared by all readers on this node, so do not
+/// modify them.
 /// </remarks>
-/// <typeparam name="TPriority">The priorities.</typeparam>
-/// <typeparam name="TKey">The keys.</typeparam>
-/// <typeparam name="TValue">The values.</typeparam>
+/// <typeparam name="TPriority">The type of the priorities.</typeparam>
+/// <typeparam name="TKey">The type of the keys.</typeparam>
+/// <typeparam name="TValue">The type of the values.</typeparam>
 public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCollection<PriorityEntry<TPriority, TKey, TValue>>
     where TPriority : notnull
     where TKey : notnull
@@ -24,21 +27,21 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
 
     internal PriorityQueueSnapshot(CollectionState state, ValueCodec<TValue> values) => (_state, _values) = (state, values);
 
-    /// <summary>Which state it is.</summary>
+    /// <summary>Gets the revision of this snapshot.</summary>
     public Revision Revision => new(_state.Revision);
 
     /// <inheritdoc/>
     public int Count => _state.Items.Count;
 
-    /// <summary>Whether a key is there.</summary>
+    /// <summary>Returns whether the queue contains a key.</summary>
     /// <param name="key">The key.</param>
-    /// <returns>Whether it is.</returns>
+    /// <returns>True if the key exists.</returns>
     public bool ContainsKey(TKey key) => Stored.TryFind(_state.Items, key, out _);
 
-    /// <summary>The entry of a key.</summary>
+    /// <summary>Gets the entry of a key.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="entry">Its entry, if it is there.</param>
-    /// <returns>Whether it is there.</returns>
+    /// <param name="entry">The entry, if the key exists.</param>
+    /// <returns>True if the key exists.</returns>
     public bool TryGet(TKey key, out PriorityEntry<TPriority, TKey, TValue> entry)
     {
         var isThere = Stored.TryFind(_state.Items, key, out var item);
@@ -46,21 +49,21 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
         return isThere;
     }
 
-    /// <summary>The entry of the lowest priority.</summary>
+    /// <summary>Gets the entry with the lowest priority without removing it.</summary>
     /// <param name="entry">The entry, if there is one.</param>
-    /// <returns>Whether there is one.</returns>
+    /// <returns>False if the queue is empty.</returns>
     public bool TryPeekMin(out PriorityEntry<TPriority, TKey, TValue> entry) => TryPeek(0, out entry);
 
-    /// <summary>The entry of the highest priority.</summary>
+    /// <summary>Gets the entry with the highest priority without removing it.</summary>
     /// <param name="entry">The entry, if there is one.</param>
-    /// <returns>Whether there is one.</returns>
+    /// <returns>False if the queue is empty.</returns>
     public bool TryPeekMax(out PriorityEntry<TPriority, TKey, TValue> entry) => TryPeek(Count - 1, out entry);
 
-    /// <summary>The entries, the lowest priority first.</summary>
+    /// <summary>Enumerates the entries, lowest priority first.</summary>
     /// <returns>The entries.</returns>
     public IEnumerable<PriorityEntry<TPriority, TKey, TValue>> Ascending() => this;
 
-    /// <summary>The entries, the highest priority first.</summary>
+    /// <summary>Enumerates the entries, highest priority first.</summary>
     /// <returns>The entries.</returns>
     public IEnumerable<PriorityEntry<TPriority, TKey, TValue>> Descending()
     {

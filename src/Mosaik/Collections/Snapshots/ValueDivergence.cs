@@ -5,8 +5,8 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
-/// <summary>What has become of a single value that was written in a part of a divided network.</summary>
-/// <typeparam name="T">The value.</typeparam>
+/// <summary>Describes how this side's change to a single value was merged after a network partition.</summary>
+/// <typeparam name="T">The type of the value.</typeparam>
 public sealed class ValueDivergence<T> : CollectionDivergence
 {
     internal ValueDivergence(MergeReport report, long missed, ValueCodec<T> values)
@@ -16,12 +16,12 @@ public sealed class ValueDivergence<T> : CollectionDivergence
             (IsContested, Old, New) = (true, Stored.SingleValue(last.Before, values), Stored.SingleValue(last.After, values));
     }
 
-    /// <summary>Whether both parts have changed the value.</summary>
+    /// <summary>Gets whether both sides changed the value.</summary>
     public bool IsContested { get; }
 
-    /// <summary>If so, what this part had.</summary>
+    /// <summary>Gets this side's value, if <see cref="IsContested"/> is true.</summary>
     public Optional<T> Old { get; }
 
-    /// <summary>If so, what has taken its place.</summary>
+    /// <summary>Gets the value that replaced this side's value, if <see cref="IsContested"/> is true.</summary>
     public Optional<T> New { get; }
 }

@@ -7,9 +7,11 @@ using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections;
 
-/// <summary>A state of a sequence, which later writes leave alone. Costs nothing to take or to keep but memory.</summary>
-/// <remarks>Elements that are objects are shared by all readers: treat them as immutable.</remarks>
-/// <typeparam name="T">The elements.</typeparam>
+/// <summary>
+/// An immutable snapshot of a list. Taking a snapshot copies nothing, and keeping one costs only memory.
+/// </summary>
+/// <remarks>Elements of a reference type are shared by all readers on this node, so do not modify them.</remarks>
+/// <typeparam name="T">The type of the elements.</typeparam>
 public sealed class VecSnapshot<T> : IReadOnlyList<T>
 {
     private readonly CollectionState _state;
@@ -17,7 +19,7 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
 
     internal VecSnapshot(CollectionState state, ValueCodec<T> values) => (_state, _values) = (state, values);
 
-    /// <summary>Which state it is.</summary>
+    /// <summary>Gets the revision of this snapshot.</summary>
     public Revision Revision => new(_state.Revision);
 
     /// <inheritdoc/>
@@ -26,10 +28,10 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
     /// <inheritdoc/>
     public T this[int index] => ElementOf(_state.Items[index], index);
 
-    /// <summary>The element at a position.</summary>
-    /// <param name="index">The position.</param>
+    /// <summary>Gets the element at an index.</summary>
+    /// <param name="index">The zero-based index.</param>
     /// <param name="element">The element, if there is one.</param>
-    /// <returns>Whether there is one.</returns>
+    /// <returns>False if the index is out of range.</returns>
     public bool TryGet(long index, [MaybeNullWhen(false)] out T element)
     {
         var isThere = index >= 0 && index < Count;
@@ -37,9 +39,9 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
         return isThere;
     }
 
-    /// <summary>The position of the first element that is equal to a given one; -1 = there is none.</summary>
+    /// <summary>Returns the index of the first element that equals the given one.</summary>
     /// <param name="element">The element.</param>
-    /// <returns>The position.</returns>
+    /// <returns>The zero-based index, or -1 if the element is not found.</returns>
     public int IndexOf(T element)
     {
         var bytes = _values.Encode(element);

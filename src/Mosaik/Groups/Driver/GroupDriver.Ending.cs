@@ -165,5 +165,5 @@ internal sealed partial class GroupDriver
     }
 
     private GroupTerminatedException Terminated(Exception? cause, OfflineOutcome? outcome = null) =>
-        new(GroupId, cause is null ? "it was left, or the node stops." : cause.Message, cause, outcome);
+        new(GroupId, cause is null ? "the node left the group or is shutting down." : cause.Message, cause, outcome);
 }

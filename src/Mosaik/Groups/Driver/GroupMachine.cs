@@ -126,10 +126,11 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     public void Enter(GroupContext context)
     {
         if (_use.HasState && _use.IsInGroup)
-            throw Unusable("still belongs to another group, or to one that is being left: give each its own, and await DisposeAsync before "
-                + "joining again");
+            throw Unusable("is still used by another group, or by one that is being left. Give each group its own "
+                + "state machine, and await DisposeAsync before rejoining");
         if (_use.HasState && Machine is not IResettable)
-            throw Unusable("has the state of a group it was in before: give a new one or a factory, or implement IResettable");
+            throw Unusable("still has the state of an earlier group. Pass a new state machine or a factory, or "
+                + "implement IResettable");
         if (_use.IsInGroup)
             GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
         (_context, Loop, _use.Loop) = (context, context.Loop, context.Loop);
@@ -157,7 +158,8 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         for (var i = 0; i < commands.Length; i++)
         {
             if (!TryDecode(commands[i].Span, out var id, out _batch[i]!)) // false leaves it unused
-                throw new MosaikDecodeException($"The committed command {next + (ulong)i} is no {typeof(TCommand).Name}", 0);
+                throw new MosaikDecodeException(
+                    $"committed command {next + (ulong)i} is not a valid {typeof(TCommand).Name}", 0);
             if (Time is { } time && time.IsLater(commands[i].Span, out var stamp))
             {
                 // What the machine gets together has one time.
@@ -242,7 +244,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         {
             if (!Queries.TryDecode(query.Span, out var decoded))
             {
-                error = new MosaikDecodeException($"not a {typeof(TQuery).Name}", 0);
+                error = new MosaikDecodeException($"the query is not a valid {typeof(TQuery).Name}", 0);
                 return false;
             }
 

@@ -14,7 +14,8 @@ public abstract class GroupOfflineException : MosaikException
         : base(reason == OfflineReason.ReplyLost
             ? $"The group {group:N} has executed the command ({reason}), but the state machine's reply is not "
                 + "available on this node."
-            : $"The group {group:N} did not execute the command ({reason}): {OfflineText.Of(reason, missingVoters)}. {OfflineText.Of(outcome, reason)}")
+            : $"The group {group:N} could not complete the command ({reason}): "
+                + $"{OfflineText.Of(reason, missingVoters)}. {OfflineText.Of(outcome, reason)}")
     {
         Outcome = outcome;
         Reason = reason;
