@@ -81,7 +81,8 @@ public sealed partial class MosaikBuilder
     internal static CollectionOptions OptionsOf(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
     {
         var section = starter.Section.Section("Collections").Section(name);
-        section.Expect("Secret", "Safety", "Stored", "MayFound", "AllowEmptyStart", "AffectsReadiness", "Format");
+        section.Expect(
+            "Secret", "Safety", "Stored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "Format", "MayFound");
         var options = new CollectionOptions();
         options = options with
         {
@@ -89,7 +90,7 @@ public sealed partial class MosaikBuilder
             Safety = section.Value("Safety", SafetyText.Parse, starter.DefaultSafety),
             Format = FormatOf(starter, section),
             IsStored = IsStored(starter, section),
-            MayFound = section.Value("MayFound", SwitchText.Parse, options.MayFound),
+            AllowBootstrap = AllowsBootstrap(section),
             AllowEmptyStart = section.Value("AllowEmptyStart", SwitchText.Parse, options.AllowEmptyStart),
             AffectsReadiness = section.Value("AffectsReadiness", SwitchText.Parse, options.AffectsReadiness),
         };

@@ -98,7 +98,7 @@ public sealed partial class MosaikBuilder
             Safety = section.Value("Safety", SafetyText.Parse, starter.DefaultSafety),
             Format = FormatOf(starter, section),
             IsStored = IsStored(starter, section),
-            MayFound = section.Value("MayFound", SwitchText.Parse, options.MayFound),
+            AllowBootstrap = AllowsBootstrap(section),
             AllowEmptyStart = section.Value("AllowEmptyStart", SwitchText.Parse, options.AllowEmptyStart),
             AffectsReadiness = section.Value("AffectsReadiness", SwitchText.Parse, options.AffectsReadiness),
         };
@@ -108,6 +108,16 @@ public sealed partial class MosaikBuilder
     /// <summary>The format of one collection or group. If it names the node's format, the node's serializer options apply to it.</summary>
     private static DatumFormat? FormatOf(NodeStarter starter, SettingsSection section) =>
         section.Value("Format", FormatText.Parse, null) is var format && format?.Name == starter.DefaultFormat.Name ? starter.DefaultFormat : format;
+
+    /// <summary>Reads <c>AllowBootstrap</c> or its former name. Neither overrides the other: a wrong guess could start a group empty.</summary>
+    private static bool AllowsBootstrap(SettingsSection section)
+    {
+        var current = section.Value("AllowBootstrap", static text => (bool?)SwitchText.Parse(text), null);
+        var former = section.Value("MayFound", static text => (bool?)SwitchText.Parse(text), null);
+        return current is not null && former is not null && current != former
+            ? throw section.Wrong("AllowBootstrap", "contradicts MayFound, which is its former name; remove one of them")
+            : current ?? former ?? true;
+    }
 
     private static bool? IsStored(NodeStarter starter, SettingsSection section)
     {
@@ -120,7 +130,8 @@ public sealed partial class MosaikBuilder
     private static SettingsSection SectionOf(NodeStarter starter, string name)
     {
         var section = starter.Section.Section("Groups").Section(name);
-        section.Expect("Key", "Safety", "Stored", "MayFound", "AllowEmptyStart", "AffectsReadiness", "Format");
+        section.Expect(
+            "Key", "Safety", "Stored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "Format", "MayFound");
         return section;
     }
 }

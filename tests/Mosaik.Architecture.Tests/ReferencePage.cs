@@ -1,4 +1,5 @@
 using System.Collections;
+using System.ComponentModel;
 using System.Globalization;
 using System.Reflection;
 using Mosaik.Primitives;
@@ -36,7 +37,7 @@ internal static class ReferencePage
             yield return "| Option | Type | Default | Meaning |";
             yield return "|---|---|---|---|";
             var defaults = Activator.CreateInstance(type.IsGenericType ? type.MakeGenericType(typeof(int)) : type)!; // an option is never null
-            foreach (var property in type.GetProperties().Where(static p => p.SetMethod is { IsPublic: true }).OrderBy(static p => p.MetadataToken))
+            foreach (var property in type.GetProperties().Where(IsListed).OrderBy(static p => p.MetadataToken))
             {
                 var value = defaults.GetType().GetProperty(property.Name)!.GetValue(defaults); // the same type but for its parameter
                 yield return $"| `{property.Name}` | `{NameOf(property.PropertyType)}` | {DefaultOf(value)} | {Documentation.Of(property)} |";
@@ -61,6 +62,10 @@ internal static class ReferencePage
         .Where(static t => t.Name.Split('`')[0].EndsWith("Options", StringComparison.Ordinal) && t.GetConstructor([]) is not null)
         .Where(static t => !t.GetProperties().Any(static p => p.IsDefined(typeof(System.Runtime.CompilerServices.RequiredMemberAttribute))))
         .OrderBy(static t => t.Namespace, StringComparer.Ordinal).ThenBy(static t => t.Name, StringComparer.Ordinal);
+
+    /// <summary>The former names of renamed options are hidden, as in IntelliSense.</summary>
+    private static bool IsListed(PropertyInfo property) =>
+        property.SetMethod is { IsPublic: true } && !property.IsDefined(typeof(EditorBrowsableAttribute));
 
     private static string DefaultOf(object? value) => value switch
     {

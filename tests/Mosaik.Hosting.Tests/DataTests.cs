@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Networking;
 using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Tests;
@@ -48,7 +49,7 @@ public sealed class DataTests : IDisposable
     {
         using var host = Hosts.Build(
             static s => s.AddMosaik("shop", Hosts.Curt).AddGroup("jobs", key: GroupKey.Generate()).AddMap<string, int>("stock"),
-            "Groups:jobs:Safety=Majority:3:10", "Collections:stock:Safety=Majority:3", "Collections:stock:MayFound=no");
+            "Groups:jobs:Safety=Majority:3:10", "Collections:stock:Safety=Majority:3", "Collections:stock:AllowBootstrap=no");
         await host.StartAsync();
         var (jobs, stock) = (host.Services.GetRequiredService<Group<Unit, Unit, Unit>>(), host.Services.GetRequiredService<Map<string, int>>());
         using var patience = new CancellationTokenSource(BusyMachine.Patience);
@@ -77,12 +78,43 @@ public sealed class DataTests : IDisposable
             },
             "DataDirectory=" + _data.FullName, "Networks:apart:DataDirectory=" + Path.Combine(_data.FullName, "elsewhere"),
             "Networks:groups:Listen=127.0.0.1:0", "Networks:apart:Listen=127.0.0.1:0",
-            $"Groups:jobs:Safety=strict: {one}, {two}", "Groups:jobs:Stored=yes", "Groups:jobs:MayFound=false", "Collections:stock:Stored=false");
+            $"Groups:jobs:Safety=strict: {one}, {two}", "Groups:jobs:Stored=yes", "Groups:jobs:AllowBootstrap=false", "Collections:stock:Stored=false");
         await host.StartAsync();
         await Hosts.EndAsync(host);
 
-        Assert.Equal((Safety.Strict(one, two), true, false), (group!.Safety, group.IsStored, group.MayFound));
-        Assert.Equal((false, true), (collection!.IsStored, collection.MayFound));
+        Assert.Equal((Safety.Strict(one, two), true, false), (group!.Safety, group.IsStored, group.AllowBootstrap));
+        Assert.Equal((false, true), (collection!.IsStored, collection.AllowBootstrap));
         Assert.All((string[])["node", "networks/groups/node", "elsewhere/node"], name => Assert.True(File.Exists(Path.Combine(_data.FullName, name)), name));
+    }
+
+    [Theory]
+    [InlineData("AllowBootstrap")]
+    [InlineData("MayFound")]
+    [InlineData("AllowBootstrap", "MayFound")]
+    public async Task Bootstrapping_is_disabled_by_the_setting_or_its_former_name(params string[] names)
+    {
+        (GroupOptions? group, CollectionOptions? collection) = (null, null);
+        var host = Hosts.Build(
+            s => s.AddMosaik("shop", Hosts.Curt)
+                .AddGroup("jobs", o => group = o, GroupKey.Generate())
+                .AddMap<string, int>("stock", o => collection = o),
+            [.. names.SelectMany(static name => (string[])[$"Groups:jobs:{name}=false", $"Collections:stock:{name}=false"])]);
+        await host.StartAsync();
+        await Hosts.EndAsync(host);
+
+        Assert.Equal((false, false), (group!.AllowBootstrap, collection!.AllowBootstrap));
+    }
+
+    [Fact]
+    public async Task A_setting_that_contradicts_its_former_name_is_rejected()
+    {
+        var host = Hosts.Build(
+            static s => s.AddMosaik("shop", Hosts.Curt).AddMap<string, int>("stock"),
+            "Collections:stock:AllowBootstrap=true", "Collections:stock:MayFound=false");
+        var error = await Assert.ThrowsAsync<MosaikConfigurationException>(
+            () => host.StartAsync(TestContext.Current.CancellationToken));
+        await Hosts.EndAsync(host);
+
+        Assert.StartsWith("Mosaik:Collections:stock:AllowBootstrap contradicts MayFound", error.Message, StringComparison.Ordinal);
     }
 }

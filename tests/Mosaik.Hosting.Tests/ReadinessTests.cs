@@ -37,7 +37,7 @@ public sealed class ReadinessTests
 
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Replicas", "1"), new("Mosaik:Peers", Hosts.AddressOf(first))])
-            .AddMosaik(configure: static options => options with { MayFound = false });
+            .AddMosaik(configure: static options => options with { AllowBootstrap = false });
         builder.Services.AddMosaik("shop", Hosts.Curt);
         using var second = builder.Build();
         using var release = new ManualResetEventSlim();

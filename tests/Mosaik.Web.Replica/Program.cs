@@ -23,7 +23,7 @@ services.AddMosaik("shop", o => settings.GetValue<bool>("CanBeCut") ? o with { S
     .AddMap<string, string>("settings")
     .AddRateLimits(BusyMachine.Patience);
 services.AddSignalR(static o => o.ClientTimeoutInterval = o.HandshakeTimeout = BusyMachine.Patience).AddMosaik();
-services.AddSession(static o => o.IOTimeout = BusyMachine.Patience).AddMosaikCache(o => o with { AnswerTimeout = silence });
+services.AddSession(static o => o.IOTimeout = BusyMachine.Patience).AddMosaikCache(o => o with { ResponseTimeout = silence });
 services.AddDataProtection().SetApplicationName("shop").PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Patience });
 services.AddAuthentication().AddCookie(static o => o.Cookie.Path = "/visit"); // the output cache keeps nothing for those who are logged in
 services.AddHybridCache(o => o.DefaultEntryOptions = new() { Expiration = hour, LocalCacheExpiration = hour }).AddMosaik();

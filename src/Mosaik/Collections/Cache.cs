@@ -149,7 +149,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
     /// value afterwards.
     /// </summary>
     /// <remarks>
-    /// An unresponsive node is waited for only once, for <see cref="CacheOptions.AnswerTimeout"/>. The call then
+    /// An unresponsive node is waited for only once, for <see cref="CacheOptions.ResponseTimeout"/>. The call then
     /// succeeds without it.
     /// </remarks>
     /// <param name="key">The key.</param>

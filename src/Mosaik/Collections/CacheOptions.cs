@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Mosaik.Collections.Protocol.Caching;
 using Mosaik.Discovery;
 using Mosaik.Networking;
@@ -30,19 +31,31 @@ public sealed record CacheOptions
     /// How long the asynchronous methods wait for an unresponsive node before they continue without it. The default is
     /// 1 s, and the resolution is 250 ms.
     /// </summary>
-    public TimeSpan AnswerTimeout { get; init; } = TimeSpan.FromSeconds(1);
+    public TimeSpan ResponseTimeout { get; init; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>The former name of <see cref="ResponseTimeout"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public TimeSpan AnswerTimeout { get => ResponseTimeout; init => ResponseTimeout = value; }
 
     /// <summary>
     /// How long <c>GetOrAddAsync</c> waits for a value factory on another node before it runs its own. The default is
     /// 30 s.
     /// </summary>
-    public TimeSpan MakeTimeout { get; init; } = TimeSpan.FromSeconds(30);
+    public TimeSpan FactoryTimeout { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>The former name of <see cref="FactoryTimeout"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public TimeSpan MakeTimeout { get => FactoryTimeout; init => FactoryTimeout = value; }
 
     /// <summary>
     /// The period over which this node invalidates possibly stale entries after it has missed writes that it cannot
     /// recover. Spreading the invalidation avoids recomputing all entries at the same time. The default is 5 s.
     /// </summary>
-    public TimeSpan ForgetWithin { get; init; } = TimeSpan.FromSeconds(5);
+    public TimeSpan InvalidationSpread { get; init; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>The former name of <see cref="InvalidationSpread"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public TimeSpan ForgetWithin { get => InvalidationSpread; init => InvalidationSpread = value; }
 
     /// <summary>
     /// The ticket validators that other nodes must satisfy to share the cache with this node. The default is none.
@@ -68,17 +81,17 @@ public sealed record CacheOptions
         OptionCheck.AtLeast(MaxBytes, LeastBytes);
         OptionCheck.Require(Lifetime > TimeSpan.Zero || Lifetime == Timeout.InfiniteTimeSpan, nameof(Lifetime),
             "must be positive or infinite");
-        OptionCheck.PositiveUpTo(1, AnswerTimeout);
-        OptionCheck.PositiveUpTo(1, MakeTimeout);
-        OptionCheck.Require(ForgetWithin >= TimeSpan.Zero && ForgetWithin <= TimeSpan.FromDays(1), nameof(ForgetWithin), "must be from zero to one day");
+        OptionCheck.PositiveUpTo(1, ResponseTimeout);
+        OptionCheck.PositiveUpTo(1, FactoryTimeout);
+        OptionCheck.Require(InvalidationSpread >= TimeSpan.Zero && InvalidationSpread <= TimeSpan.FromDays(1), nameof(InvalidationSpread), "must be from zero to one day");
         OptionCheck.NoNulls(Tickets);
     }
 
     internal CacheSettings ToSettings() => new()
     {
         MaxBytes = MaxBytes,
-        AnswerBeats = CacheSettings.BeatsOf(AnswerTimeout),
-        MakeBeats = CacheSettings.BeatsOf(MakeTimeout),
-        ForgetWithin = ForgetWithin,
+        AnswerBeats = CacheSettings.BeatsOf(ResponseTimeout),
+        MakeBeats = CacheSettings.BeatsOf(FactoryTimeout),
+        ForgetWithin = InvalidationSpread,
     };
 }

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Mosaik.Discovery;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Calls;
@@ -61,7 +62,11 @@ public sealed record CollectionOptions
     /// Whether this node may bootstrap a new, empty collection. The default is true. Set it to false once the system
     /// holds data, so that a missing volume is not mistaken for a first start.
     /// </summary>
-    public bool MayFound { get; init; } = true;
+    public bool AllowBootstrap { get; init; } = true;
+
+    /// <summary>The former name of <see cref="AllowBootstrap"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public bool MayFound { get => AllowBootstrap; init => AllowBootstrap = value; }
 
     /// <summary>
     /// Whether the collection is included in <see cref="Network.CheckReadiness()"/> and in the .NET host's health
@@ -81,7 +86,11 @@ public sealed record CollectionOptions
     /// at its last write, which may have newer data. This applies to <see cref="Safety.Available"/> with a data
     /// directory. The default is 30 s, and the value may be infinite.
     /// </summary>
-    public TimeSpan ReunionTimeout { get; init; } = TimeSpan.FromSeconds(30);
+    public TimeSpan RejoinTimeout { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>The former name of <see cref="RejoinTimeout"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public TimeSpan ReunionTimeout { get => RejoinTimeout; init => RejoinTimeout = value; }
 
     /// <summary>
     /// The serialization format of values. If null (the default), <see cref="NetworkOptions.Format"/> applies. Keys,

@@ -92,10 +92,10 @@ public sealed partial class NetworkCollections
             MaxCommandBytes = RaftWire.MaxCommand, // each handle has a limit of its own
             IsPlain = options.IsPlain,
             IsStored = options.IsStored,
-            MayFound = options.MayFound,
+            AllowBootstrap = options.AllowBootstrap,
             AffectsReadiness = options.AffectsReadiness,
             AllowEmptyStart = options.AllowEmptyStart,
-            ReunionTimeout = options.ReunionTimeout,
+            RejoinTimeout = options.RejoinTimeout,
             Label = $"{kind.Name} {store} of {string.Join(", ", names)}",
             Collection = (store.Name, IsTold: options.Secret is null),
         };

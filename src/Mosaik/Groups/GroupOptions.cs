@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Mosaik.Discovery;
 using Mosaik.Groups.Protocol;
 using Mosaik.Networking;
@@ -60,7 +61,11 @@ public sealed record GroupOptions
     /// Whether this node may bootstrap a new, empty group. The default is true. Set it to false once the system holds
     /// data, so that a missing volume is not mistaken for a first start.
     /// </summary>
-    public bool MayFound { get; init; } = true;
+    public bool AllowBootstrap { get; init; } = true;
+
+    /// <summary>The former name of <see cref="AllowBootstrap"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public bool MayFound { get => AllowBootstrap; init => AllowBootstrap = value; }
 
     /// <summary>
     /// Whether the group is included in <see cref="Network.CheckReadiness()"/> and in the .NET host's health checks.
@@ -80,7 +85,11 @@ public sealed record GroupOptions
     /// at its last write, which may have newer data. This applies to <see cref="Safety.Available"/> with a data
     /// directory. The default is 30 s, and the value may be infinite.
     /// </summary>
-    public TimeSpan ReunionTimeout { get; init; } = TimeSpan.FromSeconds(30);
+    public TimeSpan RejoinTimeout { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>The former name of <see cref="RejoinTimeout"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public TimeSpan ReunionTimeout { get => RejoinTimeout; init => RejoinTimeout = value; }
 
     /// <summary>
     /// A custom store for the log while the group is running, or null (the default) to keep the log in memory. This
@@ -215,8 +224,8 @@ public sealed record GroupOptions
             RepeatableCalls || !ReexecuteLostCommands, nameof(ReexecuteLostCommands),
                 $"requires {nameof(RepeatableCalls)} to be true on all members");
         OptionCheck.Require(
-            ReunionTimeout == Timeout.InfiniteTimeSpan || (ReunionTimeout >= TimeSpan.Zero && ReunionTimeout <= TimeSpan.FromDays(365)),
-            nameof(ReunionTimeout),
+            RejoinTimeout == Timeout.InfiniteTimeSpan || (RejoinTimeout >= TimeSpan.Zero && RejoinTimeout <= TimeSpan.FromDays(365)),
+            nameof(RejoinTimeout),
             "must be between zero and a year, or infinite");
         OptionCheck.AtLeast(MaxCommandBytes, 1);
         OptionCheck.AtLeast(MaxBatchBytes, 1);

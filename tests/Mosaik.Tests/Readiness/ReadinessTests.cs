@@ -109,7 +109,7 @@ public sealed class ReadinessTests : IDisposable
             "peers" => options with { Peers = [] },
             _ => options,
         });
-        node.Collections.Map<string, int>("stock", new CollectionOptions { MayFound = wrong != "found" });
+        node.Collections.Map<string, int>("stock", new CollectionOptions { AllowBootstrap = wrong != "found" });
         await StaysUnreadyAsync(node, 180);
         Assert.Contains(cause, Text(node), StringComparison.Ordinal);
     });

@@ -20,7 +20,7 @@ internal sealed class CacheNode : CacheCallers
     {
         _network = await CollectionMember.JoinAsync(start);
         _cache = _network.Collections.Cache<string, byte[]>(
-            "bench", new CacheOptions { Lifetime = TimeSpan.FromMinutes(10), AnswerTimeout = TimeSpan.FromHours(1) });
+            "bench", new CacheOptions { Lifetime = TimeSpan.FromMinutes(10), ResponseTimeout = TimeSpan.FromHours(1) });
         _others = Array.IndexOf(start.Key.Split(' '), start.Address);
         while (_cache.Members.Count < _others)
             await Task.Delay(10);

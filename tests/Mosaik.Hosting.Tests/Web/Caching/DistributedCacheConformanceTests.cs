@@ -131,7 +131,7 @@ public sealed class DistributedCacheConformanceTests(DistributedCacheConformance
     /// <summary>All subjects.</summary>
     public sealed class Servers : IAsyncLifetime, ISystemClock
     {
-        private readonly Farm _three = new(static b => b.Services.AddMosaikCache(static o => o with { AnswerTimeout = BusyMachine.Patience }));
+        private readonly Farm _three = new(static b => b.Services.AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Patience }));
         private readonly Microsoft.Extensions.Hosting.IHost _one;
         private readonly MemoryDistributedCache _model;
 

@@ -215,7 +215,7 @@ public sealed class HybridCacheTests
         {
             builder.Services.AddHybridCache().AddMosaik();
             if (hasSecondLevel)
-                builder.Services.AddMosaikCache(static o => o with { AnswerTimeout = BusyMachine.Patience });
+                builder.Services.AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Patience });
         }).StartAsync();
         if (hasSecondLevel)
             await SessionTests.MeetAsync(farm);

@@ -147,7 +147,7 @@ public sealed class SessionTests
     private static Farm Shop() => new(
         static builder =>
         {
-            builder.Services.AddSession().AddMosaikCache(static o => o with { AnswerTimeout = TimeSpan.FromSeconds(30) });
+            builder.Services.AddSession().AddMosaikCache(static o => o with { ResponseTimeout = TimeSpan.FromSeconds(30) });
             builder.Services.AddDataProtection().SetApplicationName("shop").PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Patience });
             builder.Services.AddAuthentication().AddCookie();
         },

@@ -218,7 +218,7 @@ public sealed class CacheTests : IDisposable
     [Fact]
     public void Calls_end_when_the_node_does() => _world.Run(async () =>
     {
-        var caches = await OpenAsync(2, new CacheOptions { AnswerTimeout = TimeSpan.FromHours(1) });
+        var caches = await OpenAsync(2, new CacheOptions { ResponseTimeout = TimeSpan.FromHours(1) });
         _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
         Task[] calls = [caches[0].SetAsync("k", 1).AsTask(), caches[0].GetAsync("other").AsTask()];
         await _nodes[0].DisposeAsync();

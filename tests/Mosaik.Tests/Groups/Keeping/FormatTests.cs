@@ -93,13 +93,13 @@ public sealed class FormatTests : IDisposable
             DataDirectory = Path.Combine(_root, name),
             Disk = new DiskSetup { Limits = small },
         });
-        var two = GroupOptions.Replicas(2) with { MayFound = mayFound };
+        var two = GroupOptions.Replicas(2) with { AllowBootstrap = mayFound };
         return new Member(
             node,
             node.Groups.Join(GroupKey.FromSecret("replayed"), new Lines(saves: false), two),
             node.Groups.Join(GroupKey.FromSecret("saved"), new Lines(saves: true), two with { RepeatableCalls = true }),
-            node.Collections.Map<string, int>("map", new CollectionOptions { MayFound = mayFound }),
-            node.Collections.PriorityQueue<int, string, int>("queue", options: new CollectionOptions { Safety = two.Safety, MayFound = mayFound }));
+            node.Collections.Map<string, int>("map", new CollectionOptions { AllowBootstrap = mayFound }),
+            node.Collections.PriorityQueue<int, string, int>("queue", options: new CollectionOptions { Safety = two.Safety, AllowBootstrap = mayFound }));
     }
 
     private sealed record Member(

@@ -355,7 +355,7 @@ public sealed class StoredGroupTests : IDisposable
     {
         var options = isMajority ? Three : new GroupOptions();
         var hosts = await _stored.StartAsync(3);
-        var groups = await _stored.JoinAsync(hosts, options with { MayFound = false });
+        var groups = await _stored.JoinAsync(hosts, options with { AllowBootstrap = false });
         await World.DelayAsync(30);
         Assert.All(groups, static group => Assert.Null(group.Leader));
         Assert.Contains(hosts[0].Log.Lines, static line => line.Id == 4107);
@@ -366,7 +366,7 @@ public sealed class StoredGroupTests : IDisposable
         await WriteAsync(groups[0], 3);
         await World.DelayAsync(1);
         await _stored.CutAsync(hosts);
-        await _stored.HasAsync(_written, await RestartAsync(hosts, options with { MayFound = false }));
+        await _stored.HasAsync(_written, await RestartAsync(hosts, options with { AllowBootstrap = false }));
     });
 
     [Fact]

@@ -14,7 +14,7 @@ public sealed class StoredTransferTests : IDisposable
     [Fact]
     public void What_a_member_has_fetched_by_itself_is_on_its_disk() => _world.Run(async () =>
     {
-        var options = new GroupOptions { ReunionTimeout = TimeSpan.FromSeconds(1) };
+        var options = new GroupOptions { RejoinTimeout = TimeSpan.FromSeconds(1) };
         var first = (await _world.StartAsync(1))[0];
         var group = first.Node.Groups.Join(StoredWorld.Key, new OfferedLines(_offered), options);
         await group.When.Online();

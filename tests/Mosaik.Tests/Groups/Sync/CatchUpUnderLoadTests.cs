@@ -87,7 +87,7 @@ public sealed class CatchUpUnderLoadTests : IDisposable
         var leader = first.Groups.Join(Key, new Ring(), options with { LogStore = store });
         await _world.WithinAsync(leader.When.IsLeader().WaitAsync(), 60);
         await leader.ExecuteManyAsync(Enumerable.Range(0, Items).Select(static i => Item(i)));
-        return (leader, (await JoinAsync(first)).Groups.Join(Key, new Ring(), options with { MayFound = false }), store);
+        return (leader, (await JoinAsync(first)).Groups.Join(Key, new Ring(), options with { AllowBootstrap = false }), store);
     }
 
     private async Task<Network> JoinAsync(Network first, int scale = 1)

@@ -218,7 +218,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
             Metrics.Record(Count, Bytes, members, _core.Table.Evictions, forgotten);
             if (forgotten > 0 && _logLimiter.TryPass(nameof(CacheLog.Forgets), out var suppressed))
-                CacheLog.Forgets(_logger, Name, forgotten, Options.ForgetWithin, suppressed);
+                CacheLog.Forgets(_logger, Name, forgotten, Options.InvalidationSpread, suppressed);
         }
     }
 

@@ -38,12 +38,12 @@ internal sealed class BootstrapWatch(GroupContext context)
             Group = group,
             Peers = peers.FindAll(MayBeAlive),
             Bonded = bonded,
-            Awaited = context.Options.ReunionTimeout == Timeout.InfiniteTimeSpan || age < context.Options.ReunionTimeout ? company : [],
+            Awaited = context.Options.RejoinTimeout == Timeout.InfiniteTimeSpan || age < context.Options.RejoinTimeout ? company : [],
         };
         if (bonded.Count + 1 >= census.Needed && FindUnconfirmedAnchor(bonds) is { } anchor)
             census = census with { UnconfirmedAnchor = anchor.Account.Name ?? anchor.GroupId.ToString("S", null) };
         var verdict = census.Judge();
-        if (verdict.Converts && (!context.Options.MayFound || (age < context.Options.Consensus.BootstrapDelay && !bonds.ExpectsNobody())))
+        if (verdict.Converts && (!context.Options.AllowBootstrap || (age < context.Options.Consensus.BootstrapDelay && !bonds.ExpectsNobody())))
             verdict = verdict with { Converts = false };
         NextDeadline = verdict.Reason is null ? TimeSpan.MaxValue : context.Now + PollInterval;
         WarnIfStuck(verdict);

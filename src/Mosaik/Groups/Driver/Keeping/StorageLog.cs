@@ -42,7 +42,7 @@ internal static partial class StorageLog
 
     [LoggerMessage(4107, LogLevel.Warning,
         "Group {Group:N}: this node has no data for the group and waits for a member that does. It does not "
-        + "bootstrap an empty group, because MayFound is false or its directory was corrupted.")]
+        + "bootstrap an empty group, because AllowBootstrap is false or its directory was corrupted.")]
     public static partial void WaitsForData(ILogger logger, GroupId group);
 
     [LoggerMessage(4108, LogLevel.Warning,

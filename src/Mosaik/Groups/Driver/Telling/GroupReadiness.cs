@@ -51,7 +51,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         return new GroupFacts(status.Core, context.Now - _openedAt)
         {
             CountsVoters = group.Options.Safety.Digest is not null,
-            MayFound = group.Options.MayFound,
+            MayFound = group.Options.AllowBootstrap,
             HasSettled = status.HasSettled,
             Failure = driver.Account.Failure,
             MissingVoters = AttendanceText.Of(status.Core),

@@ -53,7 +53,7 @@ internal sealed class RaftEventLog(GroupContext context)
                 StorageLog.WaitsForData(logger, group);
                 break;
             case RaftEvent.WaitsForCompany e:
-                StorageLog.WaitsForCompany(logger, group, context.Options.ReunionTimeout, e.Missing.Select(static p => p.ToString("N", null)));
+                StorageLog.WaitsForCompany(logger, group, context.Options.RejoinTimeout, e.Missing.Select(static p => p.ToString("N", null)));
                 break;
             case RaftEvent.Resized e:
                 GroupsLog.Resized(logger, group, e.Voters, e.Index);
