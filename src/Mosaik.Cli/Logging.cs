@@ -27,7 +27,8 @@ internal static class Logging
             {
                 var (category, text) = part.Split('=') is [var name, var value] ? (name, value) : (null, part);
                 if (ParseLevel(text) is not { } wanted)
-                    throw new ToolException($"{Variable}: '{text}' is not one of trace, debug, info, warn, error");
+                    throw new ToolException(
+                        $"{Variable}: the level must be trace, debug, info, warn or error, not '{text}'");
                 if (category is null)
                     builder.SetMinimumLevel(wanted);
                 else

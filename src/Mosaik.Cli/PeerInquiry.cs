@@ -22,8 +22,8 @@ internal static class PeerInquiry
             ? AskAnybodyAsync(node.Network, peer, host, cancellation)
             : AskAsync(node.Network, peer, cancellation)));
         var more = reasons.Length > 0 ? $": {string.Join("; ", reasons)}"
-            : settings.Mdns || settings.DhtNodes.Count > 0 ? "; look for longer with --wait, or name a member with --peer"
-            : "; name a member with --peer, or look on the local network with --mdns";
+            : settings.Mdns || settings.DhtNodes.Count > 0 ? "; increase --wait, or give a seed node with --peer"
+            : "; give a seed node with --peer, or search the local network with --mdns";
         return new ToolException($"no peer was found within {DurationText.Of(wait)}{more}");
     }
 
@@ -42,7 +42,7 @@ internal static class PeerInquiry
         }
         catch (Exception error) when (error is SocketException or TimeoutException)
         {
-            return $"{peer}: its host is not found";
+            return $"{peer}: the host name does not resolve";
         }
     }
 
@@ -51,7 +51,7 @@ internal static class PeerInquiry
         var id = EndpointAddress.Split(peer).Known.Id;
         var name = peer.IndexOf('@', StringComparison.Ordinal) is >= 0 and var at ? $"{id:S}{peer[at..]}" : $"{id:S}";
         if (id == network.Local.Id)
-            return $"{name} is this node itself";
+            return $"{name} has the same identity as this command's own node";
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(Patience);
         EndpointAddress? address = null;
@@ -59,18 +59,19 @@ internal static class PeerInquiry
         {
             address = await EndpointAddress.ResolveAsync(peer, limit.Token);
             await network.Discovery.PingAsync(address, limit.Token);
-            return $"{name} answers only now: give it more time with --wait";
+            return $"{name} answered too late; increase --wait";
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikTimeoutException)
         {
             cancellation.ThrowIfCancellationRequested();
             return address is null
-                ? $"{name}: its host has not been looked up yet"
-                : $"{name} does not answer: does a node listen there, and does UDP get through?";
+                ? $"{name}: the DNS lookup timed out"
+                : $"{name} does not answer; check that a node listens at this address and that UDP is allowed";
         }
         catch (LinkException error) when (error.RemoteCode == CloseCode.WrongKey)
         {
-            return $"{name} refuses this node: give the key of its network in {NodeOptions.Key.Variable}, or with {NodeOptions.Key.File.Name}";
+            return $"{name} rejected this node; give the network key in {NodeOptions.Key.Variable} "
+                + $"or with {NodeOptions.Key.File.Name}";
         }
         catch (MosaikException error)
         {

@@ -68,7 +68,8 @@ internal static class Program
         if (Inheritance.FirstDamaged(args) is { } word)
         {
             await Console.Error.WriteLineAsync(
-                $"mosaik: word {word + 1} of the command line is not UTF-8, and would be changed: set the terminal to UTF-8, or convert it with iconv");
+                $"mosaik: argument {word + 1} is not UTF-8; set the terminal to UTF-8, "
+                + "or convert the argument with iconv");
             return ExitCode.Usage;
         }
 
@@ -84,7 +85,9 @@ internal static class Program
 
     private static RootCommand CreateRoot()
     {
-        var root = new RootCommand("Self-organizing networks on the command line: publish and subscribe, no server.")
+        var root = new RootCommand(
+            "Inspects and operates Mosaik networks: health checks, pub/sub, collections, backups, "
+            + "seed nodes and relays.")
         {
             IdCommand.Create(),
             PubCommand.Create(),

@@ -9,13 +9,13 @@ internal static class Verbosity
 {
     public static readonly Option<bool> Verbose = new("--verbose", "-v")
     {
-        Description = "Logs protocol steps on stderr; -vv logs every message.",
+        Description = "Writes debug logs to stderr. Use -vv for trace logs, which include every message.",
         Arity = ArgumentArity.Zero,
     };
 
     public static readonly Option<bool> Quiet = new("--quiet", "-q")
     {
-        Description = "Prints nothing, the address neither; only errors that end the node. Not with -v.",
+        Description = "Prints only fatal errors, and omits the address. Cannot be used with -v.",
         Arity = ArgumentArity.Zero,
     };
 
@@ -26,7 +26,7 @@ internal static class Verbosity
         command.Validators.Add(static result =>
         {
             if (result.GetValue(Quiet) && CountOf(result.GetResult(Verbose)) > 0)
-                result.AddError("-q and -v exclude each other");
+                result.AddError("-q and -v cannot be used together");
         });
     }
 

@@ -30,7 +30,7 @@ public sealed class CollectionTests
         }
 
         var missing = await RunAsync(1, kind, "get", "shared", "b", "--wait", "300s", "--peer", await second.AddressAsync());
-        Assert.Contains("has no 'b'", missing.Errors, StringComparison.Ordinal);
+        Assert.Contains("does not contain 'b'", missing.Errors, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -74,7 +74,7 @@ public sealed class CollectionTests
         Assert.Empty((await RunAsync(0, ["once", "set", "shared", "first", .. through])).Errors);
         Assert.Empty((await RunAsync(0, ["once", "set", "shared", "first", .. through])).Errors);
         var late = await RunAsync(0, ["once", "set", "shared", "second", .. through]);
-        Assert.Contains("another value", late.Errors, StringComparison.Ordinal);
+        Assert.Contains("a different value is already set", late.Errors, StringComparison.Ordinal);
         Assert.Equal("first\n", (await RunAsync(0, ["once", "get", "shared", .. through])).Output);
     }
 
@@ -105,9 +105,9 @@ public sealed class CollectionTests
     [InlineData("map get --network n m key --safety majority", "Majority:VOTERS")]
     [InlineData("map get --network n m key --safety majority:0", "Majority:VOTERS")]
     [InlineData("queue get --network n q key --capacity 0", "--capacity")]
-    [InlineData("map set --network n m ETH 3812,5 --value f64", "'3812,5' is no f64: a number such as 3812.5")]
-    [InlineData("queue set --network n q -1 key value", "'-1' is no u64: a whole number from 0 to 18446744073709551615")]
-    [InlineData("vec get --network n v first", "'first' is no position")]
+    [InlineData("map set --network n m ETH 3812,5 --value f64", "'3812,5' is not a valid f64; expected a number such as 3812.5")]
+    [InlineData("queue set --network n q -1 key value", "'-1' is not a valid u64; expected an integer from 0 to 18446744073709551615")]
+    [InlineData("vec get --network n v first", "'first' is not a valid index")]
     public async Task Usage_errors_say_what_is_wrong_in_one_line(string arguments, string mentions)
     {
         var tool = await ToolCall.RunAsync(arguments.Split(' '));

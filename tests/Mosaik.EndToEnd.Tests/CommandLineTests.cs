@@ -29,11 +29,11 @@ public sealed class CommandLineTests
     [InlineData("peers --network n --peer 3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29@0.0.0.0:7001", "every address of a machine")]
     [InlineData("peers --network n --relay-token schlüssel", "not valid in an HTTP header")]
     [InlineData("peers --network n --wait \e[31m\u202E", "'\uFFFD[31m\uFFFD'")]
-    [InlineData("id --secret a --secret-file b", "exclude each other")]
+    [InlineData("id --secret a --secret-file b", "cannot be used together")]
     [InlineData("id --secret-file no-such-file", "--secret-file no-such-file: ")]
     [InlineData("map dump m --network n --key f64", "f64")]
     [InlineData("queue dump q --network n --priority f64", "f64")]
-    [InlineData("set dump s --network n --value f64", "no type for the elements of a set")]
+    [InlineData("set dump s --network n --value f64", "not supported for the elements of a set")]
     [InlineData("set add paths /?", "--network")]
     [InlineData("frobnicate", "frobnicate")]
     [InlineData("pub --network n --stream s --listen 7001", "0.0.0.0:7001")]
@@ -62,7 +62,9 @@ public sealed class CommandLineTests
         var tool = await ToolCall.RunAsync([.. command.Split(' '), "--help"]);
         Assert.Equal(0, tool.ExitCode);
         var words = tool.Output.Split([' ', ',', '\n'], StringSplitOptions.RemoveEmptyEntries).ToHashSet(StringComparer.Ordinal);
-        Assert.All(options, option => Assert.Contains(option, words));
+        string[] hidden = ["--refusal-port", "--no-refusal"]; // RelayCommandTests checks that they still work
+        Assert.All(options.Except(hidden, StringComparer.Ordinal), option => Assert.Contains(option, words));
+        Assert.All(hidden, option => Assert.DoesNotContain(option, words));
     }
 
     [Fact]
@@ -132,7 +134,7 @@ public sealed class CommandLineTests
     {
         var tool = await ToolCall.RunAsync("peers", "--network", "nobody here", "--wait", "300ms");
         Assert.Equal(1, tool.ExitCode);
-        Assert.EndsWith("no peer was found within 300 ms; name a member with --peer, or look on the local network with --mdns", tool.Errors, StringComparison.Ordinal);
+        Assert.EndsWith("no peer was found within 300 ms; give a seed node with --peer, or search the local network with --mdns", tool.Errors, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -54,14 +54,14 @@ public sealed class DhtCommandTests
         using var silent = FreePorts.Silent();
         await using var tool = ToolProcess.Mosaik("dht", "--network", "e2e-dht", "--dht", $"{silent.LocalEndPoint}");
         Assert.Equal(1, await tool.ExitAsync());
-        Assert.Contains("No node of the DHT answers", tool.Errors, StringComparison.Ordinal);
+        Assert.Contains("no DHT node answers", tool.Errors, StringComparison.Ordinal);
     }
 
     [Theory]
     [InlineData("dht --dht 127.0.0.1:1", "--network")]
-    [InlineData("dht --network n", "--dht is missing")]
+    [InlineData("dht --network n", "--dht is required")]
     [InlineData("dht --network n --dht 127.0.0.1:1 --scheme other", "other")]
-    [InlineData("dht --network n --dht 127.0.0.1:1 --check-status --no-check-status", "exclude each other")]
+    [InlineData("dht --network n --dht 127.0.0.1:1 --check-status --no-check-status", "cannot be used together")]
     [InlineData("dht --network n --dht 127.0.0.1:1 --timeout soon", "--timeout")]
     public async Task Usage_errors_exit_2_with_one_line(string arguments, string mentions)
     {

@@ -58,7 +58,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         }
 
         await load;
-        Assert.Contains("the state at entry", await SucceedAsync("group", "inspect", Name, "--data", PathOf("a")), StringComparison.Ordinal);
+        Assert.Contains("snapshot at entry", await SucceedAsync("group", "inspect", Name, "--data", PathOf("a")), StringComparison.Ordinal);
         Assert.Contains(", running", await SucceedAsync("group", "list", "--data", PathOf("a")), StringComparison.Ordinal);
         await StopAsync();
         foreach (var (file, before) in (ValueTuple<string, Written>[])[backups[(backups.Count - 1) / 2], backups[^1]])
@@ -93,27 +93,27 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         const string why = "2 of 3 voters restarted without their state";
         var stuck = await StatusAsync(static call => call.Errors.Contains(why, StringComparison.Ordinal));
         Assert.Equal(1, stuck.ExitCode);
-        Assert.Contains($"cannot write: {why}", stuck.Output, StringComparison.Ordinal);
+        Assert.Contains($"cannot accept writes: {why}", stuck.Output, StringComparison.Ordinal);
         await using (var live = _running[1].Monitor.Watch(new() { Interval = TimeSpan.FromMilliseconds(100) }))
         {
             await BusyMachine.UntilAsync(() => Screen.Lines(live.Picture, 80, 24).Any(static line => line.Contains("2 of 3 voters have restarted", StringComparison.Ordinal))
                 && PictureJson.Of(live.Picture).Contains($"\"cannotWrite\":\"{why}", StringComparison.Ordinal));
         }
 
-        await FailAsync("a node is running", "group", "recover", Name, "--data", data, "--yes");
+        await FailAsync("in use by a running node", "group", "recover", Name, "--data", data, "--yes");
         await SucceedAsync("group", "backup", Name, PathOf("backup"), "--data", data);
         await StopAsync();
 
-        await FailAsync("has no entry of the group", "group", "recover", Name, "--data", PathOf("b"), "--yes");
+        await FailAsync("has no log entries for the group", "group", "recover", Name, "--data", PathOf("b"), "--yes");
         var before = ContentOf(data);
         Console.SetIn(new StringReader("yes\n"));
-        await FailAsync("that is not its id", "group", "recover", Name, "--data", data);
-        await FailAsync("scripts say --yes", "group", "recover", Name, "--data", data);
+        await FailAsync("does not match the group's id", "group", "recover", Name, "--data", data);
+        await FailAsync("use --yes in scripts", "group", "recover", Name, "--data", data);
         Assert.Equal(before, ContentOf(data));
         Console.SetIn(new StringReader($"{id:S}\n"));
         var recovered = await ToolCall.RunAsync("group", "recover", Name, "--data", data);
         Assert.True(recovered.ExitCode == 0, recovered.Errors);
-        Assert.Contains("acknowledged behind it is lost", recovered.Errors, StringComparison.Ordinal);
+        Assert.Contains("later writes that other members acknowledged will be lost", recovered.Errors, StringComparison.Ordinal);
         await SucceedAsync("group", "restore", PathOf("backup"), "--data", PathOf("d"));
 
         foreach (var first in (string[])["a", "d"])
@@ -142,9 +142,9 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
             (Text("id"), Text("safety"), Text("condition"), listed.RootElement.GetProperty("running").GetBoolean()));
         Assert.Contains("command of", await SucceedAsync("group", "inspect", Text("id")[..6], "--data", data, "--entries", "1.."), StringComparison.Ordinal);
         await SucceedAsync("group", "backup", Name, backup, "--data", data);
-        await FailAsync("a backup replaces nothing", "group", "backup", Name, backup, "--data", data);
+        await FailAsync("never overwrites a file", "group", "backup", Name, backup, "--data", data);
         await FailAsync("has no group 'other'", "group", "backup", "other", bad, "--data", data);
-        await FailAsync("needs no majority", "group", "recover", Name, "--data", data, "--yes");
+        await FailAsync("needs no quorum", "group", "recover", Name, "--data", data, "--yes");
         await FailAsync("is not empty", "group", "restore", backup, "--data", data);
         await FailAsync("belongs to node", "group", "restore", backup, "--data", data, "--secret", "two");
         await FailAsync($"--data '{data}' belongs to node", "map", "dump", Name, "--data", data, "--network", "vaults", "--secret", "two");
@@ -153,9 +153,9 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         var bytes = await File.ReadAllBytesAsync(backup);
         (byte[] Bytes, string Problem)[] wrong =
         [
-            ([], "is not a file that"), ("PK, some archive"u8.ToArray(), "is not a file that"), (bytes[..20], "is cut short"), (bytes[..96], "is cut short"),
-            (bytes[..^1], "is cut short"), ([.. bytes, 0], "is damaged"),
-            .. ((int[])[8, 20, 84, 96, 125, 140, bytes.Length / 2, bytes.Length - 1]).Select(at => (Flipped(bytes, at), "is damaged")),
+            ([], "is not a backup"), ("PK, some archive"u8.ToArray(), "is not a backup"), (bytes[..20], "is truncated"), (bytes[..96], "is truncated"),
+            (bytes[..^1], "is truncated"), ([.. bytes, 0], "is corrupted"),
+            .. ((int[])[8, 20, 84, 96, 125, 140, bytes.Length / 2, bytes.Length - 1]).Select(at => (Flipped(bytes, at), "is corrupted")),
         ];
         foreach (var (content, problem) in wrong)
         {
@@ -164,8 +164,8 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         }
 
         await FailAsync("--secret-file", "group", "restore", backup, "--data", fresh);
-        await FailAsync("there is no directory", "group", "list", "--data", fresh);
-        await FailAsync("is no data directory", "group", "list", "--data", _root.FullName);
+        await FailAsync($"the directory '{fresh}' does not exist", "group", "list", "--data", fresh);
+        await FailAsync("is not a data directory", "group", "list", "--data", _root.FullName);
         await SucceedAsync("group", "restore", backup, "--data", fresh, "--secret", "one");
         _key = SecretKey.FromText("one");
         var restored = (await StartAsync(Safety.Available, fresh))[0];
@@ -177,9 +177,10 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         using var overtaken = new Filling(torn, whole);
         Assert.Equal([.. whole[..(2 * Block)], .. new byte[whole.Length - (2 * Block)]], FrozenFolder.Settle(new FrozenFile(overtaken.Bytes)).ReadAll());
         await File.WriteAllBytesAsync(segment, torn);
-        Assert.Contains("damaged: batch 2", await SucceedAsync("group", "list", "--data", data), StringComparison.Ordinal);
-        await FailAsync("damaged: batch 2", "group", "inspect", Name, "--data", data);
-        await FailAsync("damaged: batch 2", "group", "backup", Name, PathOf("second"), "--data", data);
+        Assert.Contains("corrupted: batch 2", await SucceedAsync("group", "list", "--data", data), StringComparison.Ordinal);
+        Assert.Contains("\"condition\":\"damaged: batch 2", await SucceedAsync("group", "list", "--data", data, "--json"), StringComparison.Ordinal);
+        await FailAsync("corrupted: batch 2", "group", "inspect", Name, "--data", data);
+        await FailAsync("corrupted: batch 2", "group", "backup", Name, PathOf("second"), "--data", data);
         foreach (var length in (int[])[2 * Block, (2 * Block) + 50, whole.Length / 2])
         {
             await File.WriteAllBytesAsync(segment, whole[..length]);
@@ -195,8 +196,8 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
     [Theory]
     [InlineData("group list", "--data")]
     [InlineData("group list --data ~/data", "Only a shell expands")]
-    [InlineData("group inspect x --data d --entries 9..3", "--entries takes")]
-    [InlineData("bootstrap --data d", "--data needs a --network-id")]
+    [InlineData("group inspect x --data d --entries 9..3", "--entries must be")]
+    [InlineData("bootstrap --data d", "--data requires --network-id")]
     [InlineData("map dump m -n n --safety majority:3:2", "fewer members than voters")]
     public async Task Wrong_words_are_named(string line, string problem)
     {

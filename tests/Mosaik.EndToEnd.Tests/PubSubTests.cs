@@ -41,7 +41,7 @@ public sealed class PubSubTests
         Assert.Equal(0, await publisher.ExitAsync());
         Assert.Equal("b\nbee\n", subscriber.Output);
         Assert.Contains("received: 2 lines", subscriber.Errors, StringComparison.Ordinal);
-        Assert.Contains("sent: 5 lines, 3 of them taken by no subscriber", publisher.Errors, StringComparison.Ordinal);
+        Assert.Contains("sent: 5 lines, 3 of them to no subscriber", publisher.Errors, StringComparison.Ordinal);
     }
 
     [Fact]

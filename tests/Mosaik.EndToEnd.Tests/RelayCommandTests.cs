@@ -10,12 +10,14 @@ public sealed class RelayCommandTests
 {
     [Theory]
     [InlineData("relay --key k.pem", "--certificate")]
-    [InlineData("relay --no-stun --stun-port 3479", "exclude")]
+    [InlineData("relay --no-stun --stun-port 3479", "cannot be used together")]
     [InlineData("relay --stun-port 99999", "65535")]
     [InlineData("relay --allow somebody", "somebody")]
     [InlineData("relay --listen 443", "0.0.0.0:443")]
     [InlineData("relay --max-rate 100", "65536")]
-    [InlineData("relay --no-refusal --refusal-port 7843", "exclude")]
+    [InlineData("relay --no-refusal --refusal-port 7843", "--no-refusal and --refusal-port cannot be used together")]
+    [InlineData("relay --no-quic-address --quic-address-port 7843", "cannot be used together")]
+    [InlineData("relay --quic-address-port 7843 --refusal-port 7844", "cannot be used together")]
     [InlineData("relay --token 'abc'", "quotation marks")]
     [InlineData("relay -q -v", "-q and -v")]
     public async Task Usage_errors_exit_2_with_one_helpful_line(string arguments, string mentions)
@@ -48,6 +50,16 @@ public sealed class RelayCommandTests
         {
             File.Delete(file);
         }
+    }
+
+    [Theory]
+    [InlineData("--quic-address-port"), InlineData("--refusal-port")]
+    public async Task The_port_for_address_discovery_is_set_by_either_name(string option)
+    {
+        using var taken = FreePorts.Silent();
+        var port = $"{taken.LocalEndPoint}".Split(':')[^1];
+        await using var relay = ToolProcess.Mosaik("relay", "--listen", "127.0.0.1:0", "--no-stun", "-v", option, port);
+        await relay.ErrorsContainAsync(port); // the relay logs that the port is in use
     }
 
     [Fact]

@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using System.Text;
 using Mosaik.Cli.Commands;
+using Mosaik.Diagnostics;
+using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Tests;
@@ -11,11 +13,11 @@ public sealed class ScriptTests
     private static readonly PeerId Somebody = SecretKey.FromText("somebody").PeerId;
 
     [Theory]
-    [InlineData("pub -S s", "all of stdin was delivered")]
-    [InlineData("sub -S s --count 5", "line 5 had come")]
+    [InlineData("pub -S s", "all lines of stdin were delivered")]
+    [InlineData("sub -S s --count 5", "line 5 arrived")]
     [InlineData("peers", "the peers were listed")]
-    [InlineData("top --once", "the picture was printed")]
-    [InlineData("map set m k v --member", "the write was confirmed: it may have been made or not")]
+    [InlineData("top --once", "the report was printed")]
+    [InlineData("map set m k v --member", "the write was confirmed; it may or may not have been applied")]
     [InlineData("map dump m --member", "the map was read")]
     [InlineData("sub -S s", null), InlineData("peers --watch --json", null), InlineData("map watch m", null)]
     public async Task A_signal_is_a_failure_where_work_is_left_undone(string command, string? undone)
@@ -23,6 +25,14 @@ public sealed class ScriptTests
         var tool = await ToolCall.RunAsync([], [.. command.Split(' '), "-n", "e2e-signal", "-l", "127.0.0.1:0"], isInterrupted: true);
         Assert.Equal(undone is null ? 0 : 1, tool.ExitCode);
         Assert.Equal(undone is null ? [] : [$"mosaik: interrupted before {undone}"], tool.Errors.Split('\n').Skip(1));
+    }
+
+    [Fact]
+    public void An_event_has_the_current_and_the_released_json_fields()
+    {
+        var json = EventsCommand.JsonOf(new EventView(1, DateTimeOffset.UnixEpoch, new Happening(HappeningKind.TakenBack), []));
+        Assert.Contains("\"kind\":\"takenBack\",\"level\":\"well\"", json, StringComparison.Ordinal);
+        Assert.Contains("\"type\":\"rolledBack\",\"health\":\"healthy\"", json, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -47,15 +57,15 @@ public sealed class ScriptTests
         ]);
         Assert.Equal(1, tool.ExitCode);
         Assert.Contains($"no peer was found within 100 ms: {Somebody:S}@{silent.LocalEndPoint} does not answer", tool.Errors, StringComparison.Ordinal);
-        Assert.EndsWith($"; {own:S} is this node itself", tool.Errors, StringComparison.Ordinal);
+        Assert.EndsWith($"; {own:S} has the same identity as this command's own node", tool.Errors, StringComparison.Ordinal);
     }
 
     [Theory]
     [InlineData("id -s s >/dev/full", 1, "mosaik: No space left on device")]
     [InlineData("id -s s >&-", 1, "mosaik: standard output is closed")]
     [InlineData("id -s s >&- 2>&-", 1, "")]
-    [InlineData("pub -n n -S s -l 127.0.0.1:0 <&-", 1, "mosaik: standard input is closed: there is nothing to publish")]
-    [InlineData("id -s \"$(printf 'B\\374ro')\"", 2, "mosaik: word 3 of the command line is not UTF-8, and would be changed")]
+    [InlineData("pub -n n -S s -l 127.0.0.1:0 <&-", 1, "mosaik: standard input is closed, so there is nothing to publish")]
+    [InlineData("id -s \"$(printf 'B\\374ro')\"", 2, "mosaik: argument 3 is not UTF-8")]
     public async Task What_is_wrong_with_its_start_is_told_in_one_line(string command, int exitCode, string line)
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "needs /dev/full and /proc");

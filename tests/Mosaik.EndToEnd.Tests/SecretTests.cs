@@ -24,9 +24,9 @@ public sealed class SecretTests : IDisposable
     }
 
     [Theory]
-    [InlineData("latin1", Secret, "no text in UTF-8")]
-    [InlineData("utf-16", Secret, "no text in UTF-8")]
-    [InlineData("utf-8", "id: somebody\nsecret: " + Secret, "several lines")]
+    [InlineData("latin1", Secret, "not UTF-8 text")]
+    [InlineData("utf-16", Secret, "not UTF-8 text")]
+    [InlineData("utf-8", "id: somebody\nsecret: " + Secret, "must contain a single line")]
     [InlineData("utf-8", "\"" + Secret + "\"\n", "quotation marks")]
     [InlineData("utf-8", "\n", "empty")]
     public async Task A_file_that_would_give_another_one_is_refused_and_not_shown(string encoding, string text, string reason)
@@ -73,7 +73,7 @@ public sealed class SecretTests : IDisposable
     {
         var tool = await ToolCall.RunAsync(new() { [variable] = "\"s3cret\"" }, command.Split(' '));
         Assert.Equal(2, tool.ExitCode);
-        Assert.Contains($": {variable}, as --", tool.Errors, StringComparison.Ordinal);
+        Assert.Contains($": {variable} is invalid: --", tool.Errors, StringComparison.Ordinal);
         Assert.DoesNotContain("s3cret", tool.Errors, StringComparison.Ordinal);
     }
 

@@ -120,7 +120,7 @@ public sealed class TopTests
                 "dotnet", Programs.Tool, "peers", "--watch", "--network", Places,
                 "--listen", "127.0.0.1:0", "--peer", first.Local.Address.ToString(),
             ]);
-        await terminal.ShowsAsync("3 peers of", "(2 shown)", "ADDRESS");
+        await terminal.ShowsAsync("3 peers in network", "(2 shown)", "ADDRESS");
     }
 
     [Fact]
@@ -139,6 +139,10 @@ public sealed class TopTests
         var status = await UntilAsync(["status", "--json", .. options], 3, "so the process has exited");
         using var verdict = JsonDocument.Parse(status.Output);
         Assert.Equal("<second> does not answer.", verdict.RootElement.GetProperty("sentence").GetString());
+        var problem = verdict.RootElement.GetProperty("problems")[0];
+        Assert.All([verdict.RootElement, problem], static part => Assert.Equal(
+            ("degraded", "impaired"), (part.GetProperty("health").GetString(), part.GetProperty("level").GetString())));
+        Assert.All(["fix", "cure"], name => Assert.StartsWith("Restart <second>.", problem.GetProperty(name).GetString(), StringComparison.Ordinal));
         await using var peers = ToolProcess.Mosaik(["peers", .. options]);
         Assert.Equal(0, await peers.ExitAsync());
         Assert.Matches($"{second.Local.Id:S} +<second> +- +- +- +- .* no answer since ", peers.Output);

@@ -24,9 +24,10 @@ internal sealed class BenchReceiver(Consumer<byte[]> consumer)
             while (consumer.TryRead(out var datum))
             {
                 if (!BenchDatum.TryRead(datum, out var number, out var timestamp, out var phase))
-                    throw new ToolException($"a datum of {datum.Length} bytes is not of a benchmark");
+                    throw new ToolException(
+                        $"received a {datum.Length}-byte message that is not part of the benchmark");
                 if (next >= 0 && number != next)
-                    throw new ToolException($"datum {number} came where {next} was expected");
+                    throw new ToolException($"received message {number} out of order; expected message {next}");
                 next = number + 1;
                 if (phase == BenchDatum.End)
                     return Result();
@@ -35,7 +36,7 @@ internal sealed class BenchReceiver(Consumer<byte[]> consumer)
             }
         }
 
-        throw new ToolException("the sender has gone before the run ended");
+        throw new ToolException("the sender disconnected before the benchmark finished");
     }
 
     private void Count(int length, long timestamp)
@@ -53,7 +54,7 @@ internal sealed class BenchReceiver(Consumer<byte[]> consumer)
     private BenchResult Result()
     {
         if (_count < 2)
-            throw new ToolException("nothing was received while it was measured");
+            throw new ToolException("too few messages arrived during the measurement; increase --duration or --rate");
         var seconds = Stopwatch.GetElapsedTime(_first, _last).TotalSeconds;
         var cpu = (Environment.CpuUsage.TotalTime - _cpu).TotalMicroseconds / _count;
         _latencies.Sort();

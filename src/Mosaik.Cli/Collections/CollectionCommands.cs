@@ -15,60 +15,71 @@ namespace Mosaik.Cli.Collections;
 internal static class CollectionCommands
 {
     public static readonly SecretOption Secret = new(
-        "--collection-secret", "MOSAIK_COLLECTION_SECRET", SettingText.Read, "What its members must know besides the name. Default: nothing.");
+        "--collection-secret", "MOSAIK_COLLECTION_SECRET", SettingText.Read,
+        "The collection secret, if the members use one (CollectionOptions.Secret). Default: none.");
 
     // Equal numbers have several encodings, NaN equals nothing, and their order is not the same everywhere.
     private const string NoKey = "f64";
 
-    private static readonly Option<string> Key = TypeOption("--key", "-k", "The type of keys. Default: string.", "string", NoKey);
+    private static readonly Option<string> Key = TypeOption(
+        "--key", "-k", "The type of the collection's keys. Default: string.", "string", NoKey);
 
-    private static readonly Option<string> Value = TypeOption("--value", "-V", "The type of values or elements. Default: string.", "string");
+    private static readonly Option<string> Value = TypeOption(
+        "--value", "-V", "The type of the collection's values or elements. Default: string.", "string");
 
-    private static readonly Option<string> Priority = TypeOption("--priority", "-P", "The type of priorities. Default: u64.", "u64", NoKey);
+    private static readonly Option<string> Priority = TypeOption(
+        "--priority", "-P", "The type of the queue's priorities. Default: u64.", "u64", NoKey);
 
     private static readonly Option<Safety?> HowSafe = new("--safety")
     {
         HelpName = "available|majority:N[:MEMBERS]|strict:ID,ID",
-        Description = "What the collection promises, as its members have it; N is the number of voters. Default: available.",
+        Description = "The safety mode of the collection, which must match that of its members. "
+            + "N is the number of voters (Mosaik:Replicas). Default: available.",
         CustomParser = ParseSafety,
     };
 
     private static readonly Option<ulong?> Capacity = StreamOptions.Number<ulong>(
-        "--capacity", "How many entries the queue has at most, as its members have it. Default: any number.", 1);
+        "--capacity",
+        "The maximum number of entries in the queue, which must match the members' setting. Default: unlimited.", 1);
 
     private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
-        "--wait", "How long to look for members and their state. Default: 15s.");
+        "--wait", "The longest time to wait for a member of the collection and its data. Default: 15s.");
 
     private static readonly Option<bool> Member = new("--member", "-m")
     {
-        Description = "Takes part in elections, so that the collection can begin here and live on here. Default: only visits it.",
+        Description = "Joins as a full member, which votes and can create and hold the collection. "
+            + "Without this option, the command needs an existing member.",
     };
 
-    private static readonly Argument<string> Name = new("NAME") { Description = "The collection's name." };
+    private static readonly Argument<string> Name = new("NAME") { Description = "The name of the collection." };
 
-    private static readonly Verb Dump = new("dump", "Writes everything there is.", []);
-    private static readonly Verb Watch = new("watch", "Writes everything there is, then every change.", []);
+    private static readonly Verb Dump = new("dump", "Prints the contents of the collection.", []);
+    private static readonly Verb Watch = new("watch", "Prints the contents of the collection, then each change.", []);
 
     /// <summary>All of them.</summary>
     public static IEnumerable<Command> Create()
     {
-        yield return Create("map", "A replicated map.", [Key, Value],
-            new("get", "Writes the value of a key.", ["KEY"]), new("set", "Gives a key a value.", ["KEY", "VALUE"]) { Writes = true },
+        yield return Create("map", "Reads or changes a replicated map.", [Key, Value],
+            new("get", "Prints the value of a key.", ["KEY"]),
+            new("set", "Sets the value of a key.", ["KEY", "VALUE"]) { Writes = true },
             new("remove", "Removes a key.", ["KEY"]) { Writes = true }, Dump, Watch);
-        yield return Create("set", "A replicated set.", [Value],
-            new("get", "Tells whether an element is there.", ["ELEMENT"]), new("add", "Adds an element.", ["ELEMENT"]) { Writes = true },
+        yield return Create("set", "Reads or changes a replicated set.", [Value],
+            new("get", "Prints an element if the set contains it; otherwise exits with code 1.", ["ELEMENT"]),
+            new("add", "Adds an element.", ["ELEMENT"]) { Writes = true },
             new("remove", "Removes an element.", ["ELEMENT"]) { Writes = true }, Dump, Watch);
-        yield return Create("vec", "A replicated sequence.", [Value],
-            new("get", "Writes the element at a position.", ["INDEX"]), new("push", "Puts an element behind the last.", ["ELEMENT"]) { Writes = true },
-            new("remove", "Removes the element at a position.", ["INDEX"]) { Writes = true }, Dump, Watch);
-        yield return Create("register", "A replicated value.", [Value],
-            new("get", "Writes the value.", []), new("set", "Replaces the value.", ["VALUE"]) { Writes = true },
+        yield return Create("vec", "Reads or changes a replicated list.", [Value],
+            new("get", "Prints the element at an index.", ["INDEX"]),
+            new("push", "Appends an element.", ["ELEMENT"]) { Writes = true },
+            new("remove", "Removes the element at an index.", ["INDEX"]) { Writes = true }, Dump, Watch);
+        yield return Create("register", "Reads or changes a single replicated value.", [Value],
+            new("get", "Prints the value.", []), new("set", "Replaces the value.", ["VALUE"]) { Writes = true },
             new("clear", "Removes the value.", []) { Writes = true }, Watch);
-        yield return Create("once", "A replicated value that is written once.", [Value],
-            new("get", "Writes the value.", []), new("set", "Writes the value, if there is none.", ["VALUE"]) { Writes = true }, Watch);
-        yield return Create("queue", "A replicated priority queue.", [Priority, Key, Value, Capacity],
-            new("get", "Writes the value of a key; with --json the entry.", ["KEY"]),
-            new("set", "Gives a key a priority and a value.", ["PRIORITY", "KEY", "VALUE"]) { Writes = true },
+        yield return Create("once", "Reads or sets a replicated write-once value.", [Value],
+            new("get", "Prints the value.", []),
+            new("set", "Sets the value, unless it is already set.", ["VALUE"]) { Writes = true }, Watch);
+        yield return Create("queue", "Reads or changes a replicated priority queue.", [Priority, Key, Value, Capacity],
+            new("get", "Prints the value of a key, or the whole entry with --json.", ["KEY"]),
+            new("set", "Sets the priority and value of a key.", ["PRIORITY", "KEY", "VALUE"]) { Writes = true },
             new("remove", "Removes a key.", ["KEY"]) { Writes = true }, Dump, Watch);
     }
 
@@ -93,7 +104,8 @@ internal static class CollectionCommands
         command.Validators.Add(result =>
         {
             if (kind == "set" && TypeOf(result, "ELEMENT")?.Name == NoKey)
-                result.AddError($"--value {NoKey} is no type for the elements of a set: take whole numbers, or string");
+                result.AddError(
+                    $"--value {NoKey} is not supported for the elements of a set; use an integer type or string");
             foreach (var argument in arguments)
             {
                 if (result.GetResult(argument)?.Tokens is [var token] && TypeOf(result, argument.Name)?.WhyNot(token.Value) is { } problem)
@@ -105,7 +117,9 @@ internal static class CollectionCommands
             var settings = NodeSettings.Of(parsed) with
             {
                 ShowsAddress = parsed.GetValue(Member) || verb == Watch,
-                Goal = verb == Watch ? null : verb.Writes ? "the write was confirmed: it may have been made or not" : $"the {kind} was read",
+                Goal = verb == Watch ? null
+                    : verb.Writes ? "the write was confirmed; it may or may not have been applied"
+                    : $"the {kind} was read",
             };
             return Node.RunAsync(parsed, settings, (node, token) => RunAsync(node, kind, verb, arguments, token), cancellation);
         });

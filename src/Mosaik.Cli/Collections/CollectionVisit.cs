@@ -35,9 +35,11 @@ internal sealed class CollectionVisit(Node node, string title, TextCollection co
             if (!isFound && node.Settings.BootstrapPeers.Count > 0 && node.Network.Discovery.Catalog.PeersCount == 0)
                 throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation).ConfigureAwait(false);
             throw new ToolException(isFound
-                ? $"no member of the {title} leads, or none has given its state within {DurationText.Of(wait)}"
-                : $"nobody with the {title} was found within {DurationText.Of(wait)}: is a member named with --peer, and has it the same types "
-                    + "and options (--key, --value, --safety, …)? To begin it here, stay with: watch --member");
+                ? $"the {title} has no leader, or its data did not arrive within {DurationText.Of(wait)}; "
+                    + "run 'mosaik status' to see why, or increase --wait"
+                : $"no member of the {title} was found within {DurationText.Of(wait)}; check --peer, "
+                    + "and that the types and options (--key, --value, --safety, …) match those of the members. "
+                    + "To create the collection, run 'watch --member'");
         }
     }
 
@@ -52,7 +54,8 @@ internal sealed class CollectionVisit(Node node, string title, TextCollection co
     public int Show(string key)
     {
         if (collection.Find(key) is not { } row)
-            throw new ToolException(key.Length > 0 ? $"the {title} has no '{key}'" : $"the {title} has no value");
+            throw new ToolException(key.Length > 0 ? $"the {title} does "
+                + $"not contain '{key}'" : $"the {title} has no value");
         var value = row.Parts[^1].Text;
         Console.WriteLine(node.Json ? TextOf(row) : Console.IsOutputRedirected ? value : ForeignText.Of(value));
         return ExitCode.Success;

@@ -22,7 +22,7 @@ internal abstract class TextType(string name)
 
     /// <summary>A place in a sequence.</summary>
     public static TextType<long> Position { get; } = new(
-        "position", "a whole number from 0",
+        "index", "a non-negative integer",
         static text => long.TryParse(text, CultureInfo.InvariantCulture, out var value) && value >= 0 ? value : null, Format);
 
     /// <summary>The names of all that a collection can have.</summary>
@@ -42,7 +42,7 @@ internal abstract class TextType(string name)
 
     private static TextType<T> Whole<T>(string name)
         where T : struct, IBinaryInteger<T>, IMinMaxValue<T> => new(
-        name, string.Create(CultureInfo.InvariantCulture, $"a whole number from {T.MinValue} to {T.MaxValue}"),
+        name, string.Create(CultureInfo.InvariantCulture, $"an integer from {T.MinValue} to {T.MaxValue}"),
         static text => T.TryParse(text, CultureInfo.InvariantCulture, out var value) ? value : null, Format);
 
     private static string Format<T>(T value)
@@ -69,7 +69,7 @@ internal sealed class TextType<T>(string name, string form, Func<string, object?
     /// <inheritdoc/>
     public override TextCollection Then(ITypeStep step) => step.Take(this);
 
-    private string Refusal(string text) => $"'{text}' is no {Name}: {form}";
+    private string Refusal(string text) => $"'{text}' is not a valid {Name}; expected {form}";
 }
 
 /// <summary>Takes a type in.</summary>

@@ -32,7 +32,8 @@ internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> values) : 
     {
         var revision = await once.WriteAsync(value, cancellation).ConfigureAwait(false);
         if (once.TryRead(out var first) && !EqualityComparer<T>.Default.Equals(first, value))
-            await Console.Error.WriteLineAsync("mosaik: there is another value already, which stays").ConfigureAwait(false);
+            await Console.Error.WriteLineAsync(
+                "mosaik: a different value is already set, and was not replaced").ConfigureAwait(false);
         return revision;
     }
 

@@ -19,21 +19,23 @@ internal static class BenchStreamsCommand
     private static readonly StreamId Stream = "mosaik-bench";
 
     private static readonly Option<int?> Size = StreamOptions.Number<int>(
-        "--size", "Bytes of a datum. Default: 64.", BenchDatum.MinLength, 16 * 1024 * 1024);
+        "--size", "The size of each message in bytes. Default: 64.", BenchDatum.MinLength, 16 * 1024 * 1024);
 
     private static readonly Option<int?> Rate = StreamOptions.Number<int>(
-        "--rate", "Datums per second of a schedule. Default: as many as the receiver takes.", 1, 1_000_000);
+        "--rate", "Sends this many messages per second and measures latency. Default: as fast as the receiver reads.",
+        1, 1_000_000);
 
-    private static readonly Option<TimeSpan?> Duration = NodeOptions.Duration("--duration", "How long to measure. Default: 5s.");
+    private static readonly Option<TimeSpan?> Duration = NodeOptions.Duration(
+        "--duration", "How long to measure, after a warm-up of 1s. Default: 5s.");
 
     private static readonly Option<bool> Receive = new("--receive")
     {
-        Description = "Receives one run from a sender elsewhere, and tells what arrived.",
+        Description = "Runs as the receiver of one benchmark from a remote sender, prints the result, and exits.",
     };
 
     private static readonly Option<string> Network = new("--network", "-n")
     {
-        Description = "The network of sender and receiver.",
+        Description = "The network name, which must be the same for the sender and the receiver.",
         DefaultValueFactory = _ => DefaultNetwork,
         CustomParser = NodeOptions.ParseName,
     };
@@ -41,7 +43,9 @@ internal static class BenchStreamsCommand
     public static Command Create()
     {
         var command = new Command(
-            "streams", "Measures a stream from this process to another one, which it starts unless --peer names one.")
+            "streams",
+            "Measures stream throughput and latency between two processes. Starts a local receiver unless "
+            + "--peer is given.")
         {
             Size, Rate, Duration, Receive, Network, NodeOptions.Peers, NodeOptions.Listen, NodeOptions.Json,
             NodeOptions.Relays, NodeOptions.RelayOnly, NodeOptions.NoPortMapping, NodeOptions.NoPortGuessing,
@@ -51,12 +55,13 @@ internal static class BenchStreamsCommand
         {
             var isAlone = result.GetResult(Receive) is not { Implicit: false } && result.GetResult(NodeOptions.Peers) is not { Tokens.Count: > 0 };
             if (isAlone && result.GetResult(NodeOptions.Relays) is { Tokens.Count: > 0 })
-                result.AddError("--relay needs a receiver elsewhere: start one with --receive, and name it with --peer");
+                result.AddError(
+                    "--relay requires a remote receiver; start one with --receive and pass its address to --peer");
         });
         command.SetAction((parsed, cancellation) => parsed.GetValue(Receive)
             ? Node.RunAsync(parsed, Settings(parsed, showsAddress: true), ReceiveAsync, cancellation)
             : Node.RunAsync(parsed, Settings(parsed, showsAddress: false), SendAsync, cancellation));
-        return new Command("bench", "Measures what this machine and network carry.") { command };
+        return new Command("bench", "Runs benchmarks on this host or between two hosts.") { command };
     }
 
     private static NodeSettings Settings(ParseResult parsed, bool showsAddress) => new()
@@ -73,7 +78,7 @@ internal static class BenchStreamsCommand
         PortMapping = !parsed.GetValue(NodeOptions.NoPortMapping),
         PortGuessing = !parsed.GetValue(NodeOptions.NoPortGuessing),
         ShowsAddress = showsAddress,
-        Goal = "the run was over",
+        Goal = "the benchmark finished",
     };
 
     private static async Task<int> ReceiveAsync(Node node, CancellationToken cancellation)
@@ -108,7 +113,7 @@ internal static class BenchStreamsCommand
                 .RunAsync(node.Parsed.GetValue(Duration) ?? DefaultDuration, cancellation).ConfigureAwait(false);
             if (receiver is null)
             {
-                Console.Error.WriteLine("sent; the receiver tells what arrived");
+                Console.Error.WriteLine("all messages were sent; the receiver prints the result");
                 return ExitCode.Success;
             }
 
@@ -120,7 +125,7 @@ internal static class BenchStreamsCommand
         }
         catch (TimeoutException)
         {
-            throw new ToolException($"the receiver has said nothing for {DurationText.Of(Patience)}");
+            throw new ToolException($"the receiver did not report a result within {DurationText.Of(Patience)}");
         }
         finally
         {
@@ -155,7 +160,8 @@ internal static class BenchStreamsCommand
     /// <summary>The same program again, as the receiver, on loopback.</summary>
     private static Process StartReceiver(ParseResult parsed)
     {
-        var program = Environment.ProcessPath ?? throw new ToolException("this program cannot start itself; start a receiver with --receive");
+        var program = Environment.ProcessPath
+            ?? throw new ToolException("cannot start a local receiver; start one with --receive and pass it to --peer");
         var start = new ProcessStartInfo(program)
         {
             UseShellExecute = false,
@@ -167,6 +173,6 @@ internal static class BenchStreamsCommand
         string[] arguments = ["bench", "streams", "--receive", "--json", "--listen", "127.0.0.1:0", "--network", parsed.GetRequiredValue(Network)];
         foreach (var argument in arguments)
             start.ArgumentList.Add(argument);
-        return Process.Start(start) ?? throw new ToolException("the receiver cannot be started");
+        return Process.Start(start) ?? throw new ToolException("the receiver process could not be started");
     }
 }

@@ -14,15 +14,14 @@ internal static class BootstrapCommand
 
     public static readonly Option<string?> Network = new("--network-id", "--network", "-n")
     {
-        Description = "The network: 64 hexadecimal digits, or any text, which is hashed. Default: a random one.",
+        Description = "The network name, or its id as 64 hexadecimal digits. Default: a random id.",
         CustomParser = NodeOptions.ParseName,
     };
 
     public static readonly Option<string[]> Peers = new("--peers", "--peer", "-p")
     {
         HelpName = NodeOptions.PeerForm,
-        Description = "Other members to contact at start; a bare ID does if others know its address. Several times, or separated "
-            + "by commas.",
+        Description = NodeOptions.PeersHelp,
         CustomParser = NodeOptions.ParsePeers,
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
@@ -31,7 +30,8 @@ internal static class BootstrapCommand
 
     public static readonly Option<string[]> Tags = new("--tags", "--tag", "-t")
     {
-        Description = "Roles of this node, any text. Several times, or separated by commas.",
+        Description =
+            "The tags of this node, which other nodes can use to select it. Can be repeated or comma-separated.",
         DefaultValueFactory = _ => ["bootstrap"],
         Arity = ArgumentArity.OneOrMore,
         AllowMultipleArgumentsPerToken = false,
@@ -40,13 +40,16 @@ internal static class BootstrapCommand
 
     public static readonly Option<bool> NoRelay = new("--no-relay")
     {
-        Description = "No relay, whatever --relay or its variable says: the node must be directly reachable.",
+        Description =
+            "Disables relays, overriding --relay and MOSAIK_BOOTSTRAP_RELAY. The node must be directly reachable.",
     };
 
     public static Command Create()
     {
         var command = new Command(
-            Name, "Runs a node for others to contact first. Every option can also be set as MOSAIK_BOOTSTRAP_<OPTION>.")
+            Name,
+            "Runs a seed node through which other nodes join a network. Options can also be set as environment "
+            + "variables named MOSAIK_BOOTSTRAP_<OPTION>.")
         {
             Network, Peers, Tags, NodeOptions.Listen, NodeOptions.Name, NodeOptions.Data, NoRelay,
         };
@@ -57,7 +60,7 @@ internal static class BootstrapCommand
         command.Validators.Add(static result =>
         {
             if (result.GetResult(NodeOptions.Data) is not null && result.GetResult(Network) is null)
-                result.AddError("--data needs a --network-id: a directory belongs to one network");
+                result.AddError("--data requires --network-id, because a data directory belongs to one network");
         });
         command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, Settings(parsed), StayAsync, cancellation));
         return command;

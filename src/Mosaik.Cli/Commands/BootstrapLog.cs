@@ -27,9 +27,13 @@ internal static partial class BootstrapLog
     [LoggerMessage(9007, LogLevel.Information, "Relays: {Relays}")]
     public static partial void Relays(ILogger logger, string relays);
 
-    [LoggerMessage(9008, LogLevel.Warning, "No secret given: the key is random, and the address changes with every start")]
+    [LoggerMessage(9008, LogLevel.Warning,
+        "No secret was given, so this node has a random identity and its address changes at every start. "
+        + "Use --secret-file or --data for a stable address")]
     public static partial void RandomKey(ILogger logger);
 
-    [LoggerMessage(9009, LogLevel.Warning, "No network id given: it is random, and only nodes that are told it can join")]
+    [LoggerMessage(9009, LogLevel.Warning,
+        "No network id was given, so this node uses a random one, which other nodes need in order to join. "
+        + "Use --network-id to set it")]
     public static partial void RandomNetwork(ILogger logger);
 }

@@ -29,12 +29,13 @@ internal static class CompletionCommand
         }
         """;
 
-    private static readonly Argument<string> Shell = new("shell") { Description = "bash, zsh or pwsh." };
+    private static readonly Argument<string> Shell = new("shell") { Description = "The shell: bash, zsh or pwsh." };
 
     public static Command Create()
     {
         Shell.AcceptOnlyFromAmong("bash", "zsh", "pwsh");
-        var command = new Command("completion", "Prints a script with which a shell completes commands and options: source <(mosaik completion bash).")
+        var command = new Command("completion", "Prints a shell completion script. Example: "
+            + "source <(mosaik completion bash).")
         {
             Shell,
         };

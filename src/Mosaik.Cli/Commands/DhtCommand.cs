@@ -21,26 +21,27 @@ internal static class DhtCommand
     private static readonly Option<string> Scheme = new("--scheme", "--dht-scheme")
     {
         HelpName = $"{Shared}|{Slots}",
-        Description = "What the nodes of the network keep in the DHT: one record, or the 16 slots that Rust nodes have. Default: shared.",
+        Description = NodeOptions.SchemeHelp,
     };
 
     private static readonly Option<bool> CheckStatus = new("--check-status")
     {
-        Description = "Asks each node whether it is there; this is the default.",
+        Description = "Pings each listed node to check that it is reachable. This is the default.",
     };
 
     private static readonly Option<bool> NoCheckStatus = new("--no-check-status")
     {
-        Description = "Contacts none of the nodes.",
+        Description = "Lists the nodes without pinging them.",
     };
 
     private static readonly Option<TimeSpan?> Timeout = NodeOptions.Timer(
-        "--timeout", "How long a node may take to answer: seconds, or a number and ms, s, m or h. Default: 10s.");
+        "--timeout", "The longest time to wait for each node to answer a ping, such as 500ms or 30s. Default: 10s.");
 
     public static Command Create()
     {
         Timeout.Aliases.Add("-t");
-        var command = new Command("dht", "Lists the nodes of a network that can be found in the Mainline DHT, without joining the network.")
+        var command = new Command("dht", "Lists the nodes that a network publishes in the Mainline DHT, "
+            + "without joining it.")
         {
             NodeOptions.Network, NodeOptions.Dht, Scheme, CheckStatus, NoCheckStatus, Timeout, NodeOptions.Relays,
         };
@@ -48,11 +49,12 @@ internal static class DhtCommand
         command.Validators.Add(static result =>
         {
             if (result.GetResult(NodeOptions.Dht) is not { Tokens.Count: > 0 })
-                result.AddError("--dht is missing: a node of the DHT to begin with, HOST:PORT, or 'public' for well-known ones");
+                result.AddError(
+                    "--dht is required; give a DHT node as HOST:PORT, or 'public' for the well-known nodes");
             if (result.GetValue(Scheme) is not (null or Shared or Slots) and var other)
-                result.AddError($"--scheme takes {Shared} or {Slots}, not '{other}'");
+                result.AddError($"--scheme must be {Shared} or {Slots}, not '{other}'");
             if (result.GetValue(CheckStatus) && result.GetValue(NoCheckStatus))
-                result.AddError("--check-status and --no-check-status exclude each other");
+                result.AddError("--check-status and --no-check-status cannot be used together");
         });
         command.SetAction(RunAsync);
         return command;
@@ -86,7 +88,8 @@ internal static class DhtCommand
     {
         await using var dht = new DhtNode(new DhtOptions { BootstrapNodes = nodes });
         if (await dht.JoinAsync(cancellation) == 0)
-            throw new ToolException("No node of the DHT answers: let UDP out to any port, or name other nodes with --dht.");
+            throw new ToolException(
+                "no DHT node answers; allow outbound UDP to all ports, or give other nodes with --dht");
         return isShared
             ? await DhtPlace.ReadSharedAsync(dht, network, cancellation)
             : await DhtPlace.ReadSlotsAsync(dht, network, cancellation);

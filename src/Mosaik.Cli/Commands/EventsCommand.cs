@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using Mosaik.Cli.Watching;
+using Mosaik.Diagnostics;
 using Mosaik.Monitoring.Protocol.Showing;
 using Mosaik.Monitoring.Protocol.Watching;
 
@@ -61,8 +62,15 @@ internal static class EventsCommand
             await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(node.Json ? JsonOf(item) : VerdictText.Of(item, picture.At));
     }
 
-    private static string JsonOf(EventView item) => JsonLine.Of(
-        ("at", PictureJson.TextOf(item.At)), ("kind", JsonNamingPolicy.CamelCase.ConvertName(item.What.Kind.ToString())), ("level", PictureJson.NameOf(item.Level)),
-        ("text", item.Text), ("why", item.Why.Length > 0 ? item.Why : null), ("node", item.What.Peer), ("subject", item.What.Subject),
-        ("toldBy", item.Witnesses.Select(static witness => witness.ToString())));
+    /// <summary><c>kind</c> and <c>level</c> are the released forms of <c>type</c> and <c>health</c>.</summary>
+    internal static string JsonOf(EventView item)
+    {
+        var kind = JsonNamingPolicy.CamelCase.ConvertName(item.What.Kind.ToString());
+        return JsonLine.Of(
+            ("at", PictureJson.TextOf(item.At)), ("kind", kind), ("level", PictureJson.NameOf(item.Level)),
+            ("text", item.Text), ("why", item.Why.Length > 0 ? item.Why : null), ("node", item.What.Peer),
+            ("subject", item.What.Subject), ("toldBy", item.Witnesses.Select(static witness => witness.ToString())),
+            ("type", item.What.Kind == HappeningKind.TakenBack ? "rolledBack" : kind),
+            ("health", PictureJson.HealthOf(item.Level)));
+    }
 }

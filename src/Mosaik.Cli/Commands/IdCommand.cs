@@ -9,13 +9,15 @@ internal static class IdCommand
     private static readonly Option<string?> Name = new("--name")
     {
         HelpName = "TEXT",
-        Description = "Prints the id that logs and tables show for the network, stream, collection or tag of this name, and no identity.",
+        Description = "Prints the id of the network, stream, collection or tag with this name, instead of a peer id.",
         CustomParser = NodeOptions.ParseName,
     };
 
     public static Command Create()
     {
-        var command = new Command("id", "Prints the peer id of a secret; without one makes a new identity and prints both.");
+        var command = new Command(
+            "id", "Prints the peer id of a secret. Without a secret, generates an identity and prints its "
+                + "id and secret.");
         NodeOptions.Secret.AddTo(command);
         command.Options.Add(Name);
         command.Options.Add(NodeOptions.Json);

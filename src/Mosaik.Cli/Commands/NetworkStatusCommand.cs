@@ -21,7 +21,7 @@ internal static class NetworkStatusCommand
         };
         WatchOptions.AddTo(command, keepsData: false);
         command.SetAction(static (parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.OfObserver(parsed) with { ShowsAddress = false, Goal = "the nodes had answered" }, RunAsync, cancellation));
+            parsed, NodeSettings.OfObserver(parsed) with { ShowsAddress = false, Goal = "the nodes answered" }, RunAsync, cancellation));
         return command;
     }
 

@@ -15,18 +15,24 @@ internal static class NodeOptions
     /// <summary>How a peer is written.</summary>
     public const string PeerForm = "ID@HOST:PORT";
 
+    public const string PeersHelp = "A seed node to connect to. Also accepts dns:HOST:PORT for all nodes at a DNS "
+        + "name, or only an ID if the address can be discovered. Can be repeated or comma-separated.";
+
+    public const string SchemeHelp = "The format in which the network is published in the DHT: "
+        + "'shared' (one record) or 'slots' (16 slots, compatible with Rust nodes). Default: shared.";
+
     private static readonly TimeSpan LongestTimer = TimeSpan.FromDays(49);
 
     public static readonly Option<string> Network = new("--network", "-n")
     {
-        Description = "The network: 64 hexadecimal digits, or any text, which is hashed.",
+        Description = "The network name, or its id as 64 hexadecimal digits.",
         Required = true,
         CustomParser = ParseName,
     };
 
     public static readonly Option<string> Stream = new("--stream", "-S")
     {
-        Description = "The stream: 64 hexadecimal digits, or any text, which is hashed.",
+        Description = "The stream name, or its id as 64 hexadecimal digits.",
         Required = true,
         CustomParser = ParseName,
     };
@@ -34,8 +40,7 @@ internal static class NodeOptions
     public static readonly Option<string[]> Peers = new("--peer", "-p")
     {
         HelpName = PeerForm,
-        Description = "A member to contact at start; a bare ID does if others know its address, and dns:HOST:PORT names whoever listens there. "
-            + "Several times, or separated by commas.",
+        Description = PeersHelp,
         CustomParser = ParsePeers,
         DefaultValueFactory = _ => [],
         AllowMultipleArgumentsPerToken = false,
@@ -45,7 +50,7 @@ internal static class NodeOptions
     public static readonly Option<IPEndPoint[]> Listen = new("--listen", "-l")
     {
         HelpName = "IP:PORT",
-        Description = "An address to bind. May be given several times. Default: all interfaces, any port.",
+        Description = "A local address to listen on. Can be repeated. Default: all interfaces and a free port.",
         CustomParser = ParseEndPoints,
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
@@ -55,32 +60,35 @@ internal static class NodeOptions
         "--secret",
         "MOSAIK_SECRET",
         SettingText.Read,
-        "The node's identity: 64 hexadecimal digits are the key, any other text is hashed into one. Default: that of --data, or a new key.",
+        "The node's private identity key: 64 hexadecimal digits, or any other text, which is hashed into a key. "
+        + "Default: the key in the data directory, or a new key.",
         "-s");
 
     public static readonly SecretOption Key = new(
-        "--network-key", "MOSAIK_KEY", NetworkKey.Read, "The key of the network, if its nodes have one (Mosaik:Key).");
+        "--network-key", "MOSAIK_KEY", NetworkKey.Read, "The network key, if the nodes use one (Mosaik:Key).");
 
     public static readonly SecretOption PreviousKey = new(
-        "--previous-network-key", "MOSAIK_PREVIOUS_KEY", NetworkKey.Read, "The key before, while that of the network is being changed.");
+        "--previous-network-key", "MOSAIK_PREVIOUS_KEY", NetworkKey.Read,
+        "The previous network key, which is still accepted during a key rotation.");
 
     public static readonly Option<string?> Data = new("--data")
     {
         HelpName = "DIR",
-        Description = "A directory in which the node keeps its identity and its collections. Default: none, all is gone with the process.",
+        Description = "The data directory in which the node stores its identity and collections. Default: none, "
+            + "so nothing is persisted.",
         CustomParser = static result => Read(result, result.Tokens[0].Value, PathText.Read), // one is required
     };
 
     public static readonly Option<bool> Mdns = new("--mdns")
     {
-        Description = "Finds members on the local network, and is found there, by the name of the network alone (multicast DNS).",
+        Description = "Discovers nodes on the local network with multicast DNS (mDNS), and advertises this node there.",
     };
 
     public static readonly Option<string[]> Dht = new("--dht")
     {
         HelpName = "HOST:PORT",
-        Description = "A node of the Mainline DHT, through which members are found on the internet by the name of the network alone; "
-            + "'public' for well-known ones. May be given several times. Default: the DHT is not used.",
+        Description = "Discovers nodes over the internet through this node of the Mainline DHT. "
+            + "Use 'public' for the well-known DHT nodes. Can be repeated. Default: the DHT is not used.",
         CustomParser = ParseDhtNodes,
         DefaultValueFactory = _ => [],
         AllowMultipleArgumentsPerToken = false,
@@ -90,15 +98,15 @@ internal static class NodeOptions
     public static readonly Option<DhtScheme> Scheme = new("--dht-scheme")
     {
         HelpName = "shared|slots",
-        Description = "What the nodes of the network keep in the DHT: one record, or the 16 slots that Rust nodes have. Default: shared.",
+        Description = SchemeHelp,
         CustomParser = ParseScheme,
     };
 
     public static readonly Option<string[]> Relays = new("--relay")
     {
         HelpName = "URL",
-        Description = "A relay for peers that cannot be reached directly, such as http://10.0.0.1:3340; 'public' for those of n0. "
-            + "May be given several times. Default: none.",
+        Description = "A relay server for peers that cannot be reached directly, such as http://10.0.0.1:3340. "
+            + "Use 'public' for the public relays run by n0. Can be repeated. Default: none.",
         CustomParser = ParseRelays,
         DefaultValueFactory = _ => [],
         AllowMultipleArgumentsPerToken = false,
@@ -106,42 +114,45 @@ internal static class NodeOptions
     };
 
     public static readonly SecretOption RelayToken = new(
-        "--relay-token", "MOSAIK_RELAY_TOKEN", TokenText.Read, "What the relays of --relay want to see, if they are private.");
+        "--relay-token", "MOSAIK_RELAY_TOKEN", TokenText.Read,
+        "The access token for the private relays given with --relay.");
 
     public static readonly Option<bool> RelayOnly = new("--relay-only")
     {
-        Description = "Everything goes through relays: peers get no address of this node, and it uses none of theirs.",
+        Description =
+            "Sends all traffic through relays. This node publishes no IP address and makes no direct connections.",
     };
 
     public static readonly Option<bool> NoPortMapping = new("--no-port-mapping")
     {
-        Description = "With --relay: a router in front of this node is not asked to forward a port (PCP, NAT-PMP, UPnP).",
+        Description = "With --relay: does not ask the local router to forward a port (PCP, NAT-PMP, UPnP).",
     };
 
     public static readonly Option<bool> NoPortGuessing = new("--no-port-guessing")
     {
-        Description = "With --relay: no ports are guessed where a router gives each destination another one.",
+        Description = "With --relay: does not guess ports to traverse a symmetric NAT.",
     };
 
     public static readonly Option<bool> Json = new("--json")
     {
-        Description = "Writes results as one JSON object per line.",
+        Description = "Prints results as JSON, one object per line.",
     };
 
     public static readonly Option<bool> Verbose = new("--verbose", "-v")
     {
-        Description = "Logs protocol steps on stderr (as MOSAIK_LOG=debug does).",
+        Description = "Writes debug logs to stderr, like MOSAIK_LOG=debug.",
     };
 
     public static readonly Option<TimeSpan?> PurgeAfter = Duration(
-        "--purge-after", "A peer that was not heard of for so long is forgotten: a number and ms, s, m or h. Default: 300s.");
+        "--purge-after",
+        "Removes a peer from the catalog after it has been silent for this long, such as 90s or 5m. Default: 300s.");
 
     public static readonly Option<TimeSpan?> AnnounceInterval = Duration(
-        "--announce-interval", "How often this node says that it is there, on average. Default: 15s.");
+        "--announce-interval", "The average time between this node's announcements to its peers. Default: 15s.");
 
     public static readonly Option<string[]> Tags = new("--tag", "-t")
     {
-        Description = "A tag of this node, for others to choose by. May be given several times.",
+        Description = "A tag for this node, which other nodes can use to select it. Can be repeated.",
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
         AllowMultipleArgumentsPerToken = false,
@@ -151,10 +162,12 @@ internal static class NodeOptions
     public static readonly Option<string?> Name = new("--node-name")
     {
         HelpName = "TEXT",
-        Description = "What people call this node, in top, ui and logs. Default: the command and the host, such as sub@web-1.",
+        Description =
+            "The display name of this node in top, ui and logs. Default: the command and host name, such as sub@web-1.",
         CustomParser = static result => Read(result, result.Tokens[0].Value, static text => SettingText.Read(text) is var name && RecentNames.IsName(name)
             ? name
-            : throw new FormatException($"takes up to {RecentNames.MaxLength} characters, and no invisible ones")),
+            : throw new FormatException(
+                $"The name must have at most {RecentNames.MaxLength} characters, all of them visible.")),
     };
 
     /// <summary>Adds the options of a node to a command, but for <see cref="Network"/>, which comes first.</summary>
@@ -189,9 +202,10 @@ internal static class NodeOptions
             if (result.GetResult(RelayOnly) is not { Implicit: false } || result.GetResult(BootstrapCommand.NoRelay) is { Implicit: false })
                 return;
             if (result.GetResult(Relays) is not { Tokens.Count: > 0 })
-                result.AddError("--relay-only needs a --relay");
+                result.AddError("--relay-only requires --relay");
             if (result.GetResult(Listen) is { Tokens.Count: > 0 })
-                result.AddError("--relay-only and --listen exclude each other: no port is opened");
+                result.AddError(
+                    "--relay-only and --listen cannot be used together, because a relay-only node opens no port");
         });
         command.Validators.Add(static result =>
         {
@@ -201,8 +215,9 @@ internal static class NodeOptions
             if (purge <= longest)
             {
                 result.AddError(
-                    $"--purge-after {DurationText.Of(purge)} is too short: nodes announce themselves up to {DurationText.Of(longest)} "
-                    + "apart; give a shorter --announce-interval, to all nodes");
+                    $"--purge-after {DurationText.Of(purge)} is too short: announcements can be up to "
+                    + $"{DurationText.Of(longest)} apart; increase it, or use a shorter --announce-interval "
+                        + "on all nodes");
             }
         });
     }
@@ -279,7 +294,7 @@ internal static class NodeOptions
         foreach (var peer in peers)
         {
             if (PeerSetting.ProblemOf(peer) is { } problem)
-                result.AddError($"{NameOf(result)} takes {PeerForm}: {problem}");
+                result.AddError($"{NameOf(result)} must have the form {PeerForm}: {problem}");
         }
 
         return peers;
@@ -296,7 +311,7 @@ internal static class NodeOptions
             case "slots":
                 return DhtScheme.SlotChain;
             case var other:
-                result.AddError($"--dht-scheme takes shared or slots, not '{other}'");
+                result.AddError($"--dht-scheme must be shared or slots, not '{other}'");
                 return default;
         }
     }
@@ -310,7 +325,7 @@ internal static class NodeOptions
         }
         catch (MosaikConfigurationException error)
         {
-            result.AddError($"--dht takes HOST:PORT or 'public': {error.Message}");
+            result.AddError($"--dht must be HOST:PORT or 'public': {error.Message}");
         }
 
         return nodes;
@@ -325,7 +340,7 @@ internal static class NodeOptions
         }
         catch (MosaikConfigurationException error)
         {
-            result.AddError($"--relay takes the URL of a relay, or 'public' alone: {error.Message}");
+            result.AddError($"--relay must be relay URLs or the single word 'public': {error.Message}");
         }
 
         return urls;
@@ -336,7 +351,8 @@ internal static class NodeOptions
         var text = result.Tokens[0].Value; // one is required
         if (DurationText.TryParse(text, out var duration))
             return duration;
-        result.AddError($"{((OptionResult)result.Parent!).IdentifierToken} takes a duration like 20s or 500ms, not '{text}'");
+        result.AddError(
+            $"{((OptionResult)result.Parent!).IdentifierToken} must be a duration such as 20s or 500ms, not '{text}'");
         return null;
     }
 

@@ -80,7 +80,7 @@ internal static partial class OptionVariables
         if (parsed is { UnmatchedTokens: [], Errors: [var error, ..] } && OptionOf(error.SymbolResult) is { } option
             && added.Find(a => a.From.Option == option).From is { } source)
         {
-            throw new UsageException($"{source.Name}, as {UsageException.ProblemOf(parsed)}");
+            throw new UsageException($"{source.Name} is invalid: {UsageException.ProblemOf(parsed)}");
         }
 
         return parsed;
@@ -90,7 +90,9 @@ internal static partial class OptionVariables
     {
         try
         {
-            return text.Contains('\uFFFD', StringComparison.Ordinal) ? throw new FormatException("it is no text in UTF-8") : variable.Words(text);
+            return text.Contains('\uFFFD', StringComparison.Ordinal)
+                ? throw new FormatException("the value is not valid UTF-8")
+                : variable.Words(text);
         }
         catch (FormatException error)
         {
@@ -106,7 +108,9 @@ internal static partial class OptionVariables
             if (name.StartsWith(Prefix, StringComparison.Ordinal) && text.Length > 0 && !Array.Exists(OfBootstrap, v => v.Name == name)
                 && !ServiceLink().IsMatch($"{name}={text}"))
             {
-                throw new UsageException($"{name} is for no option; behind {Prefix} may stand {string.Join(", ", OfBootstrap.Select(static v => v.Name[Prefix.Length..]))}");
+                var known = string.Join(", ", OfBootstrap.Select(static v => v.Name[Prefix.Length..]));
+                throw new UsageException(
+                    $"{name} is not a known variable; {Prefix} must be followed by one of {known}");
             }
         }
     }
@@ -122,7 +126,7 @@ internal static partial class OptionVariables
     /// <summary>As one word: a value may look like an option.</summary>
     private static Variable Of(string name, Option option) => new(name, option, text => SettingText.Trim(text) is { Length: > 0 } value
         ? [$"{option.Name}={value}"]
-        : throw new FormatException("it has nothing but white space"));
+        : throw new FormatException("the value contains only white space"));
 
     private static Variable OfValue(string name, Option option) => Of(Prefix + name, option);
 
@@ -136,7 +140,7 @@ internal static partial class OptionVariables
         "info" => [],
         "debug" => ["-v"],
         "trace" => ["-v", "-v"],
-        _ => throw new FormatException($"it takes info, debug or trace, not '{text}'"),
+        _ => throw new FormatException($"the value must be info, debug or trace, not '{text}'"),
     };
 
     /// <summary>A variable in place of an option.</summary>

@@ -20,7 +20,9 @@ internal static class PeersCommand
     };
 
     private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
-        "--wait", "Without --watch: how long to look for peers; ends earlier when no new one was found for 1 s. Default: 5s.");
+        "--wait",
+        "Without --watch: the longest time to search for peers. The search stops earlier after 1s without a new "
+        + "peer. Default: 5s.");
 
     public static Command Create()
     {
@@ -125,7 +127,8 @@ internal static class PeersCommand
             var news = moves.Count == 0 ? "" : $"\n{string.Concat(moves)}";
             var more = peers.Count > room ? string.Create(CultureInfo.InvariantCulture, $" ({room} shown)") : "";
             Console.WriteLine(
-                $"{homeAndClear}{cutLines}{peers.Count} peers of {node.Network.NetworkId:S}{more}, this is {node.Network.Local.Id:S}\n\n"
+                $"{homeAndClear}{cutLines}{peers.Count} peers in network {node.Network.NetworkId:S}{more}, "
+                + $"this node is {node.Network.Local.Id:S}\n\n"
                 + new PeerTable(node.Network.Local, picture).Of(peers.Take(room)) + news + wrapLines);
         }
         while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false));

@@ -19,32 +19,35 @@ internal static class PubCommand
     private const int DescriptorOfInput = 0;
 
     private static readonly Option<int?> WaitFor = StreamOptions.Number<int>(
-        "--wait-for", "Starts when so many subscribers are connected. Default: 1.", 1, null, "-w");
+        "--wait-for", "Waits for this many subscribers before publishing. Default: 1.", 1, null, "-w");
 
     private static readonly Option<LagPolicy?> Lagging = new("--lagging")
     {
         HelpName = "slow|disconnect|skip",
-        Description = "What becomes of a subscriber that cannot keep up: 'slow' slows this command down, so that all get "
-            + "everything; 'disconnect' ends its subscription; 'skip' lets it miss lines. Default: slow.",
+        Description = "How to handle a subscriber that cannot keep up: 'slow' applies backpressure, "
+            + "so that it receives every line; 'disconnect' disconnects it; 'skip' drops lines for it. Default: slow.",
         CustomParser = ParseLagging,
     };
 
     private static readonly Option<int?> Buffer = StreamOptions.Number<int>(
-        "--buffer", "How many lines a subscriber may be behind before that happens. Default: 1024.", 1);
+        "--buffer", "How many lines a subscriber may fall behind before --lagging applies. Default: 1024.", 1);
 
     private static readonly Option<long?> BufferBytes = StreamOptions.Number<long>(
-        "--buffer-bytes", "How many bytes it may be behind. Default: 67108864.", 1);
+        "--buffer-bytes",
+        "How many bytes a subscriber may fall behind before --lagging applies. Default: 67108864 (64 MiB).", 1);
 
     private static readonly Option<int?> MaxSubscribers = StreamOptions.Number<int>(
-        "--max-subscribers", "How many may subscribe at once; others are refused and ask again. Default: any number.", 1);
+        "--max-subscribers",
+        "The maximum number of subscribers. Further subscribers are rejected and retry. Default: unlimited.", 1);
 
     private static readonly Option<TimeSpan?> Stall = NodeOptions.Duration(
-        "--stall", "After how long without progress a subscriber that holds up this command is disconnected. Default: 5s.");
+        "--stall",
+        "Disconnects a subscriber that blocks the publisher and makes no progress for this long. Default: 5s.");
 
     private static readonly Option<bool> Text = new("--text")
     {
-        Description = "Lines are UTF-8 text; one that is not ends the command. Subscribers that ask for some of them (sub --equal, --from, --to) are then "
-            + "sent only those.",
+        Description = "Treats lines as UTF-8 text, so that subscribers' filters (sub --equal, --from, "
+            + "--to) are applied at the publisher. The command fails at a line that is not valid UTF-8.",
     };
 
     public static Command Create()
@@ -60,11 +63,12 @@ internal static class PubCommand
         {
             if (result.GetResult(MaxSubscribers)?.Tokens is [var most] && int.TryParse(most.Value, out var n)
                 && result.GetResult(WaitFor)?.Tokens is [var least] && int.TryParse(least.Value, out var m) && m > n)
-                result.AddError("--wait-for must not be more than --max-subscribers: it would never start");
+                result.AddError(
+                    "--wait-for must not be greater than --max-subscribers, or publishing would never start");
         });
         command.SetAction((parsed, cancellation) => Node.RunAsync(
             parsed,
-            NodeSettings.Of(parsed) with { Goal = "all of stdin was delivered" },
+            NodeSettings.Of(parsed) with { Goal = "all lines of stdin were delivered" },
             // Bytes and text look the same on the wire, so lines pass as they are, whatever their encoding.
             parsed.GetValue(Text)
                 ? static (node, token) => PublishAsync(node, static line => Utf8.IsValid(line) ? Encoding.UTF8.GetString(line) : null, token)
@@ -84,7 +88,7 @@ internal static class PubCommand
             case "skip":
                 return LagPolicy.Skip;
             case var other:
-                result.AddError($"--lagging takes slow, disconnect or skip, not '{other}'");
+                result.AddError($"--lagging must be slow, disconnect or skip, not '{other}'");
                 return null;
         }
     }
@@ -109,7 +113,7 @@ internal static class PubCommand
         where T : class
     {
         if (Inheritance.IsClosed(DescriptorOfInput))
-            throw new ToolException("standard input is closed: there is nothing to publish");
+            throw new ToolException("standard input is closed, so there is nothing to publish");
         var unwanted = new Tally<T>();
         await using var producer = node.Network.Streams.Produce(OptionsOf(node, unwanted));
         await producer.When.Subscribed().AtLeast(node.Parsed.GetValue(WaitFor) ?? 1).WaitAsync(cancellation).ConfigureAwait(false);
@@ -123,7 +127,8 @@ internal static class PubCommand
                 {
                     await producer.FlushAsync(cancellation).ConfigureAwait(false);
                     throw new ToolException(
-                        $"line {sent + 1} of stdin is not UTF-8, and only the lines before it were sent: convert the input with iconv, or leave --text out");
+                        $"line {sent + 1} of stdin is not UTF-8, so only the lines before it were sent; "
+                        + "convert the input with iconv, or omit --text");
                 }
 
                 await producer.WriteAsync(datum, cancellation).ConfigureAwait(false);
@@ -137,7 +142,7 @@ internal static class PubCommand
             if (node.Parsed.GetValue(StreamOptions.Stats))
             {
                 var total = string.Create(
-                    CultureInfo.InvariantCulture, $"sent: {sent} lines, {unwanted.Count} of them taken by no subscriber");
+                    CultureInfo.InvariantCulture, $"sent: {sent} lines, {unwanted.Count} of them to no subscriber");
                 await StreamOptions.WriteStatsAsync(total, producer.Consumers, static c => c.ConsumerId).ConfigureAwait(false);
             }
         }

@@ -15,14 +15,16 @@ internal static class RelayCommand
     public const string Name = "relay";
 
     public static readonly SecretOption Token = new(
-        "--token", NodeOptions.RelayToken.Variable, TokenText.Read, "What nodes have to know to use the relay. Default: nothing.");
+        "--token", NodeOptions.RelayToken.Variable, TokenText.Read,
+        "The access token that nodes must present to use the relay. Default: no token is required.");
 
     private static readonly RelayServerOptions Defaults = new();
 
     private static readonly Option<IPEndPoint[]> Listen = new("--listen", "-l")
     {
         HelpName = "IP:PORT",
-        Description = $"Where nodes connect. May be given several times. Default: all addresses, port {RelayServerOptions.DefaultPort}.",
+        Description = "A local address to listen on. Can be repeated. "
+            + $"Default: all interfaces, port {RelayServerOptions.DefaultPort}.",
         CustomParser = NodeOptions.ParseEndPoints,
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
@@ -31,68 +33,79 @@ internal static class RelayCommand
     private static readonly Option<string?> Certificate = new("--certificate")
     {
         HelpName = "FILE",
-        Description = "The certificate with those of its authorities, a PEM file; it is read again when it changes. Default: plain HTTP.",
+        Description = "A PEM file with the TLS certificate and its chain. The file is reloaded when it changes. "
+            + "Default: none, so the relay serves plain HTTP.",
         Validators = { NodeOptions.NotEmpty },
     };
 
     private static readonly Option<string?> Key = new("--key")
     {
         HelpName = "FILE",
-        Description = "The certificate's private key, a PEM file. Default: it stands in the file of the certificate.",
+        Description =
+            "A PEM file with the private key of --certificate. Default: the key is read from the certificate file.",
         Validators = { NodeOptions.NotEmpty },
     };
 
     private static readonly Option<string[]> Allow = new("--allow")
     {
         HelpName = "PEER",
-        Description = "The id of a node that may use the relay. Several times, or separated by commas. Default: all nodes.",
+        Description =
+            "The id of a node that may use the relay. Can be repeated or comma-separated. Default: all nodes.",
         CustomParser = ParseAllowed,
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
     };
 
     private static readonly Option<int?> StunPort = Number(
-        "--stun-port", RelayServerOptions.DefaultAddressPort, 1, ushort.MaxValue, "The UDP port where nodes and other programs ask for their public address (STUN).");
+        "--stun-port", RelayServerOptions.DefaultAddressPort, 1, ushort.MaxValue,
+        "The UDP port for STUN, which nodes use to discover their public address.");
 
     private static readonly Option<bool> NoStun = new("--no-stun")
     {
-        Description = "No STUN: without a certificate, nodes behind routers of their own then mostly stay on the relay.",
+        Description = "Disables STUN. If the relay also has no certificate, nodes behind NAT usually find no direct "
+            + "path and keep using the relay.",
     };
 
-    private static readonly Option<int?> RefusalPort = Number(
-        "--refusal-port", RelayServerOptions.DefaultRefusalPort, 1, ushort.MaxValue,
-        "The UDP port where nodes of iroh ask for their public address by QUIC. With a certificate they are told; without one they are refused at once, so that they do not wait 3 s.");
+    private static readonly Option<int?> QuicAddressPort = QuicPortOption("--quic-address-port");
 
-    private static readonly Option<bool> NoRefusal = new("--no-refusal")
+    private static readonly Option<bool> NoQuicAddress = new("--no-quic-address")
     {
-        Description = "That port is left to others.",
+        Description = "Disables QUIC address discovery, and leaves its UDP port free.",
     };
+
+    // The released names of those two options. They are separate options because an alias cannot be hidden.
+    private static readonly Option<int?> RefusalPort = QuicPortOption("--refusal-port", isHidden: true);
+
+    private static readonly Option<bool> NoRefusal = new("--no-refusal") { Hidden = true };
 
     private static readonly Option<int?> MaxConnections = Number(
-        "--max-connections", Defaults.MaxConnections, 1, int.MaxValue, "How many connections are taken.");
+        "--max-connections", Defaults.MaxConnections, 1, int.MaxValue, "The maximum number of connections.");
 
     private static readonly Option<int?> MaxPerAddress = Number(
-        "--max-per-address", Defaults.MaxConnectionsPerAddress, 1, int.MaxValue, "How many of them from one address.");
+        "--max-per-address", Defaults.MaxConnectionsPerAddress, 1, int.MaxValue,
+        "The maximum number of connections from one IP address.");
 
     private static readonly Option<int?> MaxRate = Number(
-        "--max-rate", null, 64 * 1024, int.MaxValue, "How many bytes a node may send per second.");
+        "--max-rate", null, 64 * 1024, int.MaxValue, "The maximum number of bytes per second that each node may send.");
 
     public static Command Create()
     {
-        var command = new Command(Name, "Hosts a relay, by which nodes talk that do not reach each other directly.")
+        var command = new Command(Name, "Runs a relay server for nodes that cannot reach each other directly.")
         {
-            Listen, Certificate, Key, Allow, StunPort, NoStun, RefusalPort, NoRefusal, MaxConnections, MaxPerAddress, MaxRate,
+            Listen, Certificate, Key, Allow, StunPort, NoStun, QuicAddressPort, NoQuicAddress, RefusalPort, NoRefusal,
+            MaxConnections, MaxPerAddress, MaxRate,
         };
         Token.AddTo(command);
         Verbosity.AddTo(command);
         command.Validators.Add(static result =>
         {
             if (result.GetResult(Key) is not null && result.GetResult(Certificate) is null)
-                result.AddError("--key is the key of a --certificate, which is missing");
+                result.AddError("--key requires --certificate");
             if (result.GetResult(NoStun) is not null && result.GetResult(StunPort) is not null)
-                result.AddError("--no-stun and --stun-port exclude each other");
-            if (result.GetResult(NoRefusal) is not null && result.GetResult(RefusalPort) is not null)
-                result.AddError("--no-refusal and --refusal-port exclude each other");
+                result.AddError("--no-stun and --stun-port cannot be used together");
+            Option[] quic = [NoQuicAddress, NoRefusal, QuicAddressPort, RefusalPort];
+            if (Array.FindAll(quic, option => result.GetResult(option) is { Implicit: false }) is [var first, var second, ..])
+                result.AddError($"{first.Name} and {second.Name} cannot be used together");
         });
         command.SetAction(RunAsync);
         return command;
@@ -129,7 +142,9 @@ internal static class RelayCommand
         KeyFile = parsed.GetValue(Key),
         AllowedPeers = parsed.GetValue(Allow) is { Length: > 0 } allowed ? allowed : null,
         AccessToken = Token.ValueOf(parsed),
-        RefusalPort = parsed.GetValue(NoRefusal) ? null : parsed.GetValue(RefusalPort) ?? Defaults.RefusalPort,
+        RefusalPort = parsed.GetValue(NoQuicAddress) || parsed.GetValue(NoRefusal)
+            ? null
+            : parsed.GetValue(QuicAddressPort) ?? parsed.GetValue(RefusalPort) ?? Defaults.RefusalPort,
         AddressPort = parsed.GetValue(NoStun) ? null : parsed.GetValue(StunPort) ?? Defaults.AddressPort,
         MaxConnections = parsed.GetValue(MaxConnections) ?? Defaults.MaxConnections,
         MaxConnectionsPerAddress = parsed.GetValue(MaxPerAddress) ?? Defaults.MaxConnectionsPerAddress,
@@ -143,9 +158,9 @@ internal static class RelayCommand
         var access = (options.AllowedPeers?.Count, options.AccessToken) switch
         {
             (null, null) => "all nodes",
-            ({ } count, null) => $"{count} nodes by their ids",
+            ({ } count, null) => $"the {count} nodes listed in --allow",
             (null, _) => "nodes with the token",
-            ({ } count, _) => $"{count} nodes by their ids, with the token",
+            ({ } count, _) => $"the {count} nodes listed in --allow, with the token",
         };
         RelayLog.Access(logger, access);
         if (relay.AddressPort is { } port)
@@ -154,16 +169,30 @@ internal static class RelayCommand
             RelayLog.NoCertificate(logger);
     }
 
+    private static Option<int?> QuicPortOption(string name, bool isHidden = false)
+    {
+        var option = Number(
+            name, RelayServerOptions.DefaultRefusalPort, 1, ushort.MaxValue,
+            "The UDP port for QUIC address discovery, which iroh (Rust) nodes use to discover their public address. "
+            + "Without --certificate, the relay rejects these requests immediately, "
+            + "which saves the nodes a 3s timeout.");
+        option.Hidden = isHidden;
+        return option;
+    }
+
     private static Option<int?> Number(string name, int? value, int min, int max, string description) => new(name)
     {
         HelpName = "N",
-        Description = $"{description} Default: {value?.ToString() ?? "any number"}.",
+        Description = $"{description} Default: {value?.ToString() ?? "unlimited"}.",
         Validators =
         {
             result =>
             {
                 if (result.Tokens is [var token] && (!int.TryParse(token.Value, out var number) || number < min || number > max))
-                    result.AddError(max == int.MaxValue ? $"{name} takes a number from {min}" : $"{name} takes a number from {min} to {max}");
+                {
+                    var range = max == int.MaxValue ? $"of at least {min}" : $"from {min} to {max}";
+                    result.AddError($"{name} must be an integer {range}");
+                }
             },
         },
     };
@@ -176,7 +205,7 @@ internal static class RelayCommand
             if (PeerId.TryParse(text.ToLowerInvariant(), null, out var peer))
                 peers.Add(peer.ToString());
             else
-                result.AddError($"--allow takes the id of a node, as 'mosaik id' prints it, not '{text}'");
+                result.AddError($"--allow must be a peer id, as printed by 'mosaik id', not '{text}'");
         }
 
         return [.. peers];

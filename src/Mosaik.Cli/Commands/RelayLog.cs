@@ -5,15 +5,17 @@ namespace Mosaik.Cli.Commands;
 /// <summary>What a relay tells at its start.</summary>
 internal static partial class RelayLog
 {
-    [LoggerMessage(9101, LogLevel.Information, "Relay started; give nodes the address above")]
+    [LoggerMessage(9101, LogLevel.Information, "Relay started. Configure nodes with the URL above")]
     public static partial void Started(ILogger logger);
 
     [LoggerMessage(9102, LogLevel.Information, "Open to: {Nodes}")]
     public static partial void Access(ILogger logger, string nodes);
 
-    [LoggerMessage(9103, LogLevel.Information, "UDP port {Port} tells programs their public address (STUN)")]
+    [LoggerMessage(9103, LogLevel.Information, "Serving STUN on UDP port {Port}")]
     public static partial void Addresses(ILogger logger, int port);
 
-    [LoggerMessage(9104, LogLevel.Information, "No certificate given: nodes connect by plain HTTP. What they say to each other is encrypted all the same")]
+    [LoggerMessage(9104, LogLevel.Information,
+        "No certificate was given, so nodes connect over plain HTTP. Traffic between nodes is still encrypted "
+        + "end to end")]
     public static partial void NoCertificate(ILogger logger);
 }

@@ -24,13 +24,14 @@ internal sealed class SecretOption
         Text = new(name, aliases)
         {
             HelpName = "TEXT",
-            Description = $"{description} Others see the command line: prefer {name}-file, or the variable {variable}.",
+            Description = $"{description} Other users can see the command line, so prefer {name}-file or the "
+                + $"environment variable {variable}.",
             CustomParser = result => NodeOptions.Read(result, result.Tokens[0].Value, read), // one is required
         };
         File = new($"{name}-file")
         {
             HelpName = "FILE",
-            Description = $"A file that has the text of {name}; also {variable}_FILE.",
+            Description = $"A file that contains the value of {name}. Environment variable: {variable}_FILE.",
             Validators = { NodeOptions.NotEmpty },
         };
     }
@@ -48,7 +49,7 @@ internal sealed class SecretOption
         command.Validators.Add(result =>
         {
             if (result.GetResult(Text) is not null && result.GetResult(File) is not null)
-                result.AddError($"{Text.Name} and {File.Name} exclude each other");
+                result.AddError($"{Text.Name} and {File.Name} cannot be used together");
         });
     }
 
@@ -61,13 +62,15 @@ internal sealed class SecretOption
         try
         {
             var text = _read(ReadFile(path));
-            return text.Any(static c => c is '\n' or '\r') ? throw new FormatException("It has several lines; one with the text alone is expected.")
-                : text.Any(static c => c is '\0' or '\uFFFD') ? throw new FormatException("It is no text in UTF-8; convert it with iconv.")
+            return text.Any(static c => c is '\n' or '\r') ? throw new FormatException(
+                "The file must contain a single line.")
+                : text.Any(static c => c is '\0' or '\uFFFD') ? throw new FormatException(
+                    "The file is not UTF-8 text; convert it with iconv.")
                 : text;
         }
         catch (Exception error) when (error is FormatException or IOException or UnauthorizedAccessException)
         {
-            throw new UsageException($"{File.Name} {path}: {(Directory.Exists(path) ? "It is a folder." : error.Message)}");
+            throw new UsageException($"{File.Name} {path}: {(Directory.Exists(path) ? "The path is a directory, not a file." : error.Message)}");
         }
     }
 
@@ -77,6 +80,8 @@ internal sealed class SecretOption
         using var reader = new StreamReader(path, Encoding.UTF8, detectEncodingFromByteOrderMarks: true);
         var text = new char[MostCharacters + 1];
         var length = reader.ReadBlock(text);
-        return length <= MostCharacters ? new string(text, 0, length) : throw new FormatException($"It has more than {MostCharacters} characters.");
+        return length <= MostCharacters
+            ? new string(text, 0, length)
+            : throw new FormatException($"The file must contain at most {MostCharacters} characters.");
     }
 }

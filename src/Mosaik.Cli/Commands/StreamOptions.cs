@@ -12,7 +12,7 @@ internal static class StreamOptions
 {
     public static readonly Option<string[]> PeerTags = new("--peer-tag")
     {
-        Description = "Takes part only with peers that have this tag. May be given several times: all are needed.",
+        Description = "Exchanges lines only with peers that have this tag. If repeated, peers must have all the tags.",
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
         AllowMultipleArgumentsPerToken = false,
@@ -21,7 +21,7 @@ internal static class StreamOptions
 
     public static readonly Option<bool> Stats = new("--stats")
     {
-        Description = "Tells on stderr at the end what has passed, in all and per peer that is still connected.",
+        Description = "Prints statistics to stderr on exit, in total and for each peer that is still connected.",
     };
 
     /// <summary>Adds them to a command, with those of its node, but for network and stream, which come first.</summary>
@@ -46,7 +46,7 @@ internal static class StreamOptions
             var range = most is { } limit
                 ? string.Create(CultureInfo.InvariantCulture, $"from {least} to {limit}")
                 : string.Create(CultureInfo.InvariantCulture, $"of at least {least}");
-            result.AddError($"{name} takes a number {range}, not '{token.Value}'");
+            result.AddError($"{name} must be an integer {range}, not '{token.Value}'");
         });
         return option;
     }

@@ -12,19 +12,19 @@ namespace Mosaik.Cli.Commands;
 internal static class SubCommand
 {
     private static readonly Option<long?> Count = StreamOptions.Number<long>(
-        "--count", "Ends after so many lines. Default: never.", 1, null, "-c");
+        "--count", "Exits after this many lines. Default: unlimited.", 1, null, "-c");
 
     private static readonly Option<int?> Queue = StreamOptions.Number<int>(
-        "--queue", "How many lines may wait to be written. Default: 1024.", 1);
+        "--queue", "The maximum number of received lines that are queued for output. Default: 1024.", 1);
 
     private static readonly Option<bool> DropOldest = new("--drop-oldest")
     {
-        Description = "While so many wait the oldest make room, instead of slowing the publishers down.",
+        Description = "Drops the oldest lines when the output queue is full, instead of slowing down the publishers.",
     };
 
     private static readonly Option<string[]> Equal = new("--equal")
     {
-        Description = "Only lines with this text. May be given several times: one of them.",
+        Description = "Prints only lines that equal this text. If repeated, a line must equal one of the values.",
         DefaultValueFactory = _ => [],
         Arity = ArgumentArity.OneOrMore,
         AllowMultipleArgumentsPerToken = false,
@@ -32,23 +32,24 @@ internal static class SubCommand
 
     private static readonly Option<string?> From = new("--from")
     {
-        Description = "Only lines that do not sort before this text, by the numbers of their characters.",
+        Description = "Prints only lines that sort at or after this text (ordinal comparison).",
     };
 
     private static readonly Option<string?> To = new("--to")
     {
-        Description = "Only lines that do not sort behind this text.",
+        Description = "Prints only lines that sort at or before this text (ordinal comparison).",
     };
 
     private static readonly Option<TimeSpan?> FirstBackoff = NodeOptions.Duration(
-        "--backoff", "How long after a lost connection the publisher is asked again; grows by half each time. Default: 500ms.");
+        "--backoff",
+        "The initial delay before reconnecting to a publisher. It grows by 50% with each attempt. Default: 500ms.");
 
     private static readonly Option<TimeSpan?> LongestBackoff = NodeOptions.Duration(
-        "--max-backoff", "How long that can become. Default: 60s.");
+        "--max-backoff", "The maximum delay before reconnecting to a publisher. Default: 60s.");
 
     public static Command Create()
     {
-        var command = new Command("sub", "Writes the lines of a stream, from all its publishers, to stdout.")
+        var command = new Command("sub", "Subscribes to a stream and prints the lines of all its publishers to stdout.")
         {
             NodeOptions.Network, NodeOptions.Stream, Count, Queue, DropOldest, Equal, From, To, FirstBackoff, LongestBackoff,
         };
@@ -58,14 +59,14 @@ internal static class SubCommand
             // Reading a value that is wrong otherwise would throw.
             var values = result.GetResult(Equal)?.Tokens.Count ?? 0;
             if (values > Criteria.MaxValues)
-                result.AddError($"--equal can be given {Criteria.MaxValues} times at most");
+                result.AddError($"--equal must not be given more than {Criteria.MaxValues} times");
             var usual = new ExponentialBackoff();
             if ((NodeOptions.Given(result, LongestBackoff) ?? usual.Cap) < (NodeOptions.Given(result, FirstBackoff) ?? usual.Initial))
                 result.AddError("--max-backoff must not be less than --backoff");
         });
         command.SetAction((parsed, cancellation) => Node.RunAsync(
             parsed,
-            NodeSettings.Of(parsed) with { Goal = parsed.GetValue(Count) is { } count ? $"line {count} had come" : null },
+            NodeSettings.Of(parsed) with { Goal = parsed.GetValue(Count) is { } count ? $"line {count} arrived" : null },
             SubscribeAsync,
             cancellation));
         return command;
@@ -117,7 +118,7 @@ internal static class SubCommand
         }
         catch (ArgumentException tooLong)
         {
-            throw new ToolException($"--equal, --from and --to ask for too much: {tooLong.Message}");
+            throw new ToolException($"the filter given by --equal, --from and --to is too large: {tooLong.Message}");
         }
     }
 

@@ -27,9 +27,10 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
     {
         path = Path.GetFullPath(path);
         if (Path.Exists(path))
-            throw new ToolException($"'{path}' exists: a backup replaces nothing, give it another name");
+            throw new ToolException(
+                $"'{path}' already exists, and a backup never overwrites a file; choose another name");
         if (Path.GetDirectoryName(path) is not { } parent || !Directory.Exists(parent))
-            throw new ToolException($"there is no directory for '{path}'");
+            throw new ToolException($"the parent directory of '{path}' does not exist");
         var (disk, unfinished) = (new SystemDisk(parent), $"{Path.GetFileName(path)}.{Guid.NewGuid():N}.tmp");
         try
         {
@@ -56,7 +57,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
     public static BackupFile Open(string path, CancellationToken cancellation)
     {
         if (!File.Exists(path))
-            throw new ToolException($"there is no file '{path}'");
+            throw new ToolException($"the file '{path}' does not exist");
         SystemFile source;
         try
         {
@@ -124,17 +125,22 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
         var head = new byte[HeadBytes];
         source.Read(0, head);
         if (!head.AsSpan().StartsWith(Magic))
-            throw new ToolException($"'{path}' is not a file that 'mosaik group backup' has written");
+            throw new ToolException($"'{path}' is not a backup written by 'mosaik group backup'");
         if (source.Length < HeadBytes)
-            throw new ToolException($"'{path}' is cut short: it has only {source.Length} bytes. Copy it again, or take another backup");
+            throw new ToolException(
+                $"'{path}' is truncated: it has only {source.Length} bytes; copy it again, or use another backup");
         if (BinaryPrimitives.ReadUInt64LittleEndian(head.AsSpan(HeadSumAt)) != XxHash3.HashToUInt64(head.AsSpan(0, HeadSumAt)))
-            throw Damaged(path, "at its beginning");
+            throw Damaged(path, "in its header");
         if (BinaryPrimitives.ReadUInt32LittleEndian(head.AsSpan(8)) is not Format and var format)
-            throw new ToolException($"'{path}' has format {format}, which a later version of mosaik has written: restore it with that one");
+            throw new ToolException(
+                $"'{path}' has format {format}, which was written by a later version of Mosaik; "
+                + "restore it with that version");
         var length = BinaryPrimitives.ReadInt64LittleEndian(head.AsSpan(80));
         if (source.Length < length)
-            throw new ToolException($"'{path}' is cut short: it has {source.Length} of {length} bytes. Copy it again, or take another backup");
-        return source.Length == length ? head : throw Damaged(path, "with bytes behind its end");
+            throw new ToolException(
+                $"'{path}' is truncated: it has {source.Length} of {length} bytes; copy it again, "
+                + "or use another backup");
+        return source.Length == length ? head : throw Damaged(path, "by extra bytes at its end");
     }
 
     private static Dictionary<string, FrozenFile> ReadFiles(SystemFile source, string path, CancellationToken cancellation)
@@ -171,7 +177,11 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
         return SegmentHeader.TryRead(block, out var header) && header.Length > file.Length ? new FrozenFile(file, 0, header.Length) : file;
     }
 
-    private static ToolException NoFile(string path) => new($"'{path}' is a pipe, and a backup is read twice: put it into a file first");
+    private static ToolException NoFile(string path) =>
+        new(
+            $"'{path}' is a pipe, but a backup must be a regular file because it is read twice; "
+            + "save it to a file first");
 
-    private static ToolException Damaged(string path, string where) => new($"'{path}' is damaged, {where}. Copy it again, or take another backup");
+    private static ToolException Damaged(string path, string where) =>
+        new($"'{path}' is corrupted {where}; copy it again, or use another backup");
 }

@@ -36,21 +36,21 @@ internal sealed record FileCheck(string Name, long Bytes, bool IsWhole, string C
     }
 
     private static (bool, string) OfState(FrozenFolder folder, string name) => StoredState.Read(folder, name) is { } state
-        ? (true, $"the state at entry {state.Header.Cursor.Index}")
-        : (false, "damaged: a sum is wrong, or its end is missing");
+        ? (true, $"snapshot at entry {state.Header.Cursor.Index}")
+        : (false, "corrupted: a checksum is wrong, or the file is truncated");
 
     private static (bool, string) OfSegment(FrozenFile file, FrozenFile? next)
     {
         if (SegmentScan.Of(file.ReadAll()) is not { } scan)
-            return (false, "damaged: its first block");
+            return (false, "corrupted: the header is invalid");
         var block = new byte[JournalBlock.Size];
         next?.Read(0, block);
 
         // Only the next segment tells whether the last batch of this one is missing.
         var isShort = SegmentHeader.TryRead(block, out var following) && following.Number == scan.Header.Number + 1 && following.FirstBatch != scan.NextBatch;
-        return scan.IsTruncated ? (false, "damaged: the file is truncated")
-            : scan.HasGap || isShort ? (false, $"damaged: batch {scan.NextBatch}, at byte {scan.End}")
-            : scan.NextBatch == scan.Header.FirstBatch ? (true, "no batch yet")
+        return scan.IsTruncated ? (false, "corrupted: the file is truncated")
+            : scan.HasGap || isShort ? (false, $"corrupted: batch {scan.NextBatch}, at byte {scan.End}")
+            : scan.NextBatch == scan.Header.FirstBatch ? (true, "no batches yet")
             : (true, $"batches {scan.Header.FirstBatch} to {scan.NextBatch - 1}");
     }
 }

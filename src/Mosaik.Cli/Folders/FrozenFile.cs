@@ -31,7 +31,10 @@ internal sealed class FrozenFile : IDiskFile
 
     public byte[] ReadAll()
     {
-        var bytes = new byte[Length <= Array.MaxLength ? Length : throw new IOException($"A file has {Length} bytes, more than any that Mosaik writes.")];
+        var bytes = new byte[Length <= Array.MaxLength
+            ? Length
+            : throw new IOException(
+                $"A file is {Length} bytes long, which is larger than any file that Mosaik writes.")];
         Read(0, bytes);
         return bytes;
     }

@@ -43,7 +43,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
             }
         }
 
-        throw new IOException($"the files in '{path}' change faster than they can be opened: try again");
+        throw new IOException($"the files in '{path}' are changing too fast to be read consistently; try again");
     }
 
     /// <summary>One of the small files, if it is there. It is not held open: Windows would not let the node replace it.</summary>
@@ -59,7 +59,9 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     /// <summary>The names with an ending, the oldest first.</summary>
     public string[] List(string ending) => [.. List().Where(name => name.EndsWith(ending, StringComparison.Ordinal))];
 
-    public FrozenFile this[string name] => files.GetValueOrDefault(name) ?? throw new FileNotFoundException($"'{path}' has no file '{name}'.");
+    public FrozenFile this[string name] =>
+        files.GetValueOrDefault(name) ?? throw new FileNotFoundException(
+            $"'{path}' does not contain the file '{name}'.");
 
     public IDiskFile OpenFile(string name) => this[name];
 

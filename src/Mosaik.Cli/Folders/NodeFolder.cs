@@ -39,8 +39,9 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
 
     /// <summary>A directory that a node has used.</summary>
     public static NodeFolder Open(string path) => Find(path) ?? throw new ToolException(Directory.Exists(path)
-        ? $"'{path}' is no data directory: it has no file 'node'. Give the one that the node is started with"
-        : $"there is no directory '{path}'");
+        ? $"'{path}' is not a data directory: it has no file named 'node'; use the directory that the node "
+            + "is started with"
+        : $"the directory '{path}' does not exist");
 
     /// <summary>Null where no node has been.</summary>
     public static NodeFolder? Find(string path)
@@ -59,7 +60,9 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
     public string PathOf(GroupId group) => System.IO.Path.Combine(Path, DataFolder.GroupsName, group.ToString());
 
     /// <summary>Keeps the node from starting.</summary>
-    public IDisposable Lock() => new SystemDisk(Path).TryLock() ?? throw new ToolException($"a node is running on '{Path}': stop it first");
+    public IDisposable Lock() =>
+        new SystemDisk(Path).TryLock() ?? throw new ToolException(
+            $"'{Path}' is in use by a running node; stop it first");
 
     /// <summary>The one group that a word means: the beginning of its id, the name of a collection, or the type of a machine.</summary>
     public GroupId Choose(string word)
@@ -69,8 +72,9 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
             .ToArray() switch
         {
             [var one] => one,
-            [] => throw new ToolException($"'{Path}' has no group '{word}': 'mosaik group list' shows those that it has"),
-            var several => throw new ToolException($"'{word}' means several groups: name one of {string.Join(", ", several)}"),
+            [] => throw new ToolException($"'{Path}' has no group '{word}'; run 'mosaik group list' to see its groups"),
+            var several => throw new ToolException(
+                $"'{word}' matches several groups; use one of these ids: {string.Join(", ", several)}"),
         };
     }
 

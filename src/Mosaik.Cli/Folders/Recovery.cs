@@ -18,9 +18,10 @@ internal static class Recovery
     public static void Check(StoredGroup group, PeerId peer)
     {
         if (group.Log.Last.Index.IsZero)
-            throw new ToolException("this member has no entry of the group: take another one");
+            throw new ToolException("this member has no log entries for the group; use another member");
         if (!group.Safety.Admits(peer))
-            throw new ToolException($"node {peer} is none of the voters of {group.About.Safety}: it has to be one of them");
+            throw new ToolException(
+                $"node {peer} is not a voter of {group.About.Safety}; use the identity of one of these voters");
     }
 
     /// <summary>Makes a member the only voter.</summary>
@@ -31,7 +32,9 @@ internal static class Recovery
     {
         var (root, target) = (new SystemDisk(node.Path), node.PathOf(group.Id));
         if (Directory.Exists(target) && Directory.EnumerateFileSystemEntries(target).Any())
-            throw new ToolException($"'{target}' is not empty, and a backup replaces nothing: move that folder away, or restore into another directory");
+            throw new ToolException(
+                $"'{target}' is not empty, and a restore never overwrites data; move that directory away, "
+                + "or restore into another data directory");
         var staging = Path.Combine(root.Path, Unfinished);
         Remove(staging);
         try

@@ -18,6 +18,9 @@ internal sealed record StoredGroup(GroupId Id, GroupFile About, Safety Safety, I
     /// <summary>The file that says what a folder is.</summary>
     public const string AboutName = "group";
 
+    /// <summary>The prefix that <see cref="ProblemOf"/> gives to a corruption.</summary>
+    public const string Corrupted = "corrupted: ";
+
     /// <summary>Whether a leader needs a majority of a roster.</summary>
     public bool HasRoster => Safety.RosterSize > 0;
 
@@ -30,18 +33,18 @@ internal sealed record StoredGroup(GroupId Id, GroupFile About, Safety Safety, I
     {
         var about = GroupFile.Read(folder) ?? throw new JournalDamagedException($"the file '{AboutName}' is missing");
         if (about.Condition == FolderCondition.Damaged)
-            throw new JournalDamagedException("found by an earlier start");
+            throw new JournalDamagedException("the node detected this at an earlier start");
         JournalFiles.CheckNewest(folder);
         var (log, random) = (new InMemoryLogStore(), RandomSource.Cryptographic);
         using var files = JournalFiles.Open(folder, id, Incarnation.Random(random), random, log, out var restored);
         return files.SegmentNumber > 0
             ? new StoredGroup(id, about, SafetyOf(about), log, restored)
-            : throw new JournalDamagedException("all segments are gone");
+            : throw new JournalDamagedException("all log segments are missing");
     }
 
     /// <summary>What is wrong with a folder, as a clause.</summary>
     public static string ProblemOf(Exception error) =>
-        error is JournalDamagedException ? $"damaged: {error.Message}" : error.Message.TrimEnd('.');
+        error is JournalDamagedException ? Corrupted + error.Message : error.Message.TrimEnd('.');
 
     /// <summary>The files that a start reads, segments without the room behind their last batch.</summary>
     public IEnumerable<(string Name, FrozenFile File)> NeededOf(FrozenFolder folder)

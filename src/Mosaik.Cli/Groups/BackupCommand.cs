@@ -6,11 +6,13 @@ namespace Mosaik.Cli.Groups;
 /// <summary><c>mosaik group backup</c>: what one member has on its disk, into one file.</summary>
 internal static class BackupCommand
 {
-    private static readonly Argument<string> Target = GroupCommands.Word("FILE", "A file that does not exist yet.");
+    private static readonly Argument<string> Target =
+        GroupCommands.Word("FILE", "The backup file to create. It must not exist.");
 
     public static Command Create()
     {
-        var command = new Command("backup", "Copies what a member has of a group into a file. Changes nothing; the node may be running.")
+        var command = new Command(
+            "backup", "Writes one member's copy of a group to a backup file. Safe to use while the node is running.")
         {
             GroupCommands.Group, Target, GroupCommands.Data,
         };
@@ -24,9 +26,9 @@ internal static class BackupCommand
         using var folder = FrozenFolder.Of(node.PathOf(id));
         var group = GroupCommands.Read(folder, id);
         if (group.Log.Last.Index.IsZero)
-            throw new ToolException("this member has no entry of the group, so there is nothing to back up");
+            throw new ToolException("this member has no log entries for the group, so there is nothing to back up");
         var bytes = BackupFile.Write(parsed.GetRequiredValue(Target), node, id, group.NeededOf(folder), cancellation);
         await parsed.InvocationConfiguration.Output.WriteLineAsync(
-            $"group {id:S} is backed up to entry {group.Log.Last.Index}, in {GroupCommands.SizeOf(bytes)}");
+            $"backed up group {id:S} up to entry {group.Log.Last.Index} ({GroupCommands.SizeOf(bytes)})");
     }
 }

@@ -11,7 +11,8 @@ namespace Mosaik.Cli.Groups;
 /// <summary><c>mosaik group …</c>: looks after groups and collections that are kept on disk.</summary>
 internal static partial class GroupCommands
 {
-    public const string GroupForms = "Its id or the first 6 digits or more, the name of a collection, or the type of a machine.";
+    public const string GroupForms =
+        "The group's id (at least the first 6 digits), the name of a collection, or the type of a state machine.";
 
     public static readonly Option<string> Data = new("--data")
     {
@@ -23,7 +24,7 @@ internal static partial class GroupCommands
 
     public static readonly Argument<string> Group = Word("GROUP", GroupForms);
 
-    public static Command Create() => new("group", "Shows, checks, backs up and recovers groups and collections.")
+    public static Command Create() => new("group", "Checks, backs up and recovers groups and collections.")
     {
         ListCommand.Create(), InspectCommand.Create(), StatusCommand.Create(), BackupCommand.Create(), RestoreCommand.Create(),
         RecoverCommand.Create(),
@@ -59,7 +60,8 @@ internal static partial class GroupCommands
         }
         catch (IOException error)
         {
-            throw new ToolException($"'{folder.Path}' cannot be used ({StoredGroup.ProblemOf(error)}): take another member, or another backup");
+            throw new ToolException(
+                $"'{folder.Path}' cannot be used ({StoredGroup.ProblemOf(error)}); use another member or backup");
         }
     }
 

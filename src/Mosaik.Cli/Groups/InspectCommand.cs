@@ -16,13 +16,16 @@ internal static class InspectCommand
     private static readonly Option<LogRange?> Entries = new("--entries")
     {
         HelpName = "A..B",
-        Description = "Shows these entries too; either end may be left out.",
+        Description = "Also prints the log entries in this range. Either bound can be omitted.",
         CustomParser = ParseRange,
     };
 
     public static Command Create()
     {
-        var command = new Command("inspect", "Reads all files of a group and checks every sum; fails if one is damaged. Changes nothing; the node may be running.")
+        var command = new Command(
+            "inspect",
+            "Verifies the checksums of a group's files, and exits with code 1 if a file is corrupted. "
+            + "Safe to use while the node is running.")
         {
             GroupCommands.Group, GroupCommands.Data, Entries,
         };
@@ -47,13 +50,16 @@ internal static class InspectCommand
         output.WriteLine($"label:      {GroupCommands.Shown(group.About.Label)}");
         output.WriteLine($"safety:     {GroupCommands.Shown(group.About.Safety)}");
         output.WriteLine($"condition:  {ListCommand.ConditionOf(group)}");
-        output.WriteLine($"term:       {group.Restored.Term}, voted for {group.Restored.Vote?.ToString() ?? "nobody"}");
-        output.WriteLine($"last entry: {group.Log.Last.Index}, of term {group.Log.Last.Term}");
-        output.WriteLine($"committed:  {group.Committed} at least");
+        output.WriteLine(
+            $"term:       {group.Restored.Term}, voted for {group.Restored.Vote?.ToString() ?? "no node"}");
+        output.WriteLine($"last entry: {group.Log.Last.Index} (term {group.Log.Last.Term})");
+        output.WriteLine($"committed:  at least {group.Committed}");
         if (parsed.GetValue(Entries) is { } range)
             Show(group, range, output);
         return checks.Find(static check => !check.IsWhole) is { } damaged
-            ? throw new ToolException($"'{damaged.Name}' is damaged. A start does not need it, so nothing is lost; but look after the disk")
+            ? throw new ToolException(
+                $"'{damaged.Name}' is corrupted. The node does not need this file to start, so no data is lost, "
+                + "but check the disk")
             : ExitCode.Success;
     }
 
@@ -63,7 +69,7 @@ internal static class InspectCommand
         var (first, last) = (Math.Max(Math.Max(wanted.Start.Value, there.Start.Value), 1), Math.Min(wanted.End.Value, there.End.Value));
         output.WriteLine();
         if (group.Restored.State is { Header: { IsEntries: false } state } && wanted.Start <= state.Cursor.Index)
-            output.WriteLine($"entries up to {state.Cursor.Index} are in the state");
+            output.WriteLine($"entries up to {state.Cursor.Index} have been compacted into the snapshot");
         for (var index = first; index <= last; index++)
         {
             if (group.Log.TryGet(new LogIndex(index), out var entry))
@@ -78,7 +84,7 @@ internal static class InspectCommand
             if (RosterEntry.TryRead(entry, group.Safety.RosterSize, out var change) && change is not null)
                 return $"voters{(change.Roster.TargetSize is { } size ? $" (target {size})" : "")}: {string.Join(", ", change.Roster.Members)}";
             if (entry.SequenceEqual(RosterEntry.NoOp.Span))
-                return "a new leader";
+                return "no-op of a new leader";
             entry = entry[Math.Min(entry.Length, 1)..];
         }
 
@@ -91,7 +97,7 @@ internal static class InspectCommand
         var ends = text.Split("..", StringSplitOptions.TrimEntries);
         if (text.Trim().Length > 0 && ends.Length <= 2 && EndOf(ends[0], 0) is { } first && EndOf(ends[^1], ulong.MaxValue) is { } last && first <= last)
             return LogRange.Of(first, last);
-        result.AddError($"--entries takes positions like 10..20, 10.. or 10, not '{text}'");
+        result.AddError($"--entries must be an index or a range, such as 10, 10..20 or 10.., not '{text}'");
         return null;
 
         static ulong? EndOf(string digits, ulong open) =>

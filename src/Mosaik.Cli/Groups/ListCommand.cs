@@ -10,9 +10,12 @@ namespace Mosaik.Cli.Groups;
 /// <summary><c>mosaik group list</c>: what a data directory has.</summary>
 internal static class ListCommand
 {
+    private const string Intact = "intact", StaleCopy = "stale copy";
+
     public static Command Create()
     {
-        var command = new Command("list", "Lists the groups and collections of a data directory. Changes nothing; the node may be running.")
+        var command = new Command(
+            "list", "Lists the groups and collections in a data directory. Safe to use while the node is running.")
         {
             GroupCommands.Data, NodeOptions.Json,
         };
@@ -21,7 +24,17 @@ internal static class ListCommand
     }
 
     /// <summary>What has become of a folder that can be read.</summary>
-    public static string ConditionOf(StoredGroup group) => group.About.Condition == FolderCondition.OldCopy ? "old copy" : "whole";
+    public static string ConditionOf(StoredGroup group) => group.About.Condition == FolderCondition.OldCopy ? StaleCopy : Intact;
+
+    /// <summary>Scripts depend on the released values of the JSON field <c>condition</c>.</summary>
+    private static string JsonValueOf(string condition) => condition switch
+    {
+        Intact => "whole",
+        StaleCopy => "old copy",
+        _ when condition.StartsWith(StoredGroup.Corrupted, StringComparison.Ordinal) =>
+            $"damaged: {condition[StoredGroup.Corrupted.Length..]}",
+        _ => condition,
+    };
 
     private static int Run(ParseResult parsed)
     {
@@ -36,7 +49,8 @@ internal static class ListCommand
             {
                 output.WriteLine(JsonLine.Of(
                     ("id", id), ("label", label), ("safety", group?.About.Safety), ("bytes", bytes), ("term", group?.Log.Last.Term.Value),
-                    ("last", group?.Log.Last.Index.Value), ("committed", group?.Committed), ("condition", condition), ("running", isRunning)));
+                    ("last", group?.Log.Last.Index.Value), ("committed", group?.Committed),
+                    ("condition", JsonValueOf(condition)), ("running", isRunning)));
             }
 
             table.Add(

@@ -8,13 +8,17 @@ namespace Mosaik.Cli.Groups;
 internal static class RecoverCommand
 {
     public const string NextSteps =
-        "Delete the folder of this group on all other members. Then start this one, and the others after it: they get everything from it.";
+        "Next, delete this group's directory on all other members. Then start this member, followed by the others, "
+        + "which fetch the data from it.";
 
-    private static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Does not ask for the id: for scripts." };
+    private static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Skips the confirmation prompt." };
 
     public static Command Create()
     {
-        var command = new Command("recover", "Makes a stopped member the only voter of a group whose majority is gone for good. Writes may be lost.")
+        var command = new Command(
+            "recover",
+            "Makes a stopped member the only voter of a group that has permanently lost its quorum. "
+            + "Acknowledged writes may be lost.")
         {
             GroupCommands.Group, GroupCommands.Data, Yes,
         };
@@ -30,23 +34,30 @@ internal static class RecoverCommand
         using (var folder = FrozenFolder.Of(node.PathOf(id)))
             group = GroupCommands.Read(folder, id);
         if (!group.HasRoster)
-            throw new ToolException("this group is Available and needs no majority: start any of its members");
+            throw new ToolException(
+                "this group uses Safety.Available and needs no quorum, so there is nothing to recover; "
+                + "start any of its members");
         if (group.About.Condition == FolderCondition.OldCopy)
-            throw new ToolException("this folder is an old copy: take another member. If there is none, back it up and restore that");
+            throw new ToolException(
+                "this member's data is a stale copy; use another member, or, if there is none, "
+                + "back up this copy and restore the backup");
         Recovery.Check(group, node.Peer);
         await people.WriteLineAsync(RisksOf(group, node));
         if (!parsed.GetValue(Yes))
         {
-            await people.WriteLineAsync("To go on, type the id of the group:");
+            await people.WriteLineAsync("To continue, type the id of the group:");
 
             // Reading the console cannot be cancelled.
             var answer = await Task.Run(Console.In.ReadLine, cancellation).WaitAsync(cancellation);
-            if (answer is null || !GroupWord.Begins(id, answer.Trim()))
-                throw new ToolException(answer is null ? "nobody has answered, and nothing was changed; scripts say --yes" : "that is not its id, and nothing was changed");
+            if (answer is null)
+                throw new ToolException("no confirmation was entered, so nothing was changed; use --yes in scripts");
+            if (!GroupWord.Begins(id, answer.Trim()))
+                throw new ToolException("the input does not match the group's id, so nothing was changed");
         }
 
         Recovery.GoOnAlone(node, group);
-        await parsed.InvocationConfiguration.Output.WriteLineAsync($"group {id:S} goes on from entry {group.Log.Last.Index}, with node {node.Peer} as its only voter");
+        await parsed.InvocationConfiguration.Output.WriteLineAsync(
+            $"recovered group {id:S} at entry {group.Log.Last.Index}, with node {node.Peer} as its only voter");
         await people.WriteLineAsync(NextSteps);
     }
 
@@ -54,15 +65,19 @@ internal static class RecoverCommand
     {
         var last = group.Log.Last;
         string[] unconfirmed = group.Committed < last.Index.Value
-            ? [$"- Entries {group.Committed + 1} to {last.Index} are not known to be committed. They will count, even if their callers were told of a failure."]
+            ? [$"- Entries {group.Committed + 1} to {last.Index} are not known to be committed. They will be applied, "
+                + "even if their callers received an error."]
             : [];
         return string.Join('\n', (string[])
         [
-            $"Node {node.Peer:S} becomes the only voter of group {group.Id:S} ({GroupCommands.Shown(group.About.Label)}).",
-            $"- Its last entry is {last.Index}, of term {last.Term}. Whatever the others have acknowledged behind it is lost.",
+            $"Node {node.Peer:S} will become the only voter of "
+            + $"group {group.Id:S} ({GroupCommands.Shown(group.About.Label)}).",
+            $"- Its last entry is {last.Index} (term {last.Term}). Any later writes that other members acknowledged "
+            + "will be lost.",
             .. unconfirmed,
-            "- Take the member whose TERM is the greatest in 'mosaik group list', and among those the one whose LAST is.",
-            "- If a majority of the old voters comes back with its folders, there are two groups.",
+            "- Use the member with the highest TERM in 'mosaik group list'. If several have it, "
+            + "use the one with the highest LAST.",
+            "- If a majority of the old voters restarts with its old data, it forms a second group (split brain).",
         ]);
     }
 }

@@ -10,11 +10,15 @@ namespace Mosaik.Cli.Groups;
 /// <summary><c>mosaik group restore</c>: a backup becomes the first member of its group again.</summary>
 internal static class RestoreCommand
 {
-    private static readonly Argument<string> Source = GroupCommands.Word("FILE", "What 'mosaik group backup' has written.");
+    private static readonly Argument<string> Source =
+        GroupCommands.Word("FILE", "A backup written by 'mosaik group backup'.");
 
     public static Command Create()
     {
-        var command = new Command("restore", "Puts a backup into the directory of one member, which must not have the group. All other members have to begin empty.")
+        var command = new Command(
+            "restore",
+            "Restores a backup into the data directory of one stopped member. Remove the group's existing data from "
+            + "all members first.")
         {
             Source, GroupCommands.Data,
         };
@@ -31,14 +35,18 @@ internal static class RestoreCommand
         var group = GroupCommands.Read(backup.Files, backup.Group);
         var node = NodeFolder.Find(path) ?? Begin(path, backup, group, given);
         if (given is not null && given.PeerId != node.Peer)
-            throw new ToolException($"'{path}' belongs to node {node.Peer}, and the secret is that of {given.PeerId}: restore into another directory");
+            throw new ToolException(
+                $"'{path}' belongs to node {node.Peer}, but the secret belongs to node {given.PeerId}; "
+                + "restore into another directory");
         if (node.Network != backup.Network)
-            throw new ToolException($"'{path}' belongs to network {node.Network}, and the backup to {backup.Network}: restore into another directory");
+            throw new ToolException(
+                $"'{path}' belongs to network {node.Network}, but the backup belongs to network {backup.Network}; "
+                + "restore into another directory");
         Recovery.Check(group, node.Peer);
         using (node.Lock())
             Recovery.Restore(node, backup, group, cancellation);
         await parsed.InvocationConfiguration.Output.WriteLineAsync(
-            $"group {group.Id:S} is restored to entry {group.Log.Last.Index}, for node {node.Peer}");
+            $"restored group {group.Id:S} up to entry {group.Log.Last.Index}, for node {node.Peer}");
         await parsed.InvocationConfiguration.Error.WriteLineAsync(RecoverCommand.NextSteps);
     }
 
@@ -47,7 +55,9 @@ internal static class RestoreCommand
     {
         // A new key would make a directory that such a program refuses.
         if (given is null && (backup.NeedsSecret || group.Safety is Mosaik.Groups.Safety.StrictProfile))
-            throw new ToolException($"the members of this group have identities that are settled: give that of the node that is to run on '{path}', with --secret-file or --secret");
+            throw new ToolException(
+                "the members of this group have configured identities; use --secret-file or --secret to give the "
+                + $"secret of the node that will use '{path}'");
         if (given is not null)
             Recovery.Check(group, given.PeerId);
         DataFolder.Open(path, new DiskSetup(), backup.Network, given, RandomSource.Cryptographic, TaskScheduler.Default)?.Dispose();

@@ -20,22 +20,25 @@ internal static class StatusCommand
 
     private static readonly Argument<string?> Group = new("GROUP")
     {
-        Description = $"{GroupCommands.GroupForms} Default: all.",
+        Description = $"{GroupCommands.GroupForms} Default: all groups.",
         Arity = ArgumentArity.ZeroOrOne,
     };
 
     private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
-        "--wait", "How long to look for nodes; ends earlier when all have answered. Default: 5s.");
+        "--wait", "The longest time to wait for the nodes to answer. Default: 5s.");
 
     public static Command Create()
     {
-        var command = new Command("status", "Asks the members of running groups: leader, voters, disks. Fails if a group cannot write, and says why.")
+        var command = new Command(
+            "status",
+            "Shows the leader, voters and disk usage of running groups. Exits with code 1 if a group "
+            + "cannot accept writes.")
         {
             Group, NodeOptions.Network, Wait,
         };
         NodeOptions.AddTo(command, keepsData: false);
         command.SetAction(static (parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.OfObserver(parsed) with { ShowsAddress = false, Goal = "the members had answered" }, RunAsync, cancellation));
+            parsed, NodeSettings.OfObserver(parsed) with { ShowsAddress = false, Goal = "the members answered" }, RunAsync, cancellation));
         return command;
     }
 
@@ -47,7 +50,12 @@ internal static class StatusCommand
         var groups = picture.Groups.Where(group => word is null || GroupWord.Begins(group.Id, word) || group.Name == word || group.Type == word
             || group.Store == StoreId.From(word)).ToList();
         if (groups.Count == 0)
-            throw new ToolException(word is null ? "no node that was found has a group" : $"no node that was found has a group '{word}': leave it out to see all");
+        {
+            throw new ToolException(word is null
+                ? "none of the discovered nodes is a member of a group"
+                : $"none of the discovered nodes is a member of group '{word}'; omit the name to list all groups");
+        }
+
         foreach (var group in groups)
         {
             var members = MembersOf(group);
@@ -56,7 +64,7 @@ internal static class StatusCommand
         }
 
         return groups.Find(static group => ObstacleOf(group) is not null) is { } stuck
-            ? throw new ToolException($"group {stuck.Id:S} cannot write: {ObstacleOf(stuck)}")
+            ? throw new ToolException($"group {stuck.Id:S} cannot accept writes: {ObstacleOf(stuck)}")
             : ExitCode.Success;
     }
 
@@ -90,7 +98,7 @@ internal static class StatusCommand
                 member.MeanFlush is { } mean ? DurationText.Of(mean) : Unknown, picture.NameOf(member.Node));
         }
 
-        var state = ObstacleOf(group) is { } obstacle ? $"cannot write: {obstacle}"
+        var state = ObstacleOf(group) is { } obstacle ? $"cannot accept writes: {obstacle}"
             : group.Leader is { } leader ? $"is led by {leader:S}"
             : "has no member that sends status reports";
         var title = $"group {group.Id:S} {(group.Type.Length == 0 ? "" : group.Name == group.Type ? $"({group.Type}) " : $"({group.Name}: {group.Type}) ")}{state}";

@@ -21,7 +21,7 @@ internal sealed class NetworkHealth(IServiceProvider provider, NodePlan plan) : 
             var verdict = (await watcher.SettleAsync(FirstLook, cancellationToken).ConfigureAwait(false)).Verdict;
             var facts = new Dictionary<string, object>(StringComparer.Ordinal) { ["problems"] = verdict.Problems.Count };
             if (verdict.Problems is [var worst, ..])
-                (facts["why"], facts["means"], facts["cure"]) = (worst.Why, worst.Means, worst.Cure);
+                (facts["why"], facts["means"], facts["fix"], facts["cure"]) = (worst.Why, worst.Means, worst.Cure, worst.Cure);
             var status = verdict.Level switch { Level.Well => HealthStatus.Healthy, Level.Impaired => HealthStatus.Degraded, _ => context.Registration.FailureStatus };
             return new HealthCheckResult(status, verdict.Sentence, data: facts);
         }

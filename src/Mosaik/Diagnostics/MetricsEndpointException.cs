@@ -3,13 +3,19 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Diagnostics;
 
-/// <summary>The address for metrics cannot be opened, mostly because another program has it.</summary>
+/// <summary>
+/// The exception that is thrown when the Prometheus endpoint cannot listen, usually because its port is in use.
+/// </summary>
 public sealed class MetricsEndpointException : MosaikException
 {
     internal MetricsEndpointException(IPEndPoint endPoint, Exception cause)
-        : base($"Cannot offer metrics at {endPoint}: {cause.Message}. Choose another port, or 0; or set WaitForPrometheusEndpoint.", cause) =>
+        : base(
+            $"The Prometheus endpoint cannot listen on {endPoint}: {cause.Message}. "
+            + "Choose another port (0 selects a free one), or set WaitForPrometheusEndpoint to wait until the "
+            + "port is free.",
+            cause) =>
         EndPoint = endPoint;
 
-    /// <summary>The address.</summary>
+    /// <summary>Gets the address that could not be bound.</summary>
     public IPEndPoint EndPoint { get; }
 }

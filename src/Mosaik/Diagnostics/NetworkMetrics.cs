@@ -20,13 +20,14 @@ internal sealed class NetworkMetrics
         _network = network.ToString("S", null);
         _tags = new TagList { { "network", _network } };
         _opened = meter.CreateCounter<long>(
-            "mosaik.network.connections.opened", null, "Links opened and links accepted.");
+            "mosaik.network.connections.opened", null, "Links that this node opened or accepted.");
         _egress = meter.CreateCounter<long>(
-            "mosaik.network.egress.bytes", "By", "Payload bytes sent, without frame headers.");
+            "mosaik.network.egress.bytes", "By", "Payload bytes sent, excluding frame headers.");
         _ingress = meter.CreateCounter<long>(
-            "mosaik.network.ingress.bytes", "By", "Payload bytes received, without frame headers.");
+            "mosaik.network.ingress.bytes", "By", "Payload bytes received, excluding frame headers.");
         _refused = meter.CreateCounter<long>(
-            "mosaik.network.connections.refused", null, "Connections refused or ended because of a limit or a violation.");
+            "mosaik.network.connections.refused", null, "Connections refused or closed because of a limit or "
+                + "a protocol violation.");
         GuardedCounter.Begin(_tags, _opened, _egress, _ingress);
         _refused.Begin(
             _tags, "reason", "too many connections", "no place in time", "unexpected protocol", "unexpected stream", "oversized frame",

@@ -3,41 +3,53 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring;
 
-/// <summary>A member of a group. A collection is a group too, and has <see cref="Items"/>.</summary>
+/// <summary>
+/// The status of one member of a group or collection. For a collection, <see cref="Items"/> is not null.
+/// </summary>
 public sealed record GroupFigures
 {
-    /// <summary>The group.</summary>
+    /// <summary>Gets the id of the group.</summary>
     public required GroupId Id { get; init; }
 
-    /// <summary>The type of its machine, or the collection with its types, as the node's program calls them.</summary>
+    /// <summary>
+    /// Gets the type name of the state machine, or of the collection with its type arguments, in the reporting node's
+    /// code.
+    /// </summary>
     public string Machine { get; init; } = "";
 
-    /// <summary>What this member is.</summary>
+    /// <summary>Gets this member's role in the group.</summary>
     public GroupRole Role { get; init; }
 
-    /// <summary>Whether it leads, or follows a leader with a verified log.</summary>
+    /// <summary>
+    /// Gets whether this member is the leader, or follows a leader and has verified its log against the leader's.
+    /// </summary>
     public bool IsOnline { get; init; }
 
-    /// <summary>The leader that it knows.</summary>
+    /// <summary>Gets the current leader, or null if this member knows of none.</summary>
     public PeerId? Leader { get; init; }
 
-    /// <summary>What is committed and applied here.</summary>
+    /// <summary>Gets the index of the last log entry that is committed and applied on this member.</summary>
     public LogIndex Committed { get; init; }
 
-    /// <summary>The end of this member's log.</summary>
+    /// <summary>Gets the index of the last entry in this member's log, which may not be committed yet.</summary>
     public LogIndex LogEnd { get; init; }
 
-    /// <summary>How many other members it is connected with.</summary>
+    /// <summary>Gets the number of other members that this member is connected to.</summary>
     public int Bonds { get; init; }
 
-    /// <summary>The collection's name, for those who know the text that it was made from; null for other groups.</summary>
+    /// <summary>
+    /// Gets the id that is derived from the collection's name, or null if the group is not a collection.
+    /// </summary>
     public StoreId? Store { get; init; }
 
-    /// <summary>How many items the collection has on this node; null for other groups.</summary>
+    /// <summary>
+    /// Gets the number of items in the collection on this node, or null if the group is not a collection.
+    /// </summary>
     public long? Items { get; init; }
 
     /// <summary>
-    /// Why too few voters are there to elect a leader, as a clause for people. Null when there are enough, or the node does not tell.
+    /// Gets a human-readable explanation of why the group has too few voters to elect a leader, or null if it has
+    /// enough or the node does not report this.
     /// </summary>
     public string? MissingVoters { get; init; }
 

@@ -5,10 +5,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring;
 
-/// <summary>What the nodes of a network do: <c>network.Monitor</c>. Thread-safe.</summary>
+/// <summary>
+/// Reads status reports from this node and its peers. Get it from <c>network.Monitor</c>. This class is thread-safe.
+/// </summary>
 /// <remarks>
-/// A node answers from counters that it keeps anyway, and to members of its network only. It does not where
-/// <see cref="NetworkOptions.SharesFigures"/> is false; nor do Rust nodes and old versions.
+/// A node builds its report from counters that it maintains anyway, and answers only nodes of its own network. It does
+/// not answer if <see cref="NetworkOptions.SharesFigures"/> is false. Rust nodes and old versions do not answer either.
 /// </remarks>
 public sealed class NetworkMonitor
 {
@@ -21,7 +23,7 @@ public sealed class NetworkMonitor
         Shared = new SharedWatcher(node, watch);
     }
 
-    /// <summary>The figures of this node.</summary>
+    /// <summary>Gets the current status report of this node.</summary>
     public NodeFigures Here => _source.Read();
 
     /// <summary>Begins to watch the whole network; the caller disposes the watcher.</summary>
@@ -30,12 +32,14 @@ public sealed class NetworkMonitor
     /// <summary>The watcher of an application, for its pages and health checks.</summary>
     internal SharedWatcher Shared { get; }
 
-    /// <summary>Asks another node once.</summary>
-    /// <param name="peer">The node; a bare <see cref="PeerId"/> is looked up.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>Its figures.</returns>
-    /// <exception cref="LinkException">It cannot be reached, or does not tell them.</exception>
-    /// <exception cref="MosaikTimeoutException">No answer within 5 s.</exception>
+    /// <summary>Requests one status report from another node.</summary>
+    /// <param name="peer">
+    /// The node's address, or only its <see cref="PeerId"/>, in which case the address is looked up.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The node's status report.</returns>
+    /// <exception cref="LinkException">The node is unreachable or does not share status reports.</exception>
+    /// <exception cref="MosaikTimeoutException">The node did not answer within 5 seconds.</exception>
     /// <exception cref="NetworkClosedException">This node is stopping.</exception>
     public async ValueTask<NodeFigures> AskAsync(EndpointAddress peer, CancellationToken cancellationToken = default)
     {
@@ -44,10 +48,16 @@ public sealed class NetworkMonitor
         throw new NetworkClosedException(); // figures come until somebody ends it, and nobody did
     }
 
-    /// <summary>Who is bonded with whom in a group: asks all of its members at once. This node need not be one.</summary>
-    /// <param name="group">The group.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>For each member, ascending, those that it has a bond with. Members that do not answer or do not tell are left out.</returns>
+    /// <summary>
+    /// Asks all members of a group, concurrently, which other members they are connected to. This node does not have to
+    /// be a member.
+    /// </summary>
+    /// <param name="group">The id of the group.</param>
+    /// <param name="cancellationToken">A token that cancels the requests.</param>
+    /// <returns>
+    /// A dictionary, sorted by id, from each member to the members that it has a bond (connection) with. Members that
+    /// do not answer or do not share status reports are omitted.
+    /// </returns>
     /// <exception cref="NetworkClosedException">This node is stopping.</exception>
     public async Task<IReadOnlyDictionary<PeerId, IReadOnlyList<PeerId>>> BondsAsync(
         GroupId group, CancellationToken cancellationToken = default)
@@ -75,11 +85,18 @@ public sealed class NetworkMonitor
         }
     }
 
-    /// <summary>Asks another node again and again: over one connection, or, from 30 s on, over a new one each time.</summary>
-    /// <param name="peer">The node; a bare <see cref="PeerId"/> is looked up.</param>
-    /// <param name="interval">The time between an answer and the next question. A node answers at most ten times a second.</param>
-    /// <param name="cancellationToken">Ends the enumeration.</param>
-    /// <returns>The figures; the enumeration does not end by itself.</returns>
+    /// <summary>
+    /// Polls another node for status reports. Intervals below 30 seconds reuse one connection; longer intervals open a
+    /// new connection for each request.
+    /// </summary>
+    /// <param name="peer">
+    /// The node's address, or only its <see cref="PeerId"/>, in which case the address is looked up.
+    /// </param>
+    /// <param name="interval">
+    /// The delay between a response and the next request. A node answers at most ten times per second.
+    /// </param>
+    /// <param name="cancellationToken">A token that stops the polling.</param>
+    /// <returns>A sequence of status reports that continues until it is canceled or a request fails.</returns>
     /// <inheritdoc cref="AskAsync" path="/exception"/>
     public async IAsyncEnumerable<NodeFigures> WatchAsync(
         EndpointAddress peer, TimeSpan interval, [EnumeratorCancellation] CancellationToken cancellationToken = default)

@@ -4,35 +4,42 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring;
 
-/// <summary>What a node tells about its work at one moment: figures and names, never content.</summary>
+/// <summary>
+/// A node's status report at one point in time. It contains names and counters, never application data.
+/// </summary>
 public sealed record NodeFigures
 {
-    /// <summary>The node.</summary>
+    /// <summary>Gets the id of the reporting node.</summary>
     public required PeerId Peer { get; init; }
 
-    /// <summary>What people call it (<see cref="NetworkOptions.Name"/>); empty where it does not tell.</summary>
+    /// <summary>
+    /// Gets the node's display name (<see cref="NetworkOptions.Name"/>), or an empty string if it reports none.
+    /// </summary>
     public string Name { get; init; } = "";
 
     /// <summary>
-    /// How long it has been running. It dates the figures by the node's own clock: the difference of a counter in two of them, divided
-    /// by the difference of their uptimes, is a rate.
+    /// Gets how long the node had been running when it created the report. To compute a rate, divide the change in a
+    /// counter between two reports by the change in uptime.
     /// </summary>
     public required TimeSpan Uptime { get; init; }
 
-    /// <summary>The version of its library.</summary>
+    /// <summary>Gets the version of Mosaik that the node runs.</summary>
     public string Version { get; init; } = "";
 
-    /// <summary>The streams that it produces or consumes, ascending by id.</summary>
+    /// <summary>Gets the streams that the node produces or consumes, sorted by id.</summary>
     public IReadOnlyList<StreamFigures> Streams { get; init; } = [];
 
-    /// <summary>The groups that it is a member of, collections among them, ascending by id.</summary>
+    /// <summary>Gets the groups and collections that the node is a member of, sorted by id.</summary>
     public IReadOnlyList<GroupFigures> Groups { get; init; } = [];
 
-    /// <summary>For each of its groups the members that it is bonded with, ascending. Empty where the node does not tell them.</summary>
+    /// <summary>
+    /// Gets, for each of the node's groups, the members that the node is connected to, sorted by id. The dictionary is
+    /// empty if the node does not report its connections.
+    /// </summary>
     public IReadOnlyDictionary<GroupId, IReadOnlyList<PeerId>> Bonds { get; init; } =
         ReadOnlyDictionary<GroupId, IReadOnlyList<PeerId>>.Empty;
 
-    /// <summary>How many streams and groups found no place in the lists.</summary>
+    /// <summary>Gets the number of streams and groups that were omitted because of the report's size limit.</summary>
     public int Omitted { get; init; }
 
     /// <summary>Null where they were not asked for, or the node does not tell them.</summary>

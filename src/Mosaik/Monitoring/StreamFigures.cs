@@ -2,27 +2,36 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring;
 
-/// <summary>One end of a stream on a node. All its consumers of one stream count as one end.</summary>
+/// <summary>
+/// The status of a stream's producer or consumers on one node. All local consumers of a stream are reported together.
+/// </summary>
 public sealed record StreamFigures
 {
-    /// <summary>The stream.</summary>
+    /// <summary>Gets the id of the stream.</summary>
     public required StreamId Id { get; init; }
 
-    /// <summary>The type of its datums, as the node's program calls it.</summary>
+    /// <summary>Gets the name of the message type in the reporting node's code.</summary>
     public string Datum { get; init; } = "";
 
-    /// <summary>Whether the node produces the stream; otherwise it consumes it.</summary>
+    /// <summary>Gets whether this entry describes the stream's producer (true) or its consumers (false).</summary>
     public bool IsProducer { get; init; }
 
-    /// <summary>The other ends that are connected now.</summary>
+    /// <summary>
+    /// Gets the number of connected consumers (for a producer) or connected producers (for consumers).
+    /// </summary>
     public int Connected { get; init; }
 
-    /// <summary>Datums so far: those sent, once per consumer; or those that the application has taken.</summary>
+    /// <summary>
+    /// Gets the total number of messages. A producer counts each message once per consumer that it was sent to;
+    /// consumers count the messages that the application has read.
+    /// </summary>
     public long Datums { get; init; }
 
-    /// <summary>Their payload bytes.</summary>
+    /// <summary>Gets the total payload size, in bytes, of the messages counted by <see cref="Datums"/>.</summary>
     public long Bytes { get; init; }
 
-    /// <summary>Of a producer: datums that consumers have missed because they were behind.</summary>
+    /// <summary>
+    /// Gets, for a producer, the number of messages that its consumers missed because they were too slow.
+    /// </summary>
     public long Missed { get; init; }
 }

@@ -193,7 +193,7 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
 
         await new HttpExchange("GET", "", "", stream)
-            .AnswerAsync("400 Bad Request", "text/plain", Encoding.ASCII.GetBytes("not a request\n"), "", end.Token).ConfigureAwait(false);
+            .AnswerAsync("400 Bad Request", "text/plain", Encoding.ASCII.GetBytes("Invalid HTTP request.\n"), "", end.Token).ConfigureAwait(false);
         return null;
     }
 

@@ -135,7 +135,8 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     private async Task AnswerAsync(HttpExchange exchange, CancellationToken cancellationToken)
     {
         var (status, type, text) = _isOnLoopback && !IsOwnName(exchange.Host)
-            ? ("421 Misdirected Request", "text/plain", "These metrics are for this machine: ask for localhost or its IP address.\n")
+            ? ("421 Misdirected Request", "text/plain", "This endpoint serves local clients only. "
+                + "Use localhost or an IP address in the URL.\n")
             : ("200 OK", "text/plain; version=0.0.4; charset=utf-8", Text());
         await exchange.AnswerAsync(status, type, Encoding.UTF8.GetBytes(text), "", cancellationToken).ConfigureAwait(false);
     }

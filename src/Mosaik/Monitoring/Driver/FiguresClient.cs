@@ -24,12 +24,12 @@ internal sealed class FiguresClient(LocalNode node)
     /// <summary>One question and its answer.</summary>
     public async ValueTask<NodeFigures> AskAsync(Link link, Question question, CancellationToken cancellationToken)
     {
-        using var deadline = new Deadline(node.Links.TimeProvider, Limit, "Figures", link.RemoteId, null, cancellationToken);
+        using var deadline = new Deadline(node.Links.TimeProvider, Limit, "The status exchange", link.RemoteId, null, cancellationToken);
         await link.SendRawAsync(question.Encode(node.NetworkId), deadline).ConfigureAwait(false);
         var answer = await link.ReceiveAsync(deadline).ConfigureAwait(false);
         return FiguresCodec.TryDecode(answer.Span, link.RemoteId, out var figures)
             ? figures
-            : throw link.Receiver.Undecodable(new DecodeError("no figures", 0));
+            : throw link.Receiver.Undecodable(new DecodeError("invalid status report", 0));
     }
 
     /// <summary>The time between two questions.</summary>

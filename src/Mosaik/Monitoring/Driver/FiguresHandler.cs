@@ -42,7 +42,7 @@ internal sealed class FiguresHandler(NetworkId network, FiguresSource source, Li
                 return;
             }
 
-            using var deadline = new Deadline(context.TimeProvider, Patience, "A question for figures", link.RemoteId, null, termination);
+            using var deadline = new Deadline(context.TimeProvider, Patience, "The status exchange", link.RemoteId, null, termination);
             await link.SendRawAsync(AnswerTo(Question.Read(question.Span[UniqueId.Length..])), deadline).ConfigureAwait(false);
             await pause.WaitAsync(Pace, termination).ConfigureAwait(false);
             question = await link.ReceiveAsync(deadline).ConfigureAwait(false);

@@ -18,6 +18,7 @@ internal static class PictureJson
             writer.WriteStartObject();
             writer.WriteString("network", picture.Network.ToString(null, null));
             writer.WriteString("level", NameOf(picture.Verdict.Level));
+            writer.WriteString("health", HealthOf(picture.Verdict.Level));
             writer.WriteString("sentence", picture.Verdict.Sentence);
             WriteAll(writer, "problems", picture.Verdict.Problems, Write);
             WriteAll(writer, "notices", picture.Verdict.Notices, Write);
@@ -39,6 +40,10 @@ internal static class PictureJson
     public static string NameOf(GroupView group, Picture picture) =>
         group.Store is { } store && picture.GivenNames.TryGetValue(store, out var name) ? $"{name}: {group.Type}" : group.Type;
 
+    public static string HealthOf(Level level) =>
+        level switch { Level.Well => "healthy", Level.Impaired => "degraded", _ => "unhealthy" };
+
+    /// <summary>The value of the released field <c>level</c>, which <see cref="HealthOf"/> supersedes.</summary>
     public static string NameOf(Level level) => level switch { Level.Well => "well", Level.Impaired => "impaired", _ => "broken" };
 
     public static string NameOf(NodeState state) => state switch
@@ -76,11 +81,13 @@ internal static class PictureJson
     private static void Write(Utf8JsonWriter writer, Problem problem)
     {
         writer.WriteString("level", NameOf(problem.Level));
+        writer.WriteString("health", HealthOf(problem.Level));
         writer.WriteString("what", problem.What);
         Write(writer, "since", TextOf(problem.Since));
         writer.WriteString("why", problem.Why);
         writer.WriteString("means", problem.Means);
-        writer.WriteString("cure", problem.Cure);
+        writer.WriteString("fix", problem.Cure);
+        writer.WriteString("cure", problem.Cure); // the released name of "fix"
     }
 
     private static void Write(Utf8JsonWriter writer, NodeView node, Picture picture)
