@@ -142,9 +142,9 @@ internal static class RelayCommand
         KeyFile = parsed.GetValue(Key),
         AllowedPeers = parsed.GetValue(Allow) is { Length: > 0 } allowed ? allowed : null,
         AccessToken = Token.ValueOf(parsed),
-        RefusalPort = parsed.GetValue(NoQuicAddress) || parsed.GetValue(NoRefusal)
+        QuicAddressPort = parsed.GetValue(NoQuicAddress) || parsed.GetValue(NoRefusal)
             ? null
-            : parsed.GetValue(QuicAddressPort) ?? parsed.GetValue(RefusalPort) ?? Defaults.RefusalPort,
+            : parsed.GetValue(QuicAddressPort) ?? parsed.GetValue(RefusalPort) ?? Defaults.QuicAddressPort,
         AddressPort = parsed.GetValue(NoStun) ? null : parsed.GetValue(StunPort) ?? Defaults.AddressPort,
         MaxConnections = parsed.GetValue(MaxConnections) ?? Defaults.MaxConnections,
         MaxConnectionsPerAddress = parsed.GetValue(MaxPerAddress) ?? Defaults.MaxConnectionsPerAddress,
@@ -172,7 +172,7 @@ internal static class RelayCommand
     private static Option<int?> QuicPortOption(string name, bool isHidden = false)
     {
         var option = Number(
-            name, RelayServerOptions.DefaultRefusalPort, 1, ushort.MaxValue,
+            name, RelayServerOptions.DefaultQuicAddressPort, 1, ushort.MaxValue,
             "The UDP port for QUIC address discovery, which iroh (Rust) nodes use to discover their public address. "
             + "Without --certificate, the relay rejects these requests immediately, "
             + "which saves the nodes a 3s timeout.");

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Judging;
 
 /// <summary>
-/// Finds the problems of a network, each with its cause, its impact and a fix (docs/observe.md#what-it-says). The rules run from causes to
+/// Finds the problems of a network, each with its cause, its impact and a fix (docs/observe.md#findings). The rules run from causes to
 /// symptoms, and each skips what an earlier one has explained: a crashed node is one problem, not also three groups that lack a voter.
 /// </summary>
 internal sealed partial class Judge
