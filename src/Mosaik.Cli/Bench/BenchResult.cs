@@ -42,8 +42,7 @@ internal sealed record BenchResult(
             : "";
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{Datums} messages in {Seconds:0.0} s: {Rate:0} per second, {MegabytesPerSecond:0.0} MB/s, "
-            + $"encrypted, in order, none lost\nCPU time per message: "
-                + $"{sender}receiver {ReceiverCpuUs:0.00} us{latency}");
+            $"{Datums} messages in {Seconds:0.0} s: {Rate:0} per second, {MegabytesPerSecond:0.0} MB/s, encrypted, in order, none lost\n"
+            + $"CPU time per message: {sender}receiver {ReceiverCpuUs:0.00} us{latency}");
     }
 }
