@@ -69,9 +69,9 @@ public sealed partial class Network
 
         using var last = Until(1, CancellationToken.None);
         await Bounded(Guard("the transport", _transport.DisposeAsync), last.Token).ConfigureAwait(false);
-        await Bounded(Guard("what it had started", WhenAllEndedAsync), last.Token).ConfigureAwait(false);
+        await Bounded(Guard("background tasks", WhenAllEndedAsync), last.Token).ConfigureAwait(false);
         if (_metricsEndpoint is { } metrics)
-            await Bounded(Guard("the endpoint for metrics", metrics.DisposeAsync), last.Token).ConfigureAwait(false);
+            await Bounded(Guard("the metrics endpoint", metrics.DisposeAsync), last.Token).ConfigureAwait(false);
         if (Unfinished() is { Length: > 0 } unfinished)
         {
             NetworkLog.LeaveTimedOut(_logger, _options.ShutdownTimeout, unfinished);

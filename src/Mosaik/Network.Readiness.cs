@@ -37,7 +37,7 @@ public sealed partial class Network
         var isReady = findings.TrueForAll(static finding => finding.State < PartState.NotReady);
         List<string> reasons = [.. findings.Take(MaxReasons).Select(static finding => finding.Text)];
         if (findings.Count > MaxReasons)
-            reasons.Add($"{findings.Count - MaxReasons} more parts are affected.");
+            reasons.Add($"{findings.Count - MaxReasons} more components are affected.");
         if (!isReady)
             reasons.AddRange(CausesOf(node, findings.Exists(static finding => finding.MissesPeers)));
         return new NodeReadiness(

@@ -90,7 +90,7 @@ public sealed partial class Network : IAsyncDisposable
 
     /// <summary>Protocols of the application's own: typed messages both ways between two nodes.</summary>
     public NetworkProtocols Protocols =>
-        _protocols ?? throw new InvalidOperationException("This node was started without protocols of its own.");
+        _protocols ?? throw new InvalidOperationException("This node was started without support for custom protocols.");
 
     /// <summary>Replicated state machines and leader election among the nodes that hold a key.</summary>
     public NetworkGroups Groups =>
@@ -149,7 +149,7 @@ public sealed partial class Network : IAsyncDisposable
         if (networkId == default)
             throw new MosaikConfigurationException(nameof(networkId), "is missing");
         if (networkId == NetworkId.From(""))
-            throw new MosaikConfigurationException(nameof(networkId), "is an empty text; name the network");
+            throw new MosaikConfigurationException(nameof(networkId), "must not be an empty string; pass the name of the network");
         options.Validate();
         cancellationToken.ThrowIfCancellationRequested();
         var network = await CreateAsync(networkId, options).ConfigureAwait(false);
@@ -272,7 +272,7 @@ public sealed partial class Network : IAsyncDisposable
             }
         });
         var left = _options.OnlineTimeout - _options.TimeProvider.GetElapsedTime(_boundAt);
-        using var deadline = new Deadline(_options.TimeProvider, left, "Getting online", null, null, cancellationToken);
+        using var deadline = new Deadline(_options.TimeProvider, left, "Waiting to come online", null, null, cancellationToken);
         try
         {
             await online.WaitAsync(deadline.Token).ConfigureAwait(false);

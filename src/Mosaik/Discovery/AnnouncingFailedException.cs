@@ -6,7 +6,8 @@ namespace Mosaik.Discovery;
 public sealed class AnnouncingFailedException : MosaikException
 {
     internal AnnouncingFailedException(int attempts)
-        : base($"The announcements of the network ended {attempts} times in a row.")
+        : base($"The subscription to gossip announcements failed {attempts} times in a row, so this node cannot "
+            + "discover peers. Restart the node.")
     {
     }
 }

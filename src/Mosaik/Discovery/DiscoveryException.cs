@@ -33,14 +33,16 @@ public sealed class DiscoveryException : MosaikException
     public override bool IsTransient => Error == DiscoveryError.Link && InnerException is not MosaikException { IsTransient: false };
 
     internal static DiscoveryException InvalidSecretKey(PeerId expected, PeerId actual) =>
-        new(DiscoveryError.InvalidSecretKey, $"The key of {expected:S} cannot sign the entry of {actual:S}.")
+        new(DiscoveryError.InvalidSecretKey,
+            $"The secret key of {expected:S} cannot sign the peer entry of {actual:S}. Use the secret key of the entry's own node.")
         {
             ExpectedPeer = expected,
             ActualPeer = actual,
         };
 
     internal static DiscoveryException PeerIdChanged(PeerId was, PeerId attempted) =>
-        new(DiscoveryError.PeerIdChanged, $"The entry of {was:S} cannot take an address of {attempted:S}.")
+        new(DiscoveryError.PeerIdChanged,
+            $"The peer entry of {was:S} cannot use an address of {attempted:S}. The address must have the same peer id as the entry.")
         {
             ExpectedPeer = was,
             ActualPeer = attempted,
@@ -48,8 +50,8 @@ public sealed class DiscoveryException : MosaikException
 
     internal static DiscoveryException DifferentNetwork(NetworkId local, NetworkId remote) =>
         new(DiscoveryError.DifferentNetwork, remote == default
-            ? $"The peer belongs to another network than this node, which is in {local:S}: do both give it the same name?"
-            : $"The peer belongs to network {remote:S}, not to {local:S}: do both give it the same name?")
+            ? $"The peer belongs to another network. This node is in network {local:S}. Use the same network name on both nodes."
+            : $"The peer belongs to network {remote:S}, not to {local:S}. Use the same network name on both nodes.")
         {
             LocalNetwork = local,
             RemoteNetwork = remote,
@@ -57,14 +59,14 @@ public sealed class DiscoveryException : MosaikException
 
     internal static DiscoveryException ClocksDiffer(PeerId peer, TimeSpan ahead, TimeSpan tolerance) =>
         new(DiscoveryError.ClocksDiffer, $"The clock of {peer:N} is {PeerClocks.Describe(ahead)} that of this node. " +
-            $"Beyond {TimeText.Of(tolerance)} they do not hear each other: set both by a time server (NTP).")
+            $"Nodes ignore each other when the clock skew exceeds {TimeText.Of(tolerance)}. Synchronize both clocks with NTP.")
         {
             ExpectedPeer = peer,
             ClockDifference = ahead,
         };
 
     internal static DiscoveryException InvalidSignature(PeerId peer) =>
-        new(DiscoveryError.InvalidSignature, $"The entry sent by {peer:N} is not validly signed.") { ExpectedPeer = peer };
+        new(DiscoveryError.InvalidSignature, $"The peer entry sent by {peer:N} has an invalid signature.") { ExpectedPeer = peer };
 
     internal static DiscoveryException Link(PeerId peer, string what, Exception? innerException = null) =>
         new(DiscoveryError.Link, $"{what} with {peer:N} failed{(innerException is null ? "." : $": {innerException.Message}")}", innerException)
@@ -73,7 +75,7 @@ public sealed class DiscoveryException : MosaikException
         };
 
     internal static DiscoveryException UnexpectedPeer(PeerId dialled, PeerId answered) =>
-        new(DiscoveryError.Link, $"{dialled:S} answered with the entry of {answered:S}.")
+        new(DiscoveryError.Link, $"{dialled:S} responded with the peer entry of a different node, {answered:S}.")
         {
             ExpectedPeer = dialled,
             ActualPeer = answered,

@@ -85,8 +85,8 @@ public sealed record DiscoveryOptions
         OptionCheck.Require(
             !BootstrapPeers.IsDefault && BootstrapPeers.All(static p => p is not null),
             Record + nameof(BootstrapPeers),
-            "must not hold null");
-        OptionCheck.Require(!Tags.IsDefault, Record + nameof(Tags), "must not be default");
+            "must not contain null");
+        OptionCheck.Require(!Tags.IsDefault, Record + nameof(Tags), "must be initialized; use an empty array for no tags");
         OptionCheck.PositiveUpTo(365, PurgeAfter, Record + nameof(PurgeAfter));
         OptionCheck.PositiveUpTo(365, MaxTimeDrift, Record + nameof(MaxTimeDrift));
         OptionCheck.PositiveUpTo(365, AnnounceInterval, Record + nameof(AnnounceInterval));
@@ -95,13 +95,13 @@ public sealed record DiscoveryOptions
             GracefulDepartureWindow >= TimeSpan.Zero && GracefulDepartureWindow <= TimeSpan.FromMinutes(1),
             Record + nameof(GracefulDepartureWindow),
             "must be between 0 s and 60 s");
-        OptionCheck.Require(Enum.IsDefined(RttProbe), Record + nameof(RttProbe), "is not one of the known values");
+        OptionCheck.Require(Enum.IsDefined(RttProbe), Record + nameof(RttProbe), "must be a defined enum value");
         OptionCheck.PositiveUpTo(365, RttProbeInterval, Record + nameof(RttProbeInterval));
         OptionCheck.Require(MaxRtt is null || MaxRtt > TimeSpan.Zero, Record + nameof(MaxRtt), "must be positive or null");
         OptionCheck.Require(
             PurgeAfter > AnnounceInterval * (1 + AnnounceJitter),
             Record + nameof(PurgeAfter),
-            "must be longer than AnnounceInterval × (1 + AnnounceJitter), or live peers go stale");
+            "must be longer than AnnounceInterval × (1 + AnnounceJitter), or running peers expire from the catalog");
         OptionCheck.Require(
             DhtPollInterval >= TimeSpan.FromSeconds(1) && DhtPollInterval <= TimeSpan.FromHours(1),
             Record + nameof(DhtPollInterval),

@@ -10,10 +10,10 @@ namespace Mosaik.Discovery;
 public sealed class EntryLimitException : MosaikException
 {
     internal EntryLimitException(PeerEntry entry)
-        : base($"What a node tells of itself takes at most {LocalEntry.MaxBytes} bytes, 32 for each tag, stream, group and collection; "
-            + $"this would make {entry.Bytes.Length}, with {entry.Layout.Tags.Count} tags, {entry.Layout.Streams.Count} streams, "
+        : base($"A node's peer entry is limited to {LocalEntry.MaxBytes} bytes, and each tag, stream, group and collection uses 32. "
+            + $"This change needs {entry.Bytes.Length} bytes, for {entry.Layout.Tags.Count} tags, {entry.Layout.Streams.Count} streams, "
             + $"{entry.Layout.Groups.Count} groups and collections, and {entry.Layout.TicketCount} tickets. Remove or dispose some, "
-            + "put many subjects into one stream or map, or spread them over several nodes.")
+            + "combine several subjects into one stream or map, or spread them over several nodes.")
     {
     }
 }

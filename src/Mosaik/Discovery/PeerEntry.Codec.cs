@@ -14,7 +14,7 @@ public sealed partial class PeerEntry
         foreach (var relay in fields.Address.Relays)
         {
             if (!ForeignRelayUrl.IsCanonical(relay))
-                throw new ArgumentException($"A relay URL in an entry must be canonical: {relay}", nameof(fields));
+                throw new ArgumentException($"A relay URL in a peer entry must be in canonical form: {relay}", nameof(fields));
         }
         var writer = new PostcardWriter(stackalloc byte[1024]);
         try
@@ -57,7 +57,7 @@ public sealed partial class PeerEntry
         var reader = new PostcardReader(bytes, PostcardForm.Canonical);
         return PeerEntryLayout.TryRead(ref reader, out var layout) && reader.TryReadEnd()
             ? new PeerEntry(bytes, layout)
-            : throw new InvalidOperationException($"An entry was encoded in a form that is not canonical: {reader.Error}.");
+            : throw new InvalidOperationException($"A peer entry was not encoded canonically: {reader.Error}.");
     }
 
     /// <summary>The same content under another version.</summary>

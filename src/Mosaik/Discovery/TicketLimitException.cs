@@ -7,8 +7,8 @@ namespace Mosaik.Discovery;
 public sealed class TicketLimitException : MosaikException
 {
     internal TicketLimitException(int count, long bytes)
-        : base($"An entry takes at most {LocalEntry.MaxTickets} tickets with {LocalEntry.MaxTicketBytes} bytes of data; " +
-            $"this would make {count} with {bytes}.")
+        : base($"A peer entry is limited to {LocalEntry.MaxTickets} tickets with {LocalEntry.MaxTicketBytes} bytes of data in total. " +
+            $"This change needs {count} tickets with {bytes} bytes. Remove tickets, or use shorter ones.")
     {
     }
 }

@@ -171,7 +171,7 @@ public sealed partial class LocalNode
         if (_context.Termination.IsCancellationRequested)
             throw new NetworkClosedException();
         if (peer == Id)
-            throw OpenFailed(peer, "it is this node itself");
+            throw OpenFailed(peer, "a node cannot connect to itself");
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _context.Termination);
         using var deadline = new Deadline(_context.TimeProvider, ConnectDeadline, "Connecting", peer, null, stop.Token);
         try
@@ -194,7 +194,7 @@ public sealed partial class LocalNode
             if (deadline.IsExpired)
                 throw deadline.ToException(e);
             if (cancellationToken.IsCancellationRequested)
-                throw new OperationCanceledException("Connecting was cancelled.", e, cancellationToken);
+                throw new OperationCanceledException("The connection attempt was cancelled.", e, cancellationToken);
             throw new NetworkClosedException(e);
         }
         catch (TransportException e)
@@ -322,7 +322,7 @@ public sealed partial class LocalNode
                 return all;
         }
 
-        throw OpenFailed(address.Id, "no address is known and none was found");
+        throw OpenFailed(address.Id, "no address is known, and the lookup found none");
     }
 
     /// <summary>The addresses the book knows by now, and others.</summary>

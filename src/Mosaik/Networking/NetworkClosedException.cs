@@ -6,7 +6,7 @@ namespace Mosaik.Networking;
 public class NetworkClosedException : MosaikException
 {
     internal NetworkClosedException(Exception? innerException = null)
-        : this("The network is closed.", innerException)
+        : this("The network is closed: this node was disposed or has failed.", innerException)
     {
     }
 

@@ -17,19 +17,19 @@ internal static class OptionCheck
     }
 
     public static void NotNull([NotNull] object? value, [CallerArgumentExpression(nameof(value))] string property = "") =>
-        Require(value is not null, property, "is null");
+        Require(value is not null, property, "must not be null");
 
     public static void NoNulls<T>(
         [NotNull] IReadOnlyList<T>? values, [CallerArgumentExpression(nameof(values))] string property = "")
         where T : class
     {
         NotNull(values, property);
-        Require(!values.Contains(null!), property, "contains null"); // what is looked for is a mistake of the caller
+        Require(!values.Contains(null!), property, "must not contain null"); // what is looked for is a mistake of the caller
     }
 
     public static void Defined<T>(T value, [CallerArgumentExpression(nameof(value))] string property = "")
         where T : struct, Enum =>
-        Require(Enum.IsDefined(value), property, $"has no value {value:D}");
+        Require(Enum.IsDefined(value), property, $"must be a defined enum value, but is {value:D}");
 
     /// <summary>Null is a value that was not set.</summary>
     public static void AtLeast(long? value, long least, [CallerArgumentExpression(nameof(value))] string property = "") =>
@@ -59,9 +59,9 @@ internal static class OptionCheck
         Require(
             value.Ticks % TimeSpan.TicksPerMillisecond == 0,
             property,
-            "must be whole milliseconds, because it is part of the group's id");
+            "must be a multiple of one millisecond, because it is part of the group's id");
 
     /// <summary>What people call something, or null.</summary>
     public static void Name(string? name, string property) => Require(
-        name is null || RecentNames.IsName(name), property, $"must have 1 to {RecentNames.MaxLength} characters, and no invisible ones");
+        name is null || RecentNames.IsName(name), property, $"must have 1 to {RecentNames.MaxLength} characters, none of them invisible");
 }

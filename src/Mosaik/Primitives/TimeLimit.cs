@@ -32,7 +32,8 @@ internal static class TimeLimit
         catch (OperationCanceledException error) when (!cancellationToken.IsCancellationRequested && limit.IsCancellationRequested)
         {
             throw new TimeoutException(
-                string.Create(CultureInfo.InvariantCulture, $"A condition of {subject} was not met within {timeout.TotalSeconds:0.###} s."),
+                string.Create(CultureInfo.InvariantCulture,
+                    $"The awaited condition of {subject} was not met within {timeout.TotalSeconds:0.###} s."),
                 error);
         }
     }

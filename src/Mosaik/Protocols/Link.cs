@@ -82,7 +82,7 @@ public sealed class Link<TSend, TReceive> : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(reason);
         if (code.Value is < FirstOwnCode or > LastCode)
-            throw new ArgumentOutOfRangeException(nameof(code), code.Value, "Codes of applications are from 200 to 2^62 - 1.");
+            throw new ArgumentOutOfRangeException(nameof(code), code.Value, "An application close code must be between 200 and 2^62 - 1.");
         return _link.CloseAsync(code, reason);
     }
 

@@ -44,7 +44,7 @@ public sealed class NetworkProtocols
         OptionCheck.Require(
             !protocol.Name.StartsWith(Reserved, StringComparison.Ordinal),
             nameof(protocol.Name),
-            $"begins with {Reserved}, like the protocols of the library; begin it with the name of your application");
+            $"must not start with {Reserved}, which is reserved for the library; use the name of your application as the prefix");
         var requests = new MessageCodec<TRequest>(protocol.RequestCodec);
         var responses = new MessageCodec<TResponse>(protocol.ResponseCodec);
         var acceptor = new Acceptor(
@@ -79,7 +79,7 @@ public sealed class NetworkProtocols
         ArgumentNullException.ThrowIfNull(protocol);
         ArgumentNullException.ThrowIfNull(peer);
         if (peer.Id == _room.Node.Id)
-            throw new ArgumentException("A node does not dial itself; start a second one.", nameof(peer));
+            throw new ArgumentException("A node cannot connect to itself. Pass the address of another node.", nameof(peer));
         options ??= new DialOptions();
         protocol.Validate();
         OptionCheck.NoNulls(options.Tickets, nameof(options.Tickets));

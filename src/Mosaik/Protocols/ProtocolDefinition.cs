@@ -35,7 +35,7 @@ public sealed record ProtocolDefinition<TRequest, TResponse>(string Name)
         OptionCheck.Require(
             Name is not null && Encoding.UTF8.GetByteCount(Name) is > 0 and <= byte.MaxValue && !Name.Any(char.IsControl),
             nameof(Name),
-            "must be a text of 1 to 255 bytes, such as /shop/prices/1");
+            "must be a string of 1 to 255 bytes, such as /shop/prices/1");
         OptionCheck.Within(MaxMessageBytes, 1, 256 * MiB);
         OptionCheck.PositiveUpTo(1, DrainTimeout);
     }

@@ -109,7 +109,8 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
         catch (InvalidOperationException error)
         {
             throw new InvalidOperationException(
-                "Another read of this consumer is waiting already. Read in one place, or make a consumer for each.", error);
+                "Another read is already pending on this consumer. Read from one place at a time, or create a "
+                + "consumer for each reader.", error);
         }
     }
 
@@ -137,7 +138,7 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     public async ValueTask<int> ReadBatchAsync(Memory<T> items, CancellationToken cancellationToken = default)
     {
         if (items.IsEmpty)
-            throw new ArgumentException("There is no space for a datum.", nameof(items));
+            throw new ArgumentException("The buffer must have room for at least one message.", nameof(items));
         while (await WaitToReadAsync(cancellationToken).ConfigureAwait(false))
             if (TryReceiveMany(items.Span) is var count and > 0)
                 return count;

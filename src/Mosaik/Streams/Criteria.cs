@@ -159,13 +159,14 @@ public sealed class Criteria : IEquatable<Criteria>
     private static byte[] EncodeValue<TValue>(TValue value, PostcardConverter<TValue> converter)
     {
         if (value is null)
-            throw new ArgumentNullException(nameof(value), "Criteria compare values; null is none.");
+            throw new ArgumentNullException(nameof(value), "A filter value must not be null.");
         if (value is double.NaN or float.NaN)
-            throw new ArgumentException("Nothing equals or is ordered against what is not a number.", nameof(value));
+            throw new ArgumentException("A filter value must not be NaN, because NaN cannot be compared.", nameof(value));
         var bytes = converter.Encode(value);
         return bytes.Length <= MaxValueBytes
             ? bytes
-            : throw new ArgumentException($"A value of {bytes.Length} bytes is above the limit of {MaxValueBytes}.", nameof(value));
+            : throw new ArgumentException(
+                $"A filter value must be at most {MaxValueBytes} bytes when encoded, but this one is {bytes.Length}.", nameof(value));
     }
 
     private static string Checked(string member)
@@ -173,7 +174,7 @@ public sealed class Criteria : IEquatable<Criteria>
         ArgumentNullException.ThrowIfNull(member);
         return Encoding.UTF8.GetByteCount(member) <= MaxMemberBytes
             ? member
-            : throw new ArgumentException($"The name of a member has at most {MaxMemberBytes} bytes.", nameof(member));
+            : throw new ArgumentException($"The name of a field or property must be at most {MaxMemberBytes} bytes.", nameof(member));
     }
 
     private static string NameOf<TDatum, TValue>(Expression<Func<TDatum, TValue>> member)
@@ -184,14 +185,14 @@ public sealed class Criteria : IEquatable<Criteria>
             ParameterExpression => "",
             MemberExpression { Expression: ParameterExpression } access => access.Member.Name,
             _ => throw new ArgumentException(
-                $"'{member.Body}' is not a member of the datum. Name one directly, as in r => r.SensorId.", nameof(member)),
+                $"'{member.Body}' is not a field or property of the message. Select one directly, as in r => r.SensorId.", nameof(member)),
         };
     }
 
     private Criteria AnyOf<TValue>(string member, PostcardConverter<TValue> converter, ReadOnlySpan<TValue> anyOf)
     {
         if (anyOf.Length is 0 or > MaxValues)
-            throw new ArgumentException($"1 to {MaxValues} values can be listed, not {anyOf.Length}.", nameof(anyOf));
+            throw new ArgumentException($"A filter must list 1 to {MaxValues} values, not {anyOf.Length}.", nameof(anyOf));
         var values = ImmutableArray.CreateBuilder<byte[]>(anyOf.Length);
         foreach (ref readonly var value in anyOf)
             values.Add(EncodeValue(value, converter));
@@ -212,11 +213,12 @@ public sealed class Criteria : IEquatable<Criteria>
     private Criteria With(Criterion condition)
     {
         if (Conditions.Length == MaxConditions)
-            throw new ArgumentException($"There can be {MaxConditions} conditions.", nameof(condition));
+            throw new ArgumentException($"A filter can have at most {MaxConditions} conditions.", nameof(condition));
         var criteria = new Criteria(Conditions.Add(condition));
         return criteria.Encoded.Length <= MaxBytes
             ? criteria
             : throw new ArgumentException(
-                $"The criteria take {criteria.Encoded.Length} bytes, which is above the limit of {MaxBytes}.", nameof(condition));
+                $"The encoded filter is {criteria.Encoded.Length} bytes, which exceeds the limit of {MaxBytes}. Use "
+                + "fewer or shorter values.", nameof(condition));
     }
 }

@@ -6,7 +6,8 @@ namespace Mosaik.Streams;
 public sealed class StreamTypeMismatchException : MosaikException
 {
     internal StreamTypeMismatchException(StreamId streamId, Type existing, Type requested)
-        : base($"Stream {streamId.Describe()} of this node carries {existing}; it cannot be opened for {requested}. "
+        : base($"Stream {streamId.Describe()} is already open on this node with the message type {existing}, so it "
+            + $"cannot be opened for {requested}. "
             + "Use the same type, or another StreamId.") => StreamId = streamId;
 
     /// <summary>The stream.</summary>

@@ -51,7 +51,8 @@ public sealed record StreamsOptions
         RequirePositive(HandshakeTimeout, nameof(HandshakeTimeout));
         RequirePositive(StartTimeout, nameof(StartTimeout));
         RequirePositive(ConnectTimeout, nameof(ConnectTimeout));
-        OptionCheck.Require(DrainTimeout >= TimeSpan.Zero && DrainTimeout <= Longest, nameof(DrainTimeout), "must be from zero to one day");
+        OptionCheck.Require(DrainTimeout >= TimeSpan.Zero && DrainTimeout <= Longest, nameof(DrainTimeout),
+            "must be between zero and one day");
     }
 
     private static void RequirePositive(TimeSpan value, string property)

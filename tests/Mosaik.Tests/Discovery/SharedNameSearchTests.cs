@@ -39,7 +39,7 @@ public sealed class SharedNameSearchTests : IDisposable
         await _world.DelayAsync(TimeSpan.FromMinutes(10));
         var late = await StartAsync(2, configure: static o => o with { Peers = [] });
         await UntilMetAsync([early, late], seconds: 5);
-        Assert.StartsWith("Nobody is found at dns:shop-nodes:7001: ", Assert.Single(Warnings), StringComparison.Ordinal);
+        Assert.StartsWith("No peer found at dns:shop-nodes:7001: ", Assert.Single(Warnings), StringComparison.Ordinal);
     });
 
     [Fact]

@@ -28,9 +28,9 @@ public sealed class TwinTests
             await world.DelayAsync(50 * Second);
 
             var where = Assert.Single(firstLog.Lines, static l => l.Id == 2010).Text;
-            Assert.Contains($"nother process at {Assert.Single(second.Local.Address.EndPoints)} uses this identity", where, StringComparison.Ordinal);
+            Assert.Contains($"nother process at {Assert.Single(second.Local.Address.EndPoints)} uses this node's identity", where, StringComparison.Ordinal);
             where = Assert.Single(secondLog.Lines, static l => l.Id == 2023).Text;
-            Assert.Contains($"nother process at {Assert.Single(first.Local.Address.EndPoints)} uses this identity", where, StringComparison.Ordinal);
+            Assert.Contains($"nother process at {Assert.Single(first.Local.Address.EndPoints)} uses this node's identity", where, StringComparison.Ordinal);
             Assert.DoesNotContain(firstLog.Lines.Concat(secondLog.Lines), static l => l.Id == 2009); // no earlier run
             Assert.False(first.Discovery.Driver.Twins.MustYield);
             Assert.Equal([(Tag)"first"], witness.Discovery.Catalog.Get(Key.PeerId)!.Tags);

@@ -52,7 +52,7 @@ public sealed class KeyTests : IDisposable
     });
 
     [Theory]
-    [InlineData(null, "has no key"), InlineData(Other, "has another key")]
+    [InlineData(null, "has no network key"), InlineData(Other, "has a different network key")]
     public void Who_knows_all_ids_but_not_the_key_gets_nothing_and_is_told_why(string? key, string problem) => _world.Run(async () =>
     {
         var log = new ListLogger();
@@ -68,7 +68,7 @@ public sealed class KeyTests : IDisposable
         await using var lure = Listen(stranger);
 
         var refusal = await Assert.ThrowsAsync<DiscoveryException>(async () => await stranger.SyncWithAsync(member.Local.Address));
-        Assert.Contains("need the same one", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(key is null ? "need the same one" : "Set the same network key", refusal.Message, StringComparison.Ordinal);
         var failure = await Assert.ThrowsAsync<DiscoveryException>(async () => await member.SyncWithAsync(stranger.Local.Address));
         Assert.Contains(problem, failure.Message, StringComparison.Ordinal);
         await _world.DelayAsync(TimeSpan.FromSeconds(30));
@@ -163,8 +163,8 @@ public sealed class KeyTests : IDisposable
     });
 
     [Theory]
-    [InlineData("sesame", null, "Key cannot be used: A key has at least 16 characters")]
-    [InlineData("'sesame, long enough'", null, "Key cannot be used: The text is enclosed in quotation marks")]
+    [InlineData("sesame", null, "Key cannot be used: A network key must have at least 16 characters")]
+    [InlineData("'sesame, long enough'", null, "Key cannot be used: The value is enclosed in quotation marks")]
     [InlineData(Key, "sesame", "PreviousKey cannot be used")]
     [InlineData(null, Key, "PreviousKey is set, but Key is not")]
     public void A_key_that_cannot_work_is_refused_and_not_shown(string? key, string? previous, string problem)
@@ -190,7 +190,7 @@ public sealed class KeyTests : IDisposable
         var refusal = await Assert.ThrowsAsync<LinkException>(async () => await open.Discovery.PingAsync(first.Local.Address));
         Assert.Equal(CloseCode.WrongKey, refusal.RemoteCode);
         var failure = await Assert.ThrowsAsync<LinkException>(async () => await first.Discovery.PingAsync(open.Local.Address));
-        Assert.Contains("has no key", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("has no network key", failure.Message, StringComparison.Ordinal);
         await Task.WhenAll(first.DisposeAsync().AsTask(), second.DisposeAsync().AsTask());
     }
 

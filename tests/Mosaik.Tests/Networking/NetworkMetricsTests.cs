@@ -81,7 +81,7 @@ public sealed class NetworkMetricsTests : IDisposable
         var lines = log.Lines.Where(l => l.Text.Contains("oversized", StringComparison.Ordinal)).ToArray();
         Assert.Equal(3, lines.Length); // 2.5 s
         Assert.All(lines, l => Assert.Equal(1001, l.Id));
-        Assert.Contains("(39 more", lines[1].Text, StringComparison.Ordinal);
+        Assert.Contains("(39 similar", lines[1].Text, StringComparison.Ordinal);
         Assert.Contains(peer.ToString("S"), lines[0].Text, StringComparison.Ordinal);
         Assert.Equal(6, log.Lines.Count);
     }

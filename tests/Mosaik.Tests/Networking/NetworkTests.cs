@@ -97,7 +97,7 @@ public sealed class NetworkTests : IDisposable
         var error = await Assert.ThrowsAsync<MosaikConfigurationException>(async () => await Network.StartAsync(default));
         Assert.Equal("networkId", error.Property);
         error = await Assert.ThrowsAsync<MosaikConfigurationException>(async () => await Network.StartAsync(""));
-        Assert.Equal("networkId is an empty text; name the network.", error.Message);
+        Assert.Equal("networkId must not be an empty string; pass the name of the network.", error.Message);
     }
 
     [Fact]

@@ -47,7 +47,7 @@ public sealed class QuicNodeTests
             LoggerFactory = log,
         });
         lock (log.Lines)
-            Assert.Contains(log.Lines, static l => l.Id == 2036 && l.Text.Contains("names no-such,", StringComparison.Ordinal));
+            Assert.Contains(log.Lines, static l => l.Id == 2036 && l.Text.Contains("contains no-such,", StringComparison.Ordinal));
     }
 
     [Fact]

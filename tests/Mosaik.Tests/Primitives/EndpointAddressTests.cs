@@ -155,7 +155,7 @@ public sealed class EndpointAddressTests
     }
 
     [Theory]
-    [InlineData("@0.0.0.0:7001", "every address of a machine"), InlineData("@[::]:7001", "every address of a machine")]
+    [InlineData("@0.0.0.0:7001", "is a wildcard address"), InlineData("@[::]:7001", "is a wildcard address")]
     [InlineData("@10.0.0.1\r:7001", "10.0.0.1\\u000D:7001"), InlineData("@", "'' is not")]
     public void What_is_wrong_with_a_text_can_be_seen_in_the_message(string addresses, string told)
     {

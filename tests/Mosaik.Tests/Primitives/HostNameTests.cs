@@ -22,8 +22,8 @@ public sealed class HostNameTests
     [InlineData("ID@localhost", "'localhost' is not HOST:PORT")]
     [InlineData("ID@localhost:0", "'localhost:0' is not HOST:PORT")]
     [InlineData("ID@:4433", "':4433' is not HOST:PORT")]
-    [InlineData("ID@0.0.0.0:7001", "is every address of a machine, not one to contact")]
-    [InlineData("ID@[::]:7001", "is every address of a machine, not one to contact")]
+    [InlineData("ID@0.0.0.0:7001", "is a wildcard address, which can be bound but not connected to")]
+    [InlineData("ID@[::]:7001", "is a wildcard address, which can be bound but not connected to")]
     [InlineData("ID@", "'' is not HOST:PORT")]
     public async Task What_is_wrong_is_said_before_anything_is_looked_up(string text, string problem)
     {

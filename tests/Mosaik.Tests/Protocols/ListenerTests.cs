@@ -82,7 +82,7 @@ public sealed class ListenerTests
     {
         await using var listener = w.Listen();
         var options = new DialOptions { Tickets = [_jwt] };
-        Assert.Contains("is not dialled: there is no ticket", (await Assert.ThrowsAsync<LinkException>(() => w.DialAsync(options))).Message);
+        Assert.Contains("the dial options reject it: there is no ticket", (await Assert.ThrowsAsync<LinkException>(() => w.DialAsync(options))).Message);
         w.Server.Discovery.AddTicket(_jwt.Issue(w.Server.Local.Id, w.World.Time.GetUtcNow().AddDays(1)));
         await using var link = await w.DialAsync(options);
         await AskAsync(link, "in");

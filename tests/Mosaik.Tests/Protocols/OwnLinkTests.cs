@@ -97,7 +97,7 @@ public sealed class OwnLinkTests
         await link.SendAsync("abc");
         var error = await Assert.ThrowsAsync<LinkException>(async () => await link.ReadAllAsync().ToListAsync());
         Assert.Equal(LinkErrorKind.Decode, error.Kind);
-        Assert.Contains("same types", error.Message);
+        Assert.Contains("same message types", error.Message);
     });
 
     [Fact]

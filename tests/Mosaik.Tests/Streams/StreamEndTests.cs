@@ -165,7 +165,7 @@ public sealed class StreamEndTests : IDisposable
         var pair = await _world.PairAsync<int>();
         var first = pair.Consumer.ReadAsync().AsTask();
         var error = await Assert.ThrowsAsync<InvalidOperationException>(async () => await pair.Consumer.WaitToReadAsync());
-        Assert.StartsWith("Another read of this consumer", error.Message, StringComparison.Ordinal);
+        Assert.StartsWith("Another read is already pending on this consumer", error.Message, StringComparison.Ordinal);
         await pair.Producer.WriteAsync(1);
         Assert.Equal(1, await first);
     });

@@ -210,7 +210,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         if (departure.Verify(driver.Verification.Verifier))
             await driver.DepartAsync(departure, _stop.Token).ConfigureAwait(false);
         else
-            OnInvalid(hop, "the signature of a departure is wrong");
+            OnInvalid(hop, "a leave notification has an invalid signature");
     }
 
     /// <summary>Verifies what has been gathered and offers it to the catalog.</summary>
@@ -232,9 +232,9 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
             _refused.Add((_batch.Entries[i].Id, UpsertResult.Invalid));
             OnInvalid(_batch.HopOf(i), results[i].Fault switch
             {
-                EntryFault.Signature => "the signature of an entry is wrong",
-                EntryFault.TooLarge => "an entry is too large",
-                _ => "the form of an entry is wrong",
+                EntryFault.Signature => "a peer entry has an invalid signature",
+                EntryFault.TooLarge => "a peer entry is too large",
+                _ => "a peer entry is malformed",
             });
         }
         _batch.Clear();

@@ -123,7 +123,7 @@ internal static class CatalogSync
     public static async ValueTask<bool> WaitForCloseAsync(DiscoveryDriver driver, Link link, CancellationToken termination)
     {
         using var deadline = new Deadline(
-            driver.TimeProvider, CloseWait, "The close", link.RemoteId, null, termination);
+            driver.TimeProvider, CloseWait, "Closing the link", link.RemoteId, null, termination);
         try
         {
             await link.WaitClosedAsync(deadline.Token).ConfigureAwait(false);

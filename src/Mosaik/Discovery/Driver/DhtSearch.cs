@@ -32,7 +32,7 @@ internal abstract class DhtSearch : ISubsystem
     }
 
     /// <inheritdoc/>
-    public string Name => "the search in the DHT";
+    public string Name => "DHT discovery";
 
     protected LocalNode Node { get; }
 

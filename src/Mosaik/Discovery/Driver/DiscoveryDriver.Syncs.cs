@@ -25,7 +25,7 @@ internal sealed partial class DiscoveryDriver
     public async ValueTask SyncWithAsync(EndpointAddress address, CancellationToken cancellationToken)
     {
         if (address.Id == Node.Id)
-            throw new ArgumentException("A node does not sync with itself.", nameof(address));
+            throw new ArgumentException("A node cannot sync its catalog with itself. Pass the address of another node.", nameof(address));
         cancellationToken.ThrowIfCancellationRequested();
         Node.UpdateAddresses((book, now) => book.Add(address.Id, AddressSource.Explicit, address.Addresses, now));
         var waiter = new SyncWaiter(Scheduler);

@@ -286,9 +286,10 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     private static string WordsFor(EntryFault fault) => fault switch
     {
-        EntryFault.TooLarge => $"are larger than {ParsedPeerEntry.MaxLength} bytes: their nodes have too many tags, streams and groups",
-        EntryFault.Signature => "are not validly signed",
-        _ => "are not in the one form that can be signed",
+        EntryFault.TooLarge =>
+            $"are larger than {ParsedPeerEntry.MaxLength} bytes, because their nodes have too many tags, streams and groups",
+        EntryFault.Signature => "have an invalid signature",
+        _ => "are not canonically encoded",
     };
 
     /// <summary>Posts an input that must not be lost, from code that cannot wait.</summary>

@@ -10,110 +10,119 @@ internal static partial class DiscoveryLog
     [LoggerMessage(2001, LogLevel.Information, "Discovered {Peer}")]
     public static partial void Discovered(ILogger logger, PeerEntry peer);
 
-    [LoggerMessage(2002, LogLevel.Debug, "Updated {Peer}")]
+    [LoggerMessage(2002, LogLevel.Debug, "Updated the peer entry of {Peer}")]
     public static partial void Updated(ILogger logger, PeerEntry peer);
 
-    [LoggerMessage(2003, LogLevel.Information, "Departed {Peer:N}")]
+    [LoggerMessage(2003, LogLevel.Information, "Peer {Peer:N} left the network or its peer entry expired")]
     public static partial void Departed(ILogger logger, PeerId peer);
 
     [LoggerMessage(2004, LogLevel.Warning,
-        "The clock of {Peer:N} is {Difference} that of this node: beyond {Limit} they do not hear each other. Set both by a "
-        + "time server (NTP)")]
+        "The clock of {Peer:N} is {Difference} that of this node. Nodes ignore each other when the clock skew exceeds {Limit}. "
+        + "Synchronize both clocks with NTP.")]
     public static partial void ClocksDiffer(ILogger logger, PeerId peer, string difference, string limit);
 
     [LoggerMessage(2005, LogLevel.Warning,
-        "Ignored {Count} entries sent by {Peer:N} that {Problem} ({Suppressed} more since the last line)")]
+        "Ignored {Count} peer entries sent by {Peer:N} that {Problem} ({Suppressed} similar messages suppressed)")]
     public static partial void InvalidEntries(ILogger logger, int count, PeerId peer, string problem, int suppressed);
 
-    [LoggerMessage(2006, LogLevel.Debug, "Synced catalogs with {Peer:N}: {Changed} new or updated, {Known} known")]
+    [LoggerMessage(2006, LogLevel.Debug, "Synced catalogs with {Peer:N}: {Changed} peer entries are new or updated, {Known} are known")]
     public static partial void Synced(ILogger logger, PeerId peer, int changed, int known);
 
     [LoggerMessage(2007, LogLevel.Debug, "Catalog sync with {Peer:N} failed: {Problem}")]
     public static partial void SyncFailed(ILogger logger, PeerId peer, string problem);
 
-    [LoggerMessage(2008, LogLevel.Warning, "{Peer:N} belongs to another network and is ignored: was it started with another name?")]
+    [LoggerMessage(2008, LogLevel.Warning,
+        "Ignoring {Peer:N}, which belongs to another network. If it should join, give both nodes the same network name.")]
     public static partial void DifferentNetwork(ILogger logger, PeerId peer);
 
     [LoggerMessage(2009, LogLevel.Information,
-        "An earlier run of this node had a clock that was ahead, so others took this one for older: announced it anew")]
+        "Peers considered this node's entry outdated, because an earlier run had a clock that was ahead. The node "
+        + "announced itself again with a newer version.")]
     public static partial void Overtaken(ILogger logger);
 
     [LoggerMessage(2010, LogLevel.Error,
-        "Another process at {EndPoint} uses this identity: give each its own secret key. This one was there first and goes on")]
+        "Another process at {EndPoint} uses this node's identity. This node started first and keeps working. Give "
+        + "each process its own secret key.")]
     public static partial void IdentityShared(ILogger logger, string endPoint);
 
-    [LoggerMessage(2011, LogLevel.Debug, "Served a catalog sync for {Peer:N}: {Changed} new or updated, {Known} known")]
+    [LoggerMessage(2011, LogLevel.Debug,
+        "Served a catalog sync for {Peer:N}: {Changed} peer entries are new or updated, {Known} are known")]
     public static partial void Served(ILogger logger, PeerId peer, int changed, int known);
 
-    [LoggerMessage(2012, LogLevel.Debug, "Serving {Protocol} for {Peer:N} ended: {Problem}")]
+    [LoggerMessage(2012, LogLevel.Debug, "Stopped serving {Protocol} for {Peer:N}: {Problem}")]
     public static partial void ServingEnded(ILogger logger, string protocol, PeerId peer, string problem);
 
     [LoggerMessage(2013, LogLevel.Debug, "Ping of {Peer:N} failed: {Problem}")]
     public static partial void PingFailed(ILogger logger, PeerId peer, string problem);
 
     [LoggerMessage(2014, LogLevel.Warning,
-        "Dropped an announcement passed on by {Peer:N}: {Problem} ({Suppressed} more since the last line)")]
+        "Dropped an announcement forwarded by {Peer:N}: {Problem} ({Suppressed} similar messages suppressed)")]
     public static partial void InvalidAnnouncement(ILogger logger, PeerId peer, string problem, int suppressed);
 
-    [LoggerMessage(2015, LogLevel.Warning, "Fell behind the announcements: {Count} are lost, a sync makes up for them")]
+    [LoggerMessage(2015, LogLevel.Warning,
+        "This node could not keep up with gossip announcements and missed {Count}. It will recover them with a catalog sync.")]
     public static partial void GossipLagged(ILogger logger, long count);
 
-    [LoggerMessage(2016, LogLevel.Warning, "The announcements of the network have ended; subscribing to them again")]
+    [LoggerMessage(2016, LogLevel.Warning, "The subscription to gossip announcements stopped unexpectedly. Subscribing again.")]
     public static partial void TopicEnded(ILogger logger);
 
     [LoggerMessage(2017, LogLevel.Debug, "An announcement was not sent: {Problem}")]
     public static partial void AnnouncingFailed(ILogger logger, string problem);
 
     [LoggerMessage(2018, LogLevel.Warning,
-        "What this node tells of itself (tags, streams, groups, tickets) takes {Length} of the {Limit} bytes that can be announced")]
+        "This node's peer entry (tags, streams, groups, tickets) uses {Length} of the {Limit} bytes that fit into a "
+        + "gossip announcement. If it outgrows the limit, its changes will propagate more slowly.")]
     public static partial void NearlyOversized(ILogger logger, int length, int limit);
 
     [LoggerMessage(2019, LogLevel.Warning,
-        "What this node tells of itself (tags, streams, groups, tickets) takes {Length} bytes, and {Limit} can be announced: "
-        + "it spreads more slowly. Beyond {Most} bytes nothing can be added")]
+        "This node's peer entry (tags, streams, groups, tickets) is {Length} bytes, but a gossip announcement holds only {Limit}, "
+        + "so its changes propagate more slowly. The entry cannot grow beyond {Most} bytes. Use fewer tags and "
+        + "streams, or shorter tickets.")]
     public static partial void Oversized(ILogger logger, int length, int limit, int most);
 
-    [LoggerMessage(2020, LogLevel.Debug, "Leaving: the departure is announced to {Neighbors} neighbors")]
+    [LoggerMessage(2020, LogLevel.Debug, "Leaving the network: sending a leave notification to {Neighbors} gossip neighbors")]
     public static partial void Leaving(ILogger logger, int neighbors);
 
-    [LoggerMessage(2021, LogLevel.Warning, "The clock of this machine was set {Difference} {Direction}: announcing the node anew")]
+    [LoggerMessage(2021, LogLevel.Warning, "The system clock jumped {Difference} {Direction}. This node is announcing itself again.")]
     public static partial void ClockSet(ILogger logger, string difference, string direction);
 
     [LoggerMessage(2023, LogLevel.Error,
-        "Another process at {EndPoint} uses this identity: give each its own secret key. That one was there first, so this one "
-        + "stays out of groups")]
+        "Another process at {EndPoint} uses this node's identity. That process started first, so this node stays out of groups. "
+        + "Give each process its own secret key.")]
     public static partial void IdentityTaken(ILogger logger, string endPoint);
 
-    [LoggerMessage(2024, LogLevel.Information, "The other process that used this identity is gone")]
+    [LoggerMessage(2024, LogLevel.Information, "The other process that used this node's identity is gone")]
     public static partial void IdentityFree(ILogger logger);
 
-    [LoggerMessage(2022, LogLevel.Warning, "Cannot reach {Peer:N}, which this node was told to contact; trying again. {Problem}")]
+    [LoggerMessage(2022, LogLevel.Warning, "Cannot reach {Peer:N}, a configured peer. This node keeps retrying. {Problem}")]
     public static partial void NotReached(ILogger logger, PeerId peer, string problem);
 
-    [LoggerMessage(2030, LogLevel.Debug, "Heard of {Peer:N} on the local network, at {Addresses}")]
+    [LoggerMessage(2030, LogLevel.Debug, "mDNS discovery found {Peer:N} at {Addresses}")]
     public static partial void FoundNearby(ILogger logger, PeerId peer, string addresses);
 
-    [LoggerMessage(2031, LogLevel.Debug, "Searching on the local network")]
+    [LoggerMessage(2031, LogLevel.Debug, "Started mDNS discovery on the local network")]
     public static partial void SearchingNearby(ILogger logger);
 
     [LoggerMessage(2036, LogLevel.Warning,
-        "MdnsInterfaces names {Missing}, and no network interface is called so at the moment. There are {Names}")]
+        "MdnsInterfaces contains {Missing}, but no network interface currently has that name. Available interfaces: {Names}")]
     public static partial void NoSuchInterface(ILogger logger, string missing, string names);
 
-    [LoggerMessage(2033, LogLevel.Warning, "Cannot search in the DHT: {Problem}")]
+    [LoggerMessage(2033, LogLevel.Warning, "DHT discovery is unavailable: {Problem}")]
     public static partial void NoDht(ILogger logger, string problem);
 
     [LoggerMessage(2034, LogLevel.Warning,
-        "No node of the DHT answers; trying again. Does a firewall drop UDP, or are the nodes to begin with wrong?")]
+        "No DHT node responds. This node keeps retrying. Check DhtNodes, and that the firewall allows outbound UDP.")]
     public static partial void DhtNotReached(ILogger logger);
 
     [LoggerMessage(2035, LogLevel.Debug, "Published {Count} nodes in the DHT: {Result}")]
     public static partial void PublishedInDht(ILogger logger, int count, PutResult result);
 
     [LoggerMessage(2032, LogLevel.Warning,
-        "Cannot search on the local network: {Problem}. Does another program keep UDP port 5353 to itself? Trying again every minute")]
+        "mDNS discovery is unavailable: {Problem}. Check whether another program binds UDP port 5353 exclusively. "
+        + "This node retries every minute.")]
     public static partial void NotSearchingNearby(ILogger logger, string problem);
 
-    [LoggerMessage(2050, LogLevel.Warning, "A tag of this node is an empty text, which makes it a tag of its own. Is a setting missing?")]
+    [LoggerMessage(2050, LogLevel.Warning,
+        "This node has a tag that is an empty string, which is treated as a distinct tag. Check for a missing configuration value.")]
     public static partial void EmptyTag(ILogger logger);
 }

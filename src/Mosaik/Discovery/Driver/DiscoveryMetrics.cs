@@ -26,15 +26,19 @@ internal sealed class DiscoveryMetrics
         _network = new TagList { { "network", label } };
         foreach ((var result, var reason) in Reasons)
             _reasons[result] = new TagList { { "network", label }, { "reason", reason } };
-        _catalogSize = meter.CreateGauge<long>("mosaik.discovery.catalog.size", null, "Known peers.");
-        _discovered = meter.CreateCounter<long>("mosaik.discovery.peers.discovered", null, "New signed entries, from any source.");
-        _updated = meter.CreateCounter<long>("mosaik.discovery.peers.updated", null, "Refreshed signed entries, from any source.");
-        _departed = meter.CreateCounter<long>("mosaik.discovery.peers.departed", null, "Departed or purged signed entries.");
+        _catalogSize = meter.CreateGauge<long>("mosaik.discovery.catalog.size", null, "Number of peers in the catalog.");
+        _discovered = meter.CreateCounter<long>("mosaik.discovery.peers.discovered", null,
+            "Signed peer entries added to the catalog, from any source.");
+        _updated = meter.CreateCounter<long>("mosaik.discovery.peers.updated", null,
+            "Signed peer entries updated in the catalog, from any source.");
+        _departed = meter.CreateCounter<long>("mosaik.discovery.peers.departed", null,
+            "Signed peer entries removed because the peer left or the entry expired.");
         _syncs = meter.CreateCounter<long>("mosaik.discovery.catalog.syncs", null, "Successful outgoing catalog syncs.");
         _syncsFailed = meter.CreateCounter<long>("mosaik.discovery.catalog.syncs.failed", null, "Failed outgoing catalog syncs.");
         _oversized = meter.CreateGauge<long>(
-            "mosaik.discovery.announce.oversized", null, "1 while the own entry is too large to be announced, else 0.");
-        _rejected = meter.CreateCounter<long>("mosaik.discovery.entries.rejected", null, "Received entries that were refused.");
+            "mosaik.discovery.announce.oversized", null,
+                "1 while this node's peer entry is too large for a gossip announcement, otherwise 0.");
+        _rejected = meter.CreateCounter<long>("mosaik.discovery.entries.rejected", null, "Received peer entries that were rejected.");
         GuardedCounter.Begin(_network, _discovered, _updated, _departed, _syncs, _syncsFailed);
         _rejected.Begin(_network, "reason", [.. Reasons.Select(static r => r.Reason)]);
         SetOversized(false);

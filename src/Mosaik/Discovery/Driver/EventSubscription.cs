@@ -70,7 +70,7 @@ internal sealed class EventSubscription(
         lock (_lock)
         {
             if (_enumerated)
-                throw new InvalidOperationException("A subscription can be enumerated once.");
+                throw new InvalidOperationException("An event subscription can be enumerated only once. Create a new subscription.");
             _enumerated = true;
         }
         using var both = CancellationTokenSource.CreateLinkedTokenSource(_cancellationToken, cancellationToken);

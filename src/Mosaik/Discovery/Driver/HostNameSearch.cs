@@ -29,7 +29,7 @@ internal sealed partial class HostNameSearch(
     private readonly TaskSet _tasks = new(node.Links.Scheduler);
 
     /// <inheritdoc/>
-    public string Name => "the lookup of hosts";
+    public string Name => "host name resolution";
 
     /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
@@ -85,7 +85,7 @@ internal sealed partial class HostNameSearch(
     private async Task<bool> RenewAsync(Host host, CancellationToken cancellationToken)
     {
         IPAddress[] found = [];
-        var problem = "it has no address";
+        var problem = "the name has no addresses";
         try
         {
             found = await lookUp(host.At.Host, cancellationToken).OrLeaveAsync(cancellationToken).ConfigureAwait(false);
@@ -110,7 +110,7 @@ internal sealed partial class HostNameSearch(
         return found.Except(before ?? []).Any();
     }
 
-    [LoggerMessage(2040, LogLevel.Warning, "The host '{Host}' of {Peer:N} is not found: {Problem}. It is looked up again and again")]
+    [LoggerMessage(2040, LogLevel.Warning, "Cannot resolve the host '{Host}' of peer {Peer:N}: {Problem}. This node keeps retrying.")]
     private static partial void LogNotFound(ILogger logger, string host, PeerId peer, string problem);
 
     private sealed class Host(PeerId peer, DnsEndPoint at)

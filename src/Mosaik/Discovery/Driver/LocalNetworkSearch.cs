@@ -59,7 +59,7 @@ internal sealed class LocalNetworkSearch : ISubsystem, IAddressLookup
     }
 
     /// <inheritdoc/>
-    public string Name => "the search on the local network";
+    public string Name => "mDNS discovery";
 
     /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
@@ -84,7 +84,7 @@ internal sealed class LocalNetworkSearch : ISubsystem, IAddressLookup
         lock (_lock)
             _lookups.Add(lookup);
         _search.Hurry();
-        using var deadline = new Deadline(_node.Links.TimeProvider, LookupTime, "Looking for a peer", peer, null, cancellationToken);
+        using var deadline = new Deadline(_node.Links.TimeProvider, LookupTime, "The mDNS lookup", peer, null, cancellationToken);
         try
         {
             await lookup.Found.WaitAsync(deadline.Token).ConfigureAwait(false);

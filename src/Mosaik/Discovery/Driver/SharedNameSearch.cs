@@ -32,7 +32,7 @@ internal sealed partial class SharedNameSearch(
     private readonly TaskSet _tasks = new(discovery.Scheduler);
 
     /// <inheritdoc/>
-    public string Name => "the lookup of shared names";
+    public string Name => "DNS discovery";
 
     private bool IsAlone => discovery.IsAlone;
 
@@ -57,7 +57,7 @@ internal sealed partial class SharedNameSearch(
     public static async Task<(PeerId? Peer, string Problem)> IdentifyAsync(LocalNode node, IPEndPoint at, TimeSpan patience, CancellationToken end)
     {
         const string Silent = "does not answer";
-        using var deadline = new Deadline(node.Links.TimeProvider, patience, "Asking who is there", null, null, end);
+        using var deadline = new Deadline(node.Links.TimeProvider, patience, "Identifying the peer", null, null, end);
         try
         {
             return (await node.Endpoint.IdentifyAsync(at, WireProtocol.Ping.Alpn, deadline.Token).ConfigureAwait(false), "");
@@ -126,7 +126,7 @@ internal sealed partial class SharedNameSearch(
         }
 
         if (found.Length == 0)
-            return new ContactFault(ContactFaultKind.NameNotResolved, TargetOf(name)) { Detail = "it has no address" };
+            return new ContactFault(ContactFaultKind.NameNotResolved, TargetOf(name)) { Detail = "the name has no addresses" };
 
         List<IPEndPoint> places = [.. found.Select(a => new IPEndPoint(a, name.Port)).Distinct()];
         discovery.Seeds.OnResolved(name, places.FindAll(at => !IsOwn(at)), listsSelf: places.Exists(IsOwn));
@@ -166,6 +166,6 @@ internal sealed partial class SharedNameSearch(
         || (IPAddress.IsLoopback(at.Address) && _node.Endpoint.LocalEndPoints.Any(
             own => own.Port == at.Port && (own.Address.Equals(IPAddress.Any) || own.Address.Equals(IPAddress.IPv6Any))));
 
-    [LoggerMessage(2041, LogLevel.Warning, "Nobody is found at dns:{Host}:{Port}: {Problem}. It is asked again and again")]
+    [LoggerMessage(2041, LogLevel.Warning, "No peer found at dns:{Host}:{Port}: {Problem}. This node keeps retrying.")]
     private static partial void LogNobody(ILogger logger, string host, int port, string problem);
 }

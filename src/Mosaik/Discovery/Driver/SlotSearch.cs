@@ -74,7 +74,7 @@ internal sealed class SlotSearch : DhtSearch
 
     private async ValueTask<Place?> ReadAsync(DhtNode dht, SlotRecord slot)
     {
-        using var limit = new Deadline(Options.TimeProvider, ScanTime, "Reading a slot", null, null, End);
+        using var limit = new Deadline(Options.TimeProvider, ScanTime, "Reading a DHT slot", null, null, End);
         try
         {
             var item = await dht.GetMostRecentAsync(slot.Key.PeerId.ToByteArray(), limit.Token).ConfigureAwait(false);

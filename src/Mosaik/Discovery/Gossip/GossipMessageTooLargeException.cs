@@ -6,7 +6,7 @@ namespace Mosaik.Discovery.Gossip;
 internal sealed class GossipMessageTooLargeException : MosaikException
 {
     public GossipMessageTooLargeException(int limit, int actualSize)
-        : base($"A broadcast has at most {limit} bytes of content; this one has {actualSize}.") =>
+        : base($"A gossip message is limited to {limit} bytes of content, but this one has {actualSize}.") =>
         (Limit, ActualSize) = (limit, actualSize);
 
     /// <summary>The largest content in bytes.</summary>

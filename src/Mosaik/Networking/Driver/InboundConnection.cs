@@ -39,7 +39,7 @@ internal sealed class InboundConnection
     {
         var left = limit - _context.TimeProvider.GetElapsedTime(_acceptedAt);
         return new Deadline(
-            _context.TimeProvider, left, $"The first message of {Protocol}", RemoteId, null, cancellationToken);
+            _context.TimeProvider, left, $"Waiting for the first message of {Protocol}", RemoteId, null, cancellationToken);
     }
 
     /// <summary>Takes the peer's stream.</summary>

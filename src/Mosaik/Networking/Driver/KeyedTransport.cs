@@ -22,7 +22,7 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
     /// <summary>Inbound connections that have not proved the key yet. One more ends the oldest: members need a round trip, strangers linger.</summary>
     internal const int MaxUnproven = 1024;
 
-    private const string NoKey = "has no key", OtherKey = "has another key";
+    private const string NoKey = "has no network key", OtherKey = "has a different network key";
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
 
@@ -144,7 +144,8 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
     private async Task AdmitAsync(LinkedListNode<ITransportConnection> place)
     {
         var connection = place.Value;
-        using var deadline = new Deadline(context.TimeProvider, Patience, "The proof of the key", connection.RemoteId, null, context.Termination);
+        using var deadline = new Deadline(context.TimeProvider, Patience,
+            "Verifying the network key", connection.RemoteId, null, context.Termination);
         try
         {
             if (await CheckAsync(connection, deadline.Token).ConfigureAwait(false) is { } problem)
@@ -216,7 +217,7 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
     {
         Refuse(connection, problem);
         return new TransportException(
-            TransportErrorKind.ConnectFailed, $"It {problem}; all nodes of a network need the same one.", connection.CloseInfo);
+            TransportErrorKind.ConnectFailed, $"The peer {problem}. Set the same network key on all nodes.", connection.CloseInfo);
     }
 
     private void Refuse(ITransportConnection connection, string problem)
@@ -230,6 +231,7 @@ internal sealed partial class KeyedTransport(ITransport below, NetworkKey key, L
     }
 
     [LoggerMessage(1060, LogLevel.Warning,
-        "{Peer:N} at {Address} {Problem} and is refused: all nodes of a network need the same key ({Suppressed} more since the last line)")]
+        "Rejected {Peer:N} at {Address}, which {Problem}. All nodes of a network need the same key ({Suppressed} "
+        + "similar messages suppressed)")]
     private static partial void LogRefused(ILogger logger, PeerId peer, TransportAddress address, string problem, int suppressed);
 }

@@ -104,7 +104,7 @@ internal sealed class Link : IAsyncDisposable
                 LinkPhase.Accept,
                 LinkErrorKind.InvalidAlpn,
                 connection.RemoteId,
-                $"{connection.RemoteId:N} speaks {connection.Alpn} where {protocol.Alpn} is expected.")
+                $"{connection.RemoteId:N} uses the protocol {connection.Alpn}, but {protocol.Alpn} was expected.")
             {
                 ExpectedAlpn = protocol.Alpn,
                 ReceivedAlpn = connection.Alpn,
@@ -143,7 +143,7 @@ internal sealed class Link : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(sender);
         ArgumentNullException.ThrowIfNull(receiver);
         if (!ReferenceEquals(sender.State, receiver.State))
-            throw new ArgumentException("The halves come from different connections.", nameof(receiver));
+            throw new ArgumentException("The sender and the receiver must belong to the same connection.", nameof(receiver));
         return new Link(sender, receiver, Task.CompletedTask); // the link that was split still watches
     }
 
@@ -253,9 +253,9 @@ internal sealed class Link : IAsyncDisposable
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, Span<byte> output)
     {
         if (label.Length is 0 or > 249)
-            throw new ArgumentException("A label has 1 to 249 bytes.", nameof(label));
+            throw new ArgumentException("The label must be 1 to 249 bytes long.", nameof(label));
         if (output.Length != 32)
-            throw new ArgumentException("The output has 32 bytes.", nameof(output));
+            throw new ArgumentException("The output buffer must be 32 bytes long.", nameof(output));
         Connection.ExportKeyingMaterial(label, System.Text.Encoding.ASCII.GetBytes(Alpn), output);
     }
 
@@ -281,7 +281,7 @@ internal sealed class Link : IAsyncDisposable
         LinkPhase.Close,
         LinkErrorKind.AlreadyClosed,
         RemoteId,
-        $"The link to {RemoteId:N} was {info} before.",
+        $"The link to {RemoteId:N} was already {info}.",
         info.RemoteCode);
 
     /// <summary>A further stream of the peer is a violation. Ends with the connection.</summary>

@@ -189,7 +189,7 @@ internal sealed class LinkReceiver : IDisposable
                         if (deadline is null)
                         {
                             deadline = permitted = new Deadline(
-                                State.Context.TimeProvider, PermitTotal, "A large frame", State.RemoteId, PermitStall, token);
+                                State.Context.TimeProvider, PermitTotal, "Receiving a large message", State.RemoteId, PermitStall, token);
                             token = permitted.Token;
                         }
                     }
@@ -225,7 +225,7 @@ internal sealed class LinkReceiver : IDisposable
             LinkPhase.Receive,
             LinkErrorKind.FrameTooLarge,
             State.RemoteId,
-            $"{State.RemoteId:N} announced a frame of {claim} bytes; the limit is {MaxPayload}.");
+            $"{State.RemoteId:N} tried to send a message of {claim} bytes, which exceeds the limit of {MaxPayload} bytes.");
     }
 
     private LinkException Finished()
@@ -255,7 +255,8 @@ internal sealed class LinkReceiver : IDisposable
     private void Enter()
     {
         if (Interlocked.Exchange(ref _busy, 1) != 0)
-            throw new InvalidOperationException("A link has one receiver at a time.");
+            throw new InvalidOperationException(
+                "A link allows only one receive at a time. Await the pending receive before starting another.");
     }
 
     private void Leave() => Volatile.Write(ref _busy, 0);

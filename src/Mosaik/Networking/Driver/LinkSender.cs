@@ -99,7 +99,7 @@ internal sealed class LinkSender : IDisposable
             LinkPhase.Send,
             LinkErrorKind.FrameTooLarge,
             State.RemoteId,
-            $"A message of {length} bytes is above the limit of {MaxPayload} bytes.");
+            $"The message is {length} bytes, which exceeds the limit of {MaxPayload} bytes.");
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
@@ -160,7 +160,7 @@ internal sealed class LinkSender : IDisposable
     private void Enter()
     {
         if (Interlocked.Exchange(ref _busy, 1) != 0)
-            throw new InvalidOperationException("A link has one sender at a time.");
+            throw new InvalidOperationException("A link allows only one send at a time. Await the pending send before starting another.");
     }
 
     private void Leave() => Volatile.Write(ref _busy, 0);

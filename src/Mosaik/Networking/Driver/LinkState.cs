@@ -141,7 +141,7 @@ internal sealed class LinkState
         {
             return Context.Termination.IsCancellationRequested
                 ? new NetworkClosedException(error)
-                : new OperationCanceledException("The owner of the link has cancelled it.", error, _owner);
+                : new OperationCanceledException("The link was cancelled by the component that owns it.", error, _owner);
         }
 
         if (error is not TransportException transport)
@@ -150,7 +150,7 @@ internal sealed class LinkState
         {
             Abort(CloseCode.UnexpectedClose);
             return new LinkException(
-                phase, LinkErrorKind.UnexpectedClose, RemoteId, $"{RemoteId:N} abandoned its stream.", null, error);
+                phase, LinkErrorKind.UnexpectedClose, RemoteId, $"{RemoteId:N} aborted its side of the link.", null, error);
         }
 
         return OfEnd(phase, transport.CloseInfo ?? Connection.CloseInfo, error);
@@ -161,7 +161,7 @@ internal sealed class LinkState
     {
         if (info is { Kind: TransportCloseKind.Local } && Context.Termination.IsCancellationRequested)
             return new NetworkClosedException(cause);
-        var how = info?.ToString() ?? "failed";
+        var how = info?.ToString() ?? "lost";
         return new LinkException(
             phase, LinkErrorKind.Io, RemoteId, $"The link to {RemoteId:N} was {how}.", info?.RemoteCode, cause);
     }

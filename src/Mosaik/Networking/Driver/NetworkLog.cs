@@ -8,7 +8,7 @@ namespace Mosaik.Networking.Driver;
 internal static partial class NetworkLog
 {
     [LoggerMessage(1001, LogLevel.Warning,
-        "Connection of {Peer:N} for {Alpn} ended: {Reason} ({Suppressed} more since the last line)")]
+        "Closed the connection with {Peer:N} for protocol {Alpn}: {Reason} ({Suppressed} similar messages suppressed)")]
     public static partial void ConnectionRefused(
         ILogger logger, string reason, PeerId peer, string alpn, int suppressed);
 
@@ -19,20 +19,23 @@ internal static partial class NetworkLog
     public static partial void Stopped(ILogger logger, NetworkId network);
 
     [LoggerMessage(1004, LogLevel.Warning,
-        "No relay could be reached within {Timeout}: peers that cannot reach this node directly do not reach it at all. It goes on trying: {Relays}")]
+        "No relay could be reached within {Timeout}, so only peers with a direct path can connect to this node. The "
+        + "node keeps retrying these relays: {Relays}")]
     public static partial void NoRelay(ILogger logger, TimeSpan timeout, string relays);
 
-    [LoggerMessage(1005, LogLevel.Warning, "No usable address after {Timeout}: the network is not online yet")]
+    [LoggerMessage(1005, LogLevel.Warning,
+        "This node has no usable IP address after {Timeout}. It will come online when an address is available.")]
     public static partial void NotOnline(ILogger logger, TimeSpan timeout);
 
-    [LoggerMessage(1006, LogLevel.Error, "Network {Network:S} stops because {Subsystem} failed")]
+    [LoggerMessage(1006, LogLevel.Error, "Network {Network:S} is stopping because {Subsystem} failed")]
     public static partial void SubsystemFailed(ILogger logger, Exception exception, NetworkId network, string subsystem);
 
     [LoggerMessage(1007, LogLevel.Warning,
-        "Leaving took longer than {Timeout} and is cut short. Not ended: {Unfinished}. Does a callback of the application wait for something?")]
+        "Shutdown took longer than {Timeout} and was aborted. Still running: {Unfinished}. Check whether one of the "
+        + "application's callbacks is blocking.")]
     public static partial void LeaveTimedOut(ILogger logger, TimeSpan timeout, string unfinished);
 
-    [LoggerMessage(1008, LogLevel.Error, "The handler of {Protocol} failed for {Peer:N}")]
+    [LoggerMessage(1008, LogLevel.Error, "The handler for protocol {Protocol} failed while serving {Peer:N}")]
     public static partial void HandlerFailed(ILogger logger, Exception exception, string protocol, PeerId peer);
 
     [LoggerMessage(1009, LogLevel.Debug, "Connected to {Peer:N} at {Address} for {Alpn}")]
@@ -41,7 +44,7 @@ internal static partial class NetworkLog
     [LoggerMessage(1010, LogLevel.Debug, "Cannot connect to {Peer:N} for {Alpn}: {Problem}")]
     public static partial void ConnectFailed(ILogger logger, PeerId peer, string alpn, string problem);
 
-    [LoggerMessage(1011, LogLevel.Debug, "Accepted {Peer:N} at {Address} for {Alpn}")]
+    [LoggerMessage(1011, LogLevel.Debug, "Accepted a connection from {Peer:N} at {Address} for {Alpn}")]
     public static partial void Accepted(ILogger logger, PeerId peer, TransportAddress address, string alpn);
 
     [LoggerMessage(1012, LogLevel.Debug, "Addresses of this node: {Addresses}")]
@@ -53,6 +56,7 @@ internal static partial class NetworkLog
     [LoggerMessage(1014, LogLevel.Warning, "{Subsystem} failed while the network was stopping")]
     public static partial void StopFailed(ILogger logger, Exception exception, string subsystem);
 
-    [LoggerMessage(1050, LogLevel.Warning, "Another process has {EndPoint}: metrics are offered there as soon as it is free")]
+    [LoggerMessage(1050, LogLevel.Warning,
+        "Another process is using {EndPoint}. The metrics endpoint will start as soon as the port is free.")]
     public static partial void MetricsPortTaken(ILogger logger, IPEndPoint endPoint);
 }

@@ -58,7 +58,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
     public void Register(WireProtocol protocol, IProtocolHandler handler)
     {
         if (_routes.Count > 0)
-            throw new InvalidOperationException("Protocols are registered before accepting starts.");
+            throw new InvalidOperationException("Protocols must be registered before the node starts accepting connections.");
         _handlers.Add(protocol, handler);
     }
 

@@ -126,7 +126,7 @@ internal sealed class SharedFrame : IBufferWriter<byte>
         if (PayloadLength > MaxPayload)
             throw new DatumTooLargeException(PayloadLength, MaxPayload);
         if ((long)_length + size > Array.MaxLength)
-            throw new InvalidOperationException($"A message has at most {Array.MaxLength - HeaderLength} bytes.");
+            throw new InvalidOperationException($"A message must be at most {Array.MaxLength - HeaderLength} bytes.");
         var wanted = Math.Max((long)_buffer.Length * 2, (long)_length + size);
         var larger = _largeBuffers.Rent((int)Math.Min(wanted, Array.MaxLength));
         _buffer.AsSpan(0, _length).CopyTo(larger);

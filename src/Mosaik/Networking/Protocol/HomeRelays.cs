@@ -86,7 +86,8 @@ internal sealed class HomeRelays
             _published = null;
     }
 
-    private Relay Find(string url) => Array.Find(_relays, r => r.Url == url) ?? throw new ArgumentException($"{url} is no candidate.", nameof(url));
+    private Relay Find(string url) => Array.Find(_relays, r => r.Url == url) ?? throw new ArgumentException(
+        $"{url} is not a configured relay.", nameof(url));
 
     private sealed class Relay(string url)
     {

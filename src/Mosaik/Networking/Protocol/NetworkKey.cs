@@ -42,7 +42,9 @@ internal sealed class NetworkKey
     /// <exception cref="FormatException">It cannot be meant, or is too short. The message does not show it.</exception>
     public static string Read(string text) => SettingText.Read(text) is { Length: >= FewestCharacters } key
         ? key
-        : throw new FormatException($"A key has at least {FewestCharacters} characters that nobody can guess; 'openssl rand -hex 32' makes one.");
+        : throw new FormatException(
+            $"A network key must have at least {FewestCharacters} characters and be hard to guess. Generate one with "
+            + "'openssl rand -hex 32'.");
 
     /// <summary>Whether the first bytes of a stream are those of an offer.</summary>
     public static bool IsMark(ReadOnlySpan<byte> first) => BinaryPrimitives.ReadUInt32BigEndian(first) == Mark;

@@ -70,7 +70,8 @@ public interface ITransport : IAsyncDisposable
     /// <returns>The id that the other end has proved.</returns>
     /// <exception cref="TransportException">Nobody has answered.</exception>
     ValueTask<PeerId> IdentifyAsync(IPEndPoint at, string alpn, CancellationToken cancellationToken = default) =>
-        ValueTask.FromException<PeerId>(new TransportException(TransportErrorKind.ConnectFailed, "This transport dials peers by their ids only."));
+        ValueTask.FromException<PeerId>(new TransportException(TransportErrorKind.ConnectFailed,
+            "This transport can connect to a peer only if its id is known. Configure the peer as ID@HOST:PORT."));
 
     /// <summary>The next incoming connection whose handshake is complete.</summary>
     /// <param name="cancellationToken">Ends the wait.</param>

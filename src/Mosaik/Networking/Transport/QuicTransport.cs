@@ -114,7 +114,7 @@ public sealed partial class QuicTransport : ITransport
         var (direct, relayed) = WaysTo(peer, addresses);
         var candidates = AddressRace.Merge(direct, relayed);
         if (candidates.Count == 0)
-            throw new TransportException(TransportErrorKind.ConnectFailed, $"No usable address of {peer:S}.");
+            throw new TransportException(TransportErrorKind.ConnectFailed, $"No usable address is known for {peer:S}.");
         var key = peer.ToByteArray();
         var race = new AddressRace(
             (endPoint, token) => _endpoint.ConnectAsync(endPoint, key, protocols, token),
@@ -137,7 +137,7 @@ public sealed partial class QuicTransport : ITransport
     {
         ArgumentNullException.ThrowIfNull(at);
         if (WaysTo(LocalId, [new TransportAddress.Ip(at)]).Direct is not [var remote])
-            throw new TransportException(TransportErrorKind.ConnectFailed, "No socket of this node can send there.");
+            throw new TransportException(TransportErrorKind.ConnectFailed, "None of this node's sockets can send to that address.");
         try
         {
             var key = await _endpoint.IdentifyAsync(remote, alpn, cancellationToken).ConfigureAwait(false);

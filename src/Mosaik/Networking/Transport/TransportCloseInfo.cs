@@ -24,7 +24,7 @@ public sealed record TransportCloseInfo(TransportCloseKind Kind, bool IsRemote, 
             TransportCloseKind.Protocol => $"closed {by} with transport error 0x{Code.Value:x}",
             TransportCloseKind.TimedOut => "timed out",
             TransportCloseKind.Reset => "reset by the peer",
-            _ => "closed with the local transport",
+            _ => "closed because the local transport stopped",
         };
         return Reason.Length == 0 || Reason == Code.Name ? text : $"{text}: {Reason}";
     }

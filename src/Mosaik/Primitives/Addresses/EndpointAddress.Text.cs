@@ -64,9 +64,10 @@ public sealed partial class EndpointAddress
         if (parts is [_, .., ""])
             parts = parts[..^1];
         if (!PeerId.TryParse(name.ToLowerInvariant(), null, out id))
-            problem = $"'{SettingText.Visible(name)}' is not a peer id: 64 hexadecimal digits of an Ed25519 public key";
+            problem = $"'{SettingText.Visible(name)}' is not a peer id, which must be the 64 hexadecimal digits of an Ed25519 public key";
         else if (parts.Length > 0 && Array.TrueForAll(parts, IsEveryAddress))
-            problem = $"'{parts[0]}' is every address of a machine, not one to contact: give the address or the name of that machine";
+            problem = $"'{parts[0]}' is a wildcard address, which can be bound but not connected to. Use the IP "
+                + "address or name of the peer's host";
         else
             problem = null;
         return problem is null;

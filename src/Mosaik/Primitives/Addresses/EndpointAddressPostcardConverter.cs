@@ -13,7 +13,7 @@ internal sealed class EndpointAddressPostcardConverter : PostcardConverter<Endpo
     public override void Write(ref PostcardWriter writer, in EndpointAddress value)
     {
         if (value is null)
-            throw new PostcardEncodeException("An address that is null has no postcard image. Make the member nullable.");
+            throw new PostcardEncodeException("A null EndpointAddress cannot be serialized. Declare the field or property as nullable.");
         value.Write(ref writer);
     }
 

@@ -4,7 +4,7 @@ namespace Mosaik.Primitives;
 public sealed class HostNotFoundException : MosaikException
 {
     internal HostNotFoundException(string host, Exception innerException)
-        : base($"The host '{host}' is not found: {innerException.Message}", innerException) => Host = host;
+        : base($"Cannot resolve the host '{host}': {innerException.Message}", innerException) => Host = host;
 
     /// <summary>The name.</summary>
     public string Host { get; }

@@ -21,7 +21,7 @@ internal static class PeerSetting
             return HostOf(text) is null ? $"'{SettingText.Visible(text)}' is not dns:HOST:PORT" : null;
         return EndpointAddress.IsResolvable(text, out var problem) ? null
             : ParseHost(SettingText.Trim(text)) is null ? problem
-            : $"{problem}. For whoever listens there, write {Prefix}{SettingText.Trim(text)}";
+            : $"{problem}. To connect to any node at that address without knowing its id, write {Prefix}{SettingText.Trim(text)}";
     }
 
     private static DnsEndPoint? ParseHost(string text) => IPEndPoint.TryParse(text, out var at)

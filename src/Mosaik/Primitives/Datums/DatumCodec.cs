@@ -34,7 +34,8 @@ public static class DatumCodec
     private static IDatumCodec<T> CreateOwn<T>()
     {
         if (!RuntimeFeature.IsDynamicCodeSupported)
-            throw new NotSupportedException($"{typeof(T)} encodes itself: set Codec = DatumCodec.Of<{typeof(T).Name}>().");
+            throw new NotSupportedException(
+                $"{typeof(T)} implements its own encoding. Set Codec = DatumCodec.Of<{typeof(T).Name}>() in the options.");
         var codec = Activator.CreateInstance(typeof(SelfCodec<>).MakeGenericType(typeof(T)));
         return (IDatumCodec<T>)codec!; // a class with a constructor without parameters
     }

@@ -8,8 +8,8 @@ public sealed class DatumTooLargeException : MosaikException
     /// <param name="setting">Which option says so; null = no message takes more.</param>
     internal DatumTooLargeException(int size, int limit, string? setting = "MaxDatumBytes")
         : base(setting is null
-            ? $"The encoded value has {size} bytes; no message takes more than {limit}. Send less at once."
-            : $"The encoded value has {size} bytes; {setting} is {limit}. Send less at once, or raise it on all sides.")
+            ? $"The encoded value is {size} bytes, but a message is limited to {limit}. Send smaller values."
+            : $"The encoded value is {size} bytes, but {setting} is {limit}. Send smaller values, or raise the limit on all nodes.")
     {
         Size = size;
         Limit = limit;

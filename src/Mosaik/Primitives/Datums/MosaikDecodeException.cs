@@ -8,7 +8,7 @@ public sealed class MosaikDecodeException : MosaikException
     /// <param name="offset">Offset of the first offending byte.</param>
     /// <param name="innerException">The cause, if any.</param>
     public MosaikDecodeException(string reason, long offset, Exception? innerException = null)
-        : base($"Undecodable at byte {offset}: {reason}", innerException)
+        : base($"Cannot decode the data at byte {offset}: {reason}", innerException)
     {
         Reason = reason;
         Offset = offset;

@@ -35,7 +35,7 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
         try
         {
             _converter.Decode(payload, PostcardForm.Delimited);
-            return "it was refused once and accepted when tried again.";
+            return "decoding failed once but succeeded on a second attempt.";
         }
         catch (PostcardDecodeException error)
         {

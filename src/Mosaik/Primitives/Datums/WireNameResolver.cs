@@ -28,7 +28,7 @@ internal sealed partial class WireNameResolver(ILogger logger)
     }
 
     [LoggerMessage(1100, LogLevel.Information,
-        "{Type} is known on the wire by its CLR name {WireName}. Renaming or moving it changes the ids derived from it; " +
-        "give it a [WireName] or use explicit ids.")]
+        "{Type} is identified on the wire by its CLR name, {WireName}. Renaming or moving the type changes the ids derived from it. " +
+        "To keep them stable, give it a [WireName] or use explicit ids.")]
     private partial void LogDerivedName(Type type, string wireName);
 }

@@ -138,7 +138,7 @@ public static class WireNames
     private static void Append(StringBuilder name, Type type, Naming naming)
     {
         if (type.IsByRef || type.IsPointer || type.IsFunctionPointer || type.ContainsGenericParameters || type == typeof(void))
-            throw new NotSupportedException($"{type} has no wire name.");
+            throw new NotSupportedException($"A wire name cannot be derived for {type}.");
         var definition = type.IsGenericType ? type.GetGenericTypeDefinition() : null;
         var arguments = type.GetGenericArguments();
 
@@ -178,7 +178,8 @@ public static class WireNames
     private static void AppendArray(StringBuilder name, Type type, Naming naming)
     {
         if (!type.IsSZArray)
-            throw new NotSupportedException($"{type} has no wire name: only one-dimensional arrays have.");
+            throw new NotSupportedException(
+                $"A wire name cannot be derived for {type}, because only one-dimensional arrays are supported.");
         AppendGeneric(name, "alloc::vec::Vec", [type.GetElementType()!], naming); // an array has an element type
     }
 

@@ -19,7 +19,7 @@ internal sealed class IdentifierJsonConverter<T> : JsonConverter<T>
         {
             return id;
         }
-        throw new JsonException($"Expected 64 hexadecimal characters that name a {typeof(T).Name}.");
+        throw new JsonException($"A {typeof(T).Name} must be a string of 64 hexadecimal characters.");
     }
 
     public override void Write(Utf8JsonWriter writer, T value, JsonSerializerOptions options)
@@ -36,7 +36,7 @@ internal sealed class IdentifierJsonConverter<T> : JsonConverter<T>
         Span<byte> raw = stackalloc byte[UniqueId.Length];
         return IdText.TryParseHex(reader.GetString(), raw) && T.TryFromRaw(raw, out var id)
             ? id
-            : throw new JsonException($"Expected 64 hexadecimal characters that name a {typeof(T).Name}.");
+            : throw new JsonException($"A {typeof(T).Name} must be a string of 64 hexadecimal characters.");
     }
 
     public override void WriteAsPropertyName(Utf8JsonWriter writer, T value, JsonSerializerOptions options)

@@ -34,7 +34,7 @@ public readonly record struct PeerId : IComparable<PeerId>, ISpanFormattable, IU
     /// <exception cref="ArgumentException">Not 32 bytes, or not a point of the curve.</exception>
     public static PeerId FromRaw(ReadOnlySpan<byte> bytes) => TryFromRaw(bytes, out var id)
         ? id
-        : throw new ArgumentException("A peer id is 32 bytes that are a point of the Ed25519 curve.", nameof(bytes));
+        : throw new ArgumentException("A peer id must be a valid Ed25519 public key of 32 bytes.", nameof(bytes));
 
     /// <summary>The key with exactly these 32 bytes; false when they are not a point of the curve.</summary>
     /// <param name="bytes">The bytes.</param>
@@ -138,7 +138,8 @@ public readonly record struct PeerId : IComparable<PeerId>, ISpanFormattable, IU
     /// <inheritdoc cref="Parse(string, IFormatProvider)"/>
     public static PeerId Parse(ReadOnlySpan<char> s, IFormatProvider? provider) => TryParse(s, provider, out var id)
         ? id
-        : throw new FormatException("A peer id is written as 64 lower-case hexadecimal or 52 base32 characters of a valid key.");
+        : throw new FormatException(
+            "A peer id must be a valid Ed25519 public key, written as 64 lowercase hexadecimal or 52 base32 characters.");
 
     /// <inheritdoc cref="TryParse(ReadOnlySpan{char}, IFormatProvider, out PeerId)"/>
     public static bool TryParse([NotNullWhen(true)] string? s, out PeerId result) => TryParse(s.AsSpan(), null, out result);

@@ -39,7 +39,7 @@ public sealed class SecretKey : IEquatable<SecretKey>
     /// <exception cref="ArgumentException">The length is not 32.</exception>
     public static SecretKey FromSeed(ReadOnlySpan<byte> seed) => seed.Length == Length
         ? new SecretKey(seed)
-        : throw new ArgumentException($"A seed has {Length} bytes, not {seed.Length}.", nameof(seed));
+        : throw new ArgumentException($"The seed must be {Length} bytes long, not {seed.Length}.", nameof(seed));
 
     /// <summary>The key whose seed is the bytes of an identifier.</summary>
     /// <param name="id">The identifier, which then is a secret.</param>
@@ -93,7 +93,7 @@ public sealed class SecretKey : IEquatable<SecretKey>
         ArgumentNullException.ThrowIfNull(text);
         return TryParse(text, out var key)
             ? key
-            : throw new FormatException("A secret key is written as 64 hexadecimal or 52 base32 characters.");
+            : throw new FormatException("A secret key must be 64 hexadecimal or 52 base32 characters.");
     }
 
     /// <summary>64 hexadecimal digits or 52 base32 characters; white space around them is ignored.</summary>

@@ -38,18 +38,18 @@ public static class SettingText
         ArgumentNullException.ThrowIfNull(text);
         var meant = Meant(text);
         if (meant.IsEmpty)
-            throw new FormatException("The text is empty.");
+            throw new FormatException("The value is empty.");
         if (meant.Length > 1 && Quotes.Contains(meant[0], StringComparison.Ordinal) && Quotes.Contains(meant[^1], StringComparison.Ordinal))
         {
             throw new FormatException(
-                "The text is enclosed in quotation marks, which would be a part of it. Leave them out: files of variables for containers, "
-                + "for example, keep them.");
+                "The value is enclosed in quotation marks, which would become part of it. Remove them. Environment files for containers, "
+                + "for example, do not strip quotation marks.");
         }
 
         if (DigitsOfNearlyAKey(meant) is { } digits)
         {
             throw new FormatException(
-                $"The text looks like a key or an id, which is 64 hexadecimal digits and nothing else; this one has {digits} digits and "
+                $"The value looks like a key or an id, which must be exactly 64 hexadecimal digits, but it has {digits} digits in "
                 + $"{meant.Length} characters. Copy it again.");
         }
 

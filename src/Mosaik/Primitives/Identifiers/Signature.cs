@@ -27,7 +27,7 @@ public readonly struct Signature : IEquatable<Signature>
     /// <exception cref="ArgumentException">The length is not 64.</exception>
     public static Signature FromRaw(ReadOnlySpan<byte> bytes) => bytes.Length == Length
         ? new Signature(bytes)
-        : throw new ArgumentException($"A signature has {Length} bytes, not {bytes.Length}.", nameof(bytes));
+        : throw new ArgumentException($"A signature must be {Length} bytes long, not {bytes.Length}.", nameof(bytes));
 
     /// <summary>Copies the 64 bytes.</summary>
     /// <param name="destination">At least 64 bytes.</param>

@@ -76,7 +76,7 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
     /// <exception cref="ArgumentException">The length is not 32.</exception>
     public static UniqueId FromRaw(ReadOnlySpan<byte> bytes) => TryFromRaw(bytes, out var id)
         ? id
-        : throw new ArgumentException($"An identifier has {Length} bytes, not {bytes.Length}.", nameof(bytes));
+        : throw new ArgumentException($"An identifier must be {Length} bytes long, not {bytes.Length}.", nameof(bytes));
 
     /// <summary>Exactly these 32 bytes; false for any other length.</summary>
     /// <param name="bytes">The bytes.</param>

@@ -23,14 +23,14 @@ internal sealed class MessageCodec<T>(IDatumCodec<T>? codec) : IFrameCodec<T>
             error = default;
             if (_codec.TryDecode(payload, out value))
                 return true;
-            problem = (_codec as PostcardDatumCodec<T>)?.Explain(payload) ?? $"The codec refuses it as {typeof(T).Name}.";
+            problem = (_codec as PostcardDatumCodec<T>)?.Explain(payload) ?? $"The codec could not decode the message as {typeof(T).Name}.";
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
-            problem = $"The codec of {typeof(T).Name} has thrown: {e.Message}";
+            problem = $"The codec for {typeof(T).Name} threw an exception: {e.Message}";
         }
 
-        (value, error) = (default, new DecodeError($"{problem} Do both ends have the same types for this protocol?", 0));
+        (value, error) = (default, new DecodeError($"{problem} Check that both nodes use the same message types for this protocol.", 0));
         return false;
     }
 }

@@ -171,7 +171,8 @@ internal sealed class OpenLink : IAsyncDisposable
             if (_users > 0)
             {
                 if (phase == LinkPhase.Receive && _isReceiving)
-                    throw new InvalidOperationException("A link has one receiver at a time. Let that call end before the next begins.");
+                    throw new InvalidOperationException(
+                        "A link allows only one receive at a time. Await the pending receive before starting another.");
                 _isReceiving |= phase == LinkPhase.Receive;
                 _users++;
                 return _isDraining;

@@ -24,7 +24,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     private bool _isLeaving;
 
     /// <inheritdoc/>
-    public string Name => "protocols of the application";
+    public string Name => "custom protocols";
 
     public LocalNode Node => node;
 
@@ -46,11 +46,12 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         {
             if (_isLeaving)
                 throw new NetworkClosedException(node.Failure);
-            OptionCheck.Require(_acceptors.Count < MaxListeners, "protocol", $"is one too many: a node serves up to {MaxListeners}");
+            OptionCheck.Require(_acceptors.Count < MaxListeners, "protocol",
+                $"cannot be added, because a node can listen for at most {MaxListeners} protocols");
             OptionCheck.Require(
                 node.Router.TryAdd(acceptor.Protocol, acceptor),
                 nameof(Name),
-                $"is {acceptor.Protocol.Alpn}, which this node serves already; dispose that listener first");
+                $"is {acceptor.Protocol.Alpn}, for which this node already has a listener; dispose that listener first");
             _acceptors.Add(acceptor);
         }
     }
@@ -74,7 +75,8 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
             await discovery.MeetAsync(peer, cancellationToken).ConfigureAwait(false);
         var verdict = await gate.AdmitAsync(peer, cancellationToken).ConfigureAwait(false);
         if (verdict.Refusal is { } refusal)
-            throw new LinkException(LinkPhase.Open, LinkErrorKind.Unknown, peer.Id, $"{peer.Id:N} is not dialled: {refusal}.");
+            throw new LinkException(LinkPhase.Open, LinkErrorKind.Unknown, peer.Id,
+                $"Did not connect to {peer.Id:N}, because the dial options reject it: {refusal}.");
         var link = new OpenLink(this, await OpenAsync(protocol, peer, cancellationToken).ConfigureAwait(false), protocol.MaxInboundPayload, drainTimeout);
         lock (_lock)
         {
@@ -141,7 +143,8 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         catch (LinkException e) when (
             e.InnerException is TransportException { CloseInfo: { Kind: TransportCloseKind.Protocol, Code.Value: NoApplicationProtocol } })
         {
-            var message = $"{peer.Id:N} does not serve {protocol.Alpn}. Does it listen yet, and to this name?";
+            var message =
+                $"{peer.Id:N} does not serve {protocol.Alpn}. Check that its listener has started and uses the same protocol name.";
             throw new LinkException(LinkPhase.Open, LinkErrorKind.InvalidAlpn, peer.Id, message, null, e) { ExpectedAlpn = protocol.Alpn };
         }
     }

@@ -15,7 +15,8 @@ internal sealed partial class IncomingSubscription<T>
         if (_consumer.Options.ReportDisconnects && code != CloseCode.GracefulShutdown && code != CloseCode.TooSlow && !_consumer.IsStopping)
         {
             _consumer.TellLoss(
-                ProducerId, DatumLossCause.Disconnected, "The connection has ended; what the producer sends until the next one is lost.");
+                ProducerId, DatumLossCause.Disconnected,
+                    "The connection to the producer was lost. Messages that it sends before this consumer reconnects are lost.");
         }
     }
 

@@ -268,7 +268,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private async ValueTask<CloseCode?> ReadStartAsync(Link link)
     {
         using var deadline = new Deadline(
-            _context.TimeProvider, _context.Options.StartTimeout, "Waiting for StartStream", ProducerId,
+            _context.TimeProvider, _context.Options.StartTimeout, "The subscription handshake", ProducerId,
             cancellationToken: _stop.Token);
         var payload = await link.ReceiveAsync(deadline).ConfigureAwait(false);
         if (!StreamHandshake.TryDecode(payload.Span, out var start))

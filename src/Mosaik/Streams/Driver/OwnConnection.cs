@@ -57,7 +57,8 @@ internal sealed class OwnConnection : ITransportConnection, ITransportStream
 
     /// <inheritdoc/>
     public ValueTask<ITransportStream> OpenStreamAsync(TransportStreamDirection direction, CancellationToken cancellationToken = default) =>
-        IsDialler && TryTakeStream(direction) ? new(this) : throw new NotSupportedException("The dialler opens the only stream.");
+        IsDialler && TryTakeStream(direction) ? new(this) : throw new NotSupportedException(
+            "An in-process connection has only one stream, which the client opens.");
 
     /// <inheritdoc/>
     public async ValueTask<ITransportStream> AcceptStreamAsync(
@@ -90,7 +91,7 @@ internal sealed class OwnConnection : ITransportConnection, ITransportStream
 
     /// <inheritdoc/>
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output) =>
-        throw new NotSupportedException("A connection of a node with itself has no keys.");
+        throw new NotSupportedException("An in-process connection has no keying material.");
 
     /// <inheritdoc/>
     public async ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken = default) =>

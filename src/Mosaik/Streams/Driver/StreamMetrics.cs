@@ -40,27 +40,30 @@ internal sealed class StreamMetrics
         _producersActive = meter.CreateUpDownCounter<long>("mosaik.streams.producers.active", null, "Streams that this node produces.");
         _consumersActive = meter.CreateUpDownCounter<long>("mosaik.streams.consumers.active", null, "Consumers open on this node.");
         _connectionsAccepted = meter.CreateCounter<long>(
-            "mosaik.streams.connections.accepted", null, "Subscriptions whose handshake was right.");
-        _connectionsRejected = meter.CreateCounter<long>("mosaik.streams.connections.rejected", null, "Subscriptions refused in the handshake.");
+            "mosaik.streams.connections.accepted", null, "Incoming subscriptions with a valid handshake.");
+        _connectionsRejected = meter.CreateCounter<long>("mosaik.streams.connections.rejected", null,
+            "Incoming subscriptions rejected during the handshake.");
         _consumersAccepted = meter.CreateCounter<long>("mosaik.streams.producer.consumers.accepted", null, "Subscriptions accepted.");
         _consumersRejected = meter.CreateCounter<long>(
-            "mosaik.streams.producer.consumers.rejected", null, "Subscriptions refused by a rule, a ticket or a limit.");
-        _itemsSent = meter.CreateCounter<long>("mosaik.streams.producer.items.sent", null, "Datums sent, once per consumer.");
-        _bytesSent = meter.CreateCounter<long>("mosaik.streams.producer.bytes.sent", "By", "Payload of datums sent.");
+            "mosaik.streams.producer.consumers.rejected", null, "Subscriptions rejected by an access rule, a ticket check or a limit.");
+        _itemsSent = meter.CreateCounter<long>("mosaik.streams.producer.items.sent", null, "Messages sent, counted once per consumer.");
+        _bytesSent = meter.CreateCounter<long>("mosaik.streams.producer.bytes.sent", "By", "Payload bytes sent.");
         _itemsDropped = meter.CreateCounter<long>(
-            "mosaik.streams.producer.items.dropped", null, "Datums that consumers missed because they were behind.");
-        _itemsUndelivered = meter.CreateCounter<long>("mosaik.streams.producer.items.undelivered", null, "Datums that no consumer wanted.");
+            "mosaik.streams.producer.items.dropped", null, "Messages that consumers missed because they were lagging.");
+        _itemsUndelivered = meter.CreateCounter<long>("mosaik.streams.producer.items.undelivered", null,
+            "Messages that were not delivered to any consumer.");
         _itemsCutShort = meter.CreateCounter<long>(
-            "mosaik.streams.producer.items.abandoned", null, "Datums that consumers had not taken when the stream was closed.");
+            "mosaik.streams.producer.items.abandoned", null, "Messages still waiting to be sent to a consumer when the stream was closed.");
         _itemsReceived = meter.CreateCounter<long>(
-            "mosaik.streams.consumer.items.received", null, "Datums that the application has taken.");
-        _bytesReceived = meter.CreateCounter<long>("mosaik.streams.consumer.bytes.received", "By", "Payload of datums taken.");
+            "mosaik.streams.consumer.items.received", null, "Messages read by the application.");
+        _bytesReceived = meter.CreateCounter<long>("mosaik.streams.consumer.bytes.received", "By",
+            "Payload bytes read by the application.");
         _itemsDiscarded = meter.CreateCounter<long>(
-            "mosaik.streams.consumer.items.dropped", null, "Datums that made room in a full queue.");
+            "mosaik.streams.consumer.items.dropped", null, "Messages dropped because a consumer's queue was full.");
         _itemsUndecodable = meter.CreateCounter<long>(
-            "mosaik.streams.consumer.items.undecodable", null, "Datums that the type does not accept.");
-        _datumsTotal = meter.CreateCounter<long>("mosaik.streams.datums.total", null, "Datums on the wire, both directions.");
-        _bytesTotal = meter.CreateCounter<long>("mosaik.streams.bytes.total", "By", "Payload on the wire, both directions.");
+            "mosaik.streams.consumer.items.undecodable", null, "Messages that could not be deserialized.");
+        _datumsTotal = meter.CreateCounter<long>("mosaik.streams.datums.total", null, "Messages sent and received on the wire.");
+        _bytesTotal = meter.CreateCounter<long>("mosaik.streams.bytes.total", "By", "Payload bytes sent and received on the wire.");
         _consumersConnected = meter.CreateGauge<long>("mosaik.streams.producer.consumers", null, "Connected consumers.");
         _producersConnected = meter.CreateGauge<long>("mosaik.streams.consumer.producers", null, "Connected producers.");
         GuardedCounter.Begin(_network, _producersActive, _connectionsAccepted, _connectionsRejected);

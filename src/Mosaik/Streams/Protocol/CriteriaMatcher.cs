@@ -30,7 +30,7 @@ internal sealed class CriteriaMatcher<T>
     /// <summary>Prepares criteria; they are not empty.</summary>
     /// <param name="criteria">The criteria, perhaps from a stranger.</param>
     /// <param name="matcher">The result when they can be evaluated.</param>
-    /// <param name="problem">Otherwise why not, to be read after "the criteria".</param>
+    /// <param name="problem">Otherwise why not, to be read after the option name "Criteria".</param>
     public static CriteriaOutcome TryPrepare(
         Criteria criteria, [NotNullWhen(true)] out CriteriaMatcher<T>? matcher, out string problem)
     {
@@ -105,7 +105,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
         }
 
         if (member is null)
-            Problem = $"name {criterion.Member}, which {typeof(T)} does not have";
+            Problem = $"refers to {criterion.Member}, which is not a serialized field or property of {typeof(T)}";
         else
             member.Accept(this);
     }
@@ -117,14 +117,15 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
         if (propertyShape.GetGetter() is Getter<T, TPropertyType> getter)
             Prepare(getter, PostcardSerializer.Default.GetConverter(propertyShape.PropertyType));
         else
-            Problem = $"name {criterion.Member}, which {typeof(T)} inherits";
+            Problem = $"refers to {criterion.Member}, which {typeof(T)} inherits; only fields and properties that the "
+                + "type declares can be filtered";
         return null;
     }
 
     private void Prepare<TValue>(Getter<T, TValue> getter, PostcardConverter<TValue> converter)
     {
         if (criterion.ValueType is { } type && type != typeof(TValue))
-            Problem = $"compare {criterion.Member} with {type}, but it is of type {typeof(TValue)}";
+            Problem = $"compares {criterion.Member} with {type}, but its type is {typeof(TValue)}";
         else if (criterion.AnyOf.IsEmpty)
             PrepareRange(getter, converter);
         else
@@ -135,7 +136,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
     {
         if (!IsComparable(typeof(TValue), typeof(IEquatable<TValue>)))
         {
-            Problem = $"compare {criterion.Member}, whose type {typeof(TValue)} has no value equality";
+            Problem = $"compares {criterion.Member} for equality, but its type {typeof(TValue)} has no value equality";
             return;
         }
 
@@ -150,7 +151,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
     {
         if (!IsComparable(typeof(TValue), typeof(IComparable<TValue>)))
         {
-            Problem = $"order {criterion.Member}, whose type {typeof(TValue)} has no order";
+            Problem = $"applies a range to {criterion.Member}, but its type {typeof(TValue)} has no ordering";
             return;
         }
 
@@ -171,7 +172,7 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
         if (result.IsSuccess && result.Offset == bytes.Length && value is not (null or double.NaN or float.NaN))
             return true;
         Outcome = CriteriaOutcome.Malformed;
-        Problem = $"compare {criterion.Member} with what is not a value of type {typeof(TValue)}";
+        Problem = $"compares {criterion.Member} with a value that is not of type {typeof(TValue)}";
         return false;
     }
 

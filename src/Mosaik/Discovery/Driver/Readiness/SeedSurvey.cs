@@ -93,7 +93,7 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
             if (absent.Count > 0 && !listsSelf)
                 return (Reach.Unverified, $"No node runs at {ListOf(absent)}, and the peer names do not include this node. Check the name and the port in Mosaik:Peers.");
             return hasMet || listsSelf ? (Reach.Complete, null)
-                : IsSearching ? (Reach.Searching, "The search for peers has found none.")
+                : IsSearching ? (Reach.Searching, "Peer discovery has not found any peers yet.")
                 : (Reach.Unverified, "This node has no peers. Set Mosaik:Peers, unless the other replicas connect to this one.");
         }
     }

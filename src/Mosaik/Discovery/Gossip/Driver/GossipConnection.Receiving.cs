@@ -88,12 +88,12 @@ internal sealed partial class GossipConnection
             if (GossipCodec.TryDecodeHeader(payload.Span, out var topic))
                 return topic;
             _context.Metrics.OnDropped("undecodable");
-            Violate("a stream begins without a topic");
+            Violate("a stream has no topic header");
             return null;
         }
         catch (OperationCanceledException) when (deadline.IsExpired)
         {
-            GossipLog.StreamEnded(_context.Logger, Peer, "no header in time");
+            GossipLog.StreamEnded(_context.Logger, Peer, "the header did not arrive in time");
             stream.StopSending(CloseCode.None);
             return null;
         }
@@ -130,7 +130,7 @@ internal sealed partial class GossipConnection
             if (buffer.Buffered >= FrameBuffer.HeaderLength)
             {
                 _context.Metrics.OnDropped("undecodable");
-                Violate("a stream ends inside a message");
+                Violate("a stream closed in the middle of a message");
             }
 
             return null;

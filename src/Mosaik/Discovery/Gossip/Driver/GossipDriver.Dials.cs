@@ -22,7 +22,7 @@ internal sealed partial class GossipDriver
         if (_dialsRunning >= MaxDials && _dialsWaiting.Count >= MaxDialsWaiting)
         {
             _context.Metrics.OnDial("failure");
-            GossipLog.DialFailed(_context.Logger, peer.Id, "too many wait already");
+            GossipLog.DialFailed(_context.Logger, peer.Id, "too many connection attempts are pending");
             return false;
         }
 

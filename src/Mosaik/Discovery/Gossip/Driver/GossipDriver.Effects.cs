@@ -97,7 +97,7 @@ internal sealed partial class GossipDriver
     {
         _context.Metrics.OnDropped(reason == GossipFault.BadId ? "bad-id" : "bad-peer-data");
         if (reason == GossipFault.BadId && _current is { } connection && ++connection.BadIds == MaxBadIds)
-            connection.Violate("payloads with a wrong id");
+            connection.Violate("the peer sent payloads that do not match their message ids");
     }
 
     /// <summary>The frame of a message; one that goes to several peers in a row is encoded once.</summary>

@@ -120,7 +120,7 @@ internal sealed partial class HyParViewCore
                 Finish();
                 return;
             default:
-                throw new ArgumentException($"{message.Kind} is no message of the membership.", nameof(message));
+                throw new ArgumentException($"{message.Kind} is not a membership message.", nameof(message));
         }
 
         if (message is ForwardJoinMessage or ShuffleMessage)

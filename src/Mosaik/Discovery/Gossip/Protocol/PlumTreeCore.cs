@@ -145,7 +145,7 @@ internal sealed partial class PlumTreeCore
                 OnIHave(from, iHave, now);
                 break;
             default:
-                throw new ArgumentException($"{message.Kind} is no message of the broadcast.", nameof(message));
+                throw new ArgumentException($"{message.Kind} is not a broadcast message.", nameof(message));
         }
 
         Check();

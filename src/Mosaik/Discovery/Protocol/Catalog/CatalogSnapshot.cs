@@ -69,6 +69,6 @@ internal sealed class CatalogSnapshot
 
         public bool TryDecode(
             ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out CatalogSnapshot value, out DecodeError error) =>
-            throw new NotSupportedException("A snapshot is scanned, not decoded.");
+            throw new NotSupportedException("A catalog snapshot cannot be decoded directly. Use SnapshotScan.");
     }
 }

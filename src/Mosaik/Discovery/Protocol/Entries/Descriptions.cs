@@ -25,7 +25,9 @@ internal static class Descriptions
     /// <exception cref="ArgumentException">The text is too long, or has half a surrogate pair.</exception>
     public static Ticket TicketOf(string name, string text) => Strict.GetBytes(text) is { Length: <= MaxBytes } bytes
         ? new Ticket(ClassOf(name), bytes)
-        : throw new ArgumentException($"A description has at most {MaxBytes} bytes: all nodes keep it. Put more into a collection.", nameof(text));
+        : throw new ArgumentException(
+            $"A description must be at most {MaxBytes} bytes, because every node stores it. Put larger data into a "
+            + "collection.", nameof(text));
 
     /// <summary>Null also for what no honest node writes.</summary>
     public static string? Find(PeerEntry entry, string name) =>

@@ -73,7 +73,8 @@ internal sealed class SharedConnection
         {
             throw HeardAt == heardAt
                 ? deadline.ToException(e)
-                : new LinkException(LinkPhase.Open, LinkErrorKind.Io, peer, $"{peer:N} allows no more streams.", CloseCode.NoCapacity, e);
+                : new LinkException(LinkPhase.Open, LinkErrorKind.Io, peer,
+                    $"{peer:N} has reached its limit of QUIC streams on this connection.", CloseCode.NoCapacity, e);
         }
         catch (TransportException e)
         {

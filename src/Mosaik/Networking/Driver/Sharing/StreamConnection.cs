@@ -49,7 +49,8 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
     private ITransportConnection Below => shared.Connection;
 
     public ValueTask<ITransportStream> OpenStreamAsync(TransportStreamDirection direction, CancellationToken cancellationToken = default) =>
-        isDialler && TryTake(direction) ? new(this) : throw new InvalidOperationException("A link has one stream.");
+        isDialler && TryTake(direction) ? new(this) : throw new InvalidOperationException(
+            "A link has only one stream, which the client opens.");
 
     public async ValueTask<ITransportStream> AcceptStreamAsync(TransportStreamDirection direction, CancellationToken cancellationToken = default)
     {

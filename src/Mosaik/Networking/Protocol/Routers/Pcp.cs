@@ -52,7 +52,8 @@ internal sealed class Pcp(byte[] nonce) : MappingProtocol
             return null;
         // So says a router of NAT-PMP, too (§9).
         if (datagram[0] != Version)
-            return datagram[ResultAt] == UnsupportedVersion ? new MappingStep.Refused("the router speaks another version") : null;
+            return datagram[ResultAt] == UnsupportedVersion ? new MappingStep.Refused(
+                "the router does not support this protocol version") : null;
         if (datagram.Length < Length || datagram[1] != (Map | ResponseBit) || !datagram.Slice(NonceAt, NonceLength).SequenceEqual(nonce)
             || datagram[ProtocolAt] != Udp || BinaryPrimitives.ReadUInt16BigEndian(datagram[InsidePortAt..]) != _place.Inside.Port)
         {

@@ -142,7 +142,7 @@ internal sealed class PortMappingCore
         var (outside, lifetime) = granted;
         if (outside.Port == 0 || lifetime < ShortestLifetime)
         {
-            OnRefused(now, $"the router grants port {outside.Port} for {lifetime.TotalSeconds} s");
+            OnRefused(now, $"the router granted an unusable mapping: port {outside.Port} for {lifetime.TotalSeconds} s");
             return;
         }
 
@@ -155,7 +155,7 @@ internal sealed class PortMappingCore
         }
 
         // Another protocol would get no other address.
-        Fail(now, $"{_holder.Name}: the router has {outside.Address}, and others see this node at {Place.SeenAt}");
+        Fail(now, $"{_holder.Name}: the router's external address is {outside.Address}, but peers see this node at {Place.SeenAt}");
         GiveBack();
     }
 

@@ -91,7 +91,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
         Stage.AskingAddress => OnAddress(status == Ok ? body : ""),
         Stage.Adding when status == Ok => OnAdded(),
         Stage.Adding => OnNotAdded(status, body),
-        _ => new MappingStep.Refused("given back"),
+        _ => new MappingStep.Refused("the mapping was released"),
     };
 
     private static string NameOf(int port) => $"<NewRemoteHost></NewRemoteHost><NewExternalPort>{port}</NewExternalPort><NewProtocol>UDP</NewProtocol>";
@@ -115,7 +115,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
             }
         }
 
-        return _services.Count > 0 ? GoTo(Stage.AskingAddress) : new MappingStep.Refused("the router describes no service for it");
+        return _services.Count > 0 ? GoTo(Stage.AskingAddress) : new MappingStep.Refused("the router offers no port mapping service");
     }
 
     /// <summary>A router lists a service for each kind of line that it could have.</summary>
@@ -124,7 +124,8 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
         if (IPAddress.TryParse(UpnpText.Value(xml, "NewExternalIPAddress"), out var address) && address.Equals(_place.SeenAt))
             return GoTo(Stage.Adding);
         _services.Dequeue();
-        return _services.Count > 0 ? new MappingStep.Next() : new MappingStep.Refused($"the router does not have {_place.SeenAt}, where others see this node");
+        return _services.Count > 0 ? new MappingStep.Next() : new MappingStep.Refused(
+            $"the router's external address is not {_place.SeenAt}, where peers see this node");
     }
 
     private MappingStep.Granted OnAdded()

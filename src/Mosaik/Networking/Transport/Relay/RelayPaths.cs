@@ -208,7 +208,7 @@ internal sealed class RelayPaths : IAsyncDisposable
     private async ValueTask ProbeAllAsync(CancellationToken cancellationToken)
     {
         Volatile.Write(ref _mustProbe, false);
-        using var deadline = new Deadline(_options.TimeProvider, ProbeTimeout, "Asking relays", null, null, cancellationToken);
+        using var deadline = new Deadline(_options.TimeProvider, ProbeTimeout, "Probing relays", null, null, cancellationToken);
         await Task.WhenAll(_urls.Select(url => ProbeAsync(url, deadline.Token))).ConfigureAwait(false);
         cancellationToken.ThrowIfCancellationRequested();
         Change(static homes => homes.OnRoundEnded());

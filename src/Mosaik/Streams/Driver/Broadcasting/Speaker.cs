@@ -38,7 +38,8 @@ internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>
         {
             producer.TryComplete();
             throw new InvalidOperationException(
-                $"This node takes part in {stream.Describe()} already. Share that object, or dispose it first.");
+                $"This node has already joined the broadcast {stream.Describe()}. Share the existing Broadcast object, "
+                + "or dispose it first.");
         }
 
         Producer = producer;
