@@ -19,12 +19,13 @@ using Mosaik.Waiting;
 namespace Mosaik;
 
 /// <summary>
-/// A node of a network: the one object an application starts, and from which everything else is reached.
+/// A running node of a Mosaik network (a cluster). This is the library's entry point: start a node, and then use its
+/// streams, groups, collections and discovery.
 /// </summary>
 /// <remarks>
-/// <para>Nodes that name the same network find each other, and never meet those that name another one. Disposal leaves
-/// gracefully within <see cref="NetworkOptions.ShutdownTimeout"/>; <see cref="Abort"/> does not say goodbye.</para>
-/// <para>Thread-safe. Several networks live side by side in one process.</para>
+/// <para>Nodes with the same network name form a cluster, and reject nodes that use another name. Disposing a node
+/// shuts it down gracefully within <see cref="NetworkOptions.ShutdownTimeout"/>. <see cref="Abort"/> stops it without
+/// notifying its peers.</para> <para>This class is thread-safe. One process can run several nodes.</para>
 /// </remarks>
 public sealed partial class Network : IAsyncDisposable
 {
@@ -78,54 +79,62 @@ public sealed partial class Network : IAsyncDisposable
     /// <summary>The network's id.</summary>
     public NetworkId NetworkId { get; }
 
-    /// <summary>This node.</summary>
+    /// <summary>The identity and address of this node.</summary>
     public LocalNode Local { get; }
 
-    /// <summary>Where this node offers its metrics, with the port; null = nowhere.</summary>
+    /// <summary>
+    /// The address and port at which this node serves Prometheus metrics, or null if the endpoint is disabled.
+    /// </summary>
     public IPEndPoint? PrometheusEndpoint => _metricsEndpoint?.At;
 
-    /// <summary>Typed data from producers to consumers.</summary>
+    /// <summary>Provides typed publish/subscribe streams and broadcasts.</summary>
     public NetworkStreams Streams =>
         _streams ?? throw new InvalidOperationException("This node was started without streams.");
 
-    /// <summary>Protocols of the application's own: typed messages both ways between two nodes.</summary>
+    /// <summary>Provides custom point-to-point protocols, which exchange typed messages between two nodes.</summary>
     public NetworkProtocols Protocols =>
         _protocols ?? throw new InvalidOperationException("This node was started without support for custom protocols.");
 
-    /// <summary>Replicated state machines and leader election among the nodes that hold a key.</summary>
+    /// <summary>
+    /// Provides Raft groups: replicated state machines and leader election among the nodes that have the same group
+    /// key.
+    /// </summary>
     public NetworkGroups Groups =>
         _groups ?? throw new InvalidOperationException("This node was started without groups.");
 
-    /// <summary>Replicated maps, sets, sequences, values and priority queues.</summary>
+    /// <summary>Provides replicated maps, sets, lists, values and priority queues.</summary>
     public NetworkCollections Collections =>
         _collections ?? throw new InvalidOperationException("This node was started without groups.");
 
-    /// <summary>What the nodes of the network do: rates, positions and sizes.</summary>
+    /// <summary>
+    /// Provides status reports from the nodes of the network, such as message rates, log positions and sizes.
+    /// </summary>
     public NetworkMonitor Monitor =>
         _monitor ?? throw new InvalidOperationException("This node was started without groups.");
 
-    /// <summary>The node's peers: the catalog, this node's entry, and first contact.</summary>
+    /// <summary>
+    /// Provides peer discovery: the catalog of known peers, this node's peer entry, and connecting to seed nodes.
+    /// </summary>
     public NetworkDiscovery Discovery =>
         _discovery ?? throw new InvalidOperationException("This node was started without discovery.");
 
     /// <summary>
-    /// Completes when the node has stopped; faults with the cause if a part of it failed and could not be repaired.
+    /// A task that completes when the node has stopped. It faults with the cause if a component failed and could not
+    /// recover.
     /// </summary>
     public Task Completion => _completion.WaitAsync().AsTask();
 
-    /// <summary>
-    /// Starts a node and waits until it is online, at most <see cref="NetworkOptions.OnlineTimeout"/>.
-    /// </summary>
-    /// <param name="networkId">The network: its id, or any text, which is hashed into one.</param>
-    /// <param name="options">Settings; null = the defaults.</param>
-    /// <param name="cancellationToken">Stops what was started and ends the call.</param>
+    /// <summary>Starts a node, and waits up to <see cref="NetworkOptions.OnlineTimeout"/> for it to come online.</summary>
+    /// <param name="networkId">The network's id, or its name, which is hashed into an id.</param>
+    /// <param name="options">The node's options, or null for the defaults.</param>
+    /// <param name="cancellationToken">A token that cancels the start and stops the partly started node.</param>
     /// <returns>The running node.</returns>
-    /// <exception cref="MosaikConfigurationException">A setting cannot work. Nothing was started.</exception>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. Nothing was started.</exception>
     /// <exception cref="NetworkBindException">An address cannot be bound.</exception>
     /// <exception cref="StorageException">The data directory cannot be read or written.</exception>
-    /// <exception cref="MetricsEndpointException">That for metrics cannot be opened.</exception>
+    /// <exception cref="MetricsEndpointException">The Prometheus endpoint cannot be opened.</exception>
     /// <example>
-    /// The first node prints its address, and others name it:
+    /// The first node prints its address, and the second uses it as a seed:
     /// <code>
     /// await using var first = await Network.StartAsync("shop");
     /// Console.WriteLine(first.Local.Address);
@@ -187,10 +196,10 @@ public sealed partial class Network : IAsyncDisposable
         }
     }
 
-    /// <summary>Completes when the node is online, at once if it is.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>A task for that.</returns>
-    /// <exception cref="NetworkClosedException">The node has stopped before.</exception>
+    /// <summary>Waits until the node is online. Completes immediately if it already is.</summary>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A task that completes when the node is online.</returns>
+    /// <exception cref="NetworkClosedException">The node stopped before it came online.</exception>
     public ValueTask OnlineAsync(CancellationToken cancellationToken = default) => Local.OnlineAsync(cancellationToken);
 
     /// <inheritdoc cref="NetworkDiscovery.SyncWithAsync"/>
@@ -198,7 +207,8 @@ public sealed partial class Network : IAsyncDisposable
         Discovery.SyncWithAsync(address, cancellationToken);
 
     /// <summary>
-    /// Stops without saying goodbye: peers see links end with 102, then silence or code 0. Does not wait.
+    /// Stops the node without a leave notification, and returns without waiting. Peers see their links close with code
+    /// 102, and then either no response or code 0.
     /// </summary>
     public void Abort()
     {
@@ -206,8 +216,11 @@ public sealed partial class Network : IAsyncDisposable
         BeginStop(isGraceful: false, cause: null);
     }
 
-    /// <summary>Leaves gracefully: subsystems say goodbye, links close, then the sockets. Never throws.</summary>
-    /// <returns>A task that completes when everything has ended.</returns>
+    /// <summary>
+    /// Shuts the node down gracefully: it notifies its peers, closes its links, and then closes its sockets. Never
+    /// throws.
+    /// </summary>
+    /// <returns>A task that completes when the node has stopped.</returns>
     public async ValueTask DisposeAsync()
     {
         BeginStop(isGraceful: true, cause: null);

@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-/// <summary>The node could not stay subscribed to the announcements of its network; it has stopped.</summary>
+/// <summary>The node has stopped because it could not stay subscribed to its network's gossip announcements.</summary>
 public sealed class AnnouncingFailedException : MosaikException
 {
     internal AnnouncingFailedException(int attempts)

@@ -5,12 +5,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery;
 
 /// <summary>
-/// What this node knows of its network at one moment: signed entries that other nodes published, unsigned ones put in
-/// locally, and its own. Immutable; reading takes no lock and never waits.
+/// An immutable snapshot of this node's view of network membership. It contains the signed peer entries that other
+/// nodes published, unsigned entries that were inserted locally, and this node's own entry. Reading it never blocks.
 /// </summary>
 /// <remarks>
-/// Every query leaves out what is stale at the moment of the query, so that an entry disappears at its horizon even
-/// before it is purged. Order: ascending by peer id, all signed ones before all unsigned ones.
+/// Every query omits entries that have expired at the time of the query, even if they have not been purged yet. Signed
+/// entries come before unsigned ones, and each kind is ordered by peer id.
 /// </remarks>
 public sealed class Catalog
 {
@@ -25,16 +25,19 @@ public sealed class Catalog
 
     internal CatalogState State { get; }
 
-    /// <summary>The network.</summary>
+    /// <summary>The id of the network that this catalog describes.</summary>
     public NetworkId NetworkId => State.Network;
 
-    /// <summary>This node.</summary>
+    /// <summary>The id of this node.</summary>
     public PeerId LocalId => State.Self;
 
-    /// <summary>This node's own entry; always there and never stale.</summary>
+    /// <summary>This node's own peer entry. It is always present and never expires.</summary>
     public SignedPeerEntry Local { get; }
 
-    /// <summary>All other nodes, signed or not, within <see cref="DiscoveryOptions.MaxRtt"/>.</summary>
+    /// <summary>
+    /// All other nodes, with signed or unsigned entries, except those whose round-trip time exceeds
+    /// <see cref="DiscoveryOptions.MaxRtt"/>.
+    /// </summary>
     public IEnumerable<PeerInfo> Peers
     {
         get
@@ -44,10 +47,10 @@ public sealed class Catalog
         }
     }
 
-    /// <summary>The number of <see cref="Peers"/>; usually without counting them.</summary>
+    /// <summary>The number of <see cref="Peers"/>. This is usually faster than enumerating them.</summary>
     public int PeersCount => State.PeersCountAt(NowMs);
 
-    /// <summary>All other nodes that published their entry themselves, whatever their round-trip time.</summary>
+    /// <summary>The signed entries of all other nodes, regardless of their round-trip time.</summary>
     public IEnumerable<SignedPeerEntry> SignedPeers => FreshSigned(NowMs);
 
     /// <summary>The number of <see cref="SignedPeers"/>.</summary>
@@ -60,10 +63,10 @@ public sealed class Catalog
         }
     }
 
-    /// <summary>All other nodes known only by an entry put in locally.</summary>
+    /// <summary>The entries of the nodes that are known only through <see cref="NetworkDiscovery.InsertAsync"/>.</summary>
     public IEnumerable<PeerEntry> UnsignedPeers => FreshUnsigned(NowMs);
 
-    /// <summary>Everything, this node included.</summary>
+    /// <summary>All nodes in the catalog, including this node.</summary>
     public IEnumerable<PeerInfo> All
     {
         get
@@ -85,40 +88,48 @@ public sealed class Catalog
         }
     }
 
-    /// <summary>Every signed entry, this node's included: what a sync sends.</summary>
+    /// <summary>All signed entries, including this node's. A catalog sync sends these entries.</summary>
     public IEnumerable<SignedPeerEntry> AllSigned => WithLocal(NowMs);
 
     private long NowMs => _timeProvider.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>A node by id, signed before unsigned, within <see cref="DiscoveryOptions.MaxRtt"/>.</summary>
-    /// <param name="id">The node; may be this one.</param>
-    /// <returns>The peer, or null.</returns>
+    /// <summary>
+    /// Finds a node by id, unless its round-trip time exceeds <see cref="DiscoveryOptions.MaxRtt"/>. A signed entry
+    /// takes precedence over an unsigned one.
+    /// </summary>
+    /// <param name="id">The id of a peer or of this node.</param>
+    /// <returns>The peer, or null if it is unknown or its round-trip time is too long.</returns>
     public PeerInfo? Get(PeerId id) => State.PassesMaxRtt(id) ? GetKnown(id) : null;
 
-    /// <summary>A node's signed entry by id.</summary>
-    /// <param name="id">The node; may be this one.</param>
-    /// <returns>The entry, or null.</returns>
+    /// <summary>Finds a node's signed peer entry by id.</summary>
+    /// <param name="id">The id of a peer or of this node.</param>
+    /// <returns>The entry, or null if the catalog has no signed entry for the node.</returns>
     public SignedPeerEntry? GetSigned(PeerId id) => id == LocalId ? Local : State.GetSigned(id, NowMs);
 
     /// <summary>
-    /// A node by id whatever its round-trip time: for those who accept connections and refuse slow peers as such.
+    /// Finds a node by id, regardless of <see cref="DiscoveryOptions.MaxRtt"/>. Use it to distinguish a slow peer from
+    /// an unknown one when accepting connections.
     /// </summary>
-    /// <param name="id">The node; may be this one.</param>
-    /// <returns>The peer, or null.</returns>
+    /// <param name="id">The id of a peer or of this node.</param>
+    /// <returns>The peer, or null if it is unknown.</returns>
     public PeerInfo? GetKnown(PeerId id) =>
         (id == LocalId ? Local.Entry : State.GetKnown(id, NowMs)) is { } entry ? ToInfo(entry) : null;
 
-    /// <summary>The peers that produce a stream, within <see cref="DiscoveryOptions.MaxRtt"/>; from an index.</summary>
+    /// <summary>
+    /// Returns the peers that produce a stream, except those whose round-trip time exceeds
+    /// <see cref="DiscoveryOptions.MaxRtt"/>. The lookup uses an index.
+    /// </summary>
     /// <param name="stream">The stream.</param>
-    /// <returns>The peers, ascending by id.</returns>
+    /// <returns>The peers, ordered by id.</returns>
     public IEnumerable<PeerInfo> PeersOf(StreamId stream) =>
         PeersOf(State.ByStream.TryGetValue(stream, out var ids) ? ids : []);
 
     /// <summary>
-    /// The peers that are members of a group, within <see cref="DiscoveryOptions.MaxRtt"/>; from an index.
+    /// Returns the peers that are members of a group, except those whose round-trip time exceeds
+    /// <see cref="DiscoveryOptions.MaxRtt"/>. The lookup uses an index.
     /// </summary>
     /// <param name="group">The group.</param>
-    /// <returns>The peers, ascending by id.</returns>
+    /// <returns>The peers, ordered by id.</returns>
     public IEnumerable<PeerInfo> PeersOf(GroupId group) =>
         PeersOf(State.ByGroup.TryGetValue(group, out var ids) ? ids : []);
 

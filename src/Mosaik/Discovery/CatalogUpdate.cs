@@ -3,10 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-/// <summary>A catalog and how it differs from the one the same watcher saw before.</summary>
-/// <param name="Catalog">The catalog.</param>
-/// <param name="Added">Peers that were not in the one before; in the first update all of them.</param>
-/// <param name="Updated">Peers whose entry is another one.</param>
-/// <param name="Removed">Peers that are gone.</param>
+/// <summary>A catalog snapshot, with the changes since the previous snapshot that the same watcher received.</summary>
+/// <param name="Catalog">The new snapshot.</param>
+/// <param name="Added">The peers that were not in the previous snapshot. The first update lists all peers.</param>
+/// <param name="Updated">The peers whose entry has changed.</param>
+/// <param name="Removed">The peers that are no longer in the catalog.</param>
 public sealed record CatalogUpdate(
     Catalog Catalog, ImmutableSortedSet<PeerId> Added, ImmutableSortedSet<PeerId> Updated, ImmutableSortedSet<PeerId> Removed);

@@ -1,14 +1,17 @@
 namespace Mosaik.Discovery;
 
 /// <summary>
-/// How the nodes of a network find each other in the Mainline DHT (<see cref="NetworkOptions.DhtNodes"/>). All of them must do it
-/// in the same way.
+/// The record layout that nodes use to find each other in the Mainline DHT (<see cref="NetworkOptions.DhtNodes"/>). All
+/// nodes of a network must use the same scheme.
 /// </summary>
 public enum DhtScheme
 {
-    /// <summary>One record with up to 12 nodes.</summary>
+    /// <summary>The network uses one shared record, which lists up to 12 nodes. This is the default.</summary>
     SharedRecord,
 
-    /// <summary>The 16 records of Rust <c>mosaik</c> 0.3.18, each with one node: for networks that have nodes of both kinds.</summary>
+    /// <summary>
+    /// The network uses 16 records with one node each, as Rust <c>mosaik</c> 0.3.18 does. Use this scheme in networks
+    /// that have both .NET and Rust nodes.
+    /// </summary>
     SlotChain,
 }

@@ -2,27 +2,27 @@
 
 namespace Mosaik.Discovery;
 
-/// <summary>What a <see cref="DiscoveryException"/> tells.</summary>
+/// <summary>The cause of a <see cref="DiscoveryException"/>.</summary>
 public enum DiscoveryError
 {
-    /// <summary>The key does not belong to the id in the entry.</summary>
+    /// <summary>The secret key does not match the id in the peer entry.</summary>
     InvalidSecretKey,
 
     /// <summary>The other node belongs to another network.</summary>
     DifferentNetwork,
 
-    /// <summary>An entry was not signed by the node it speaks of.</summary>
+    /// <summary>A peer entry does not have a valid signature of the node that it describes.</summary>
     InvalidSignature,
 
-    /// <summary>The id of an entry cannot change.</summary>
+    /// <summary>The operation would change the id of a peer entry, which is not allowed.</summary>
     PeerIdChanged,
 
-    /// <summary>The link to the peer failed; the inner exception tells how.</summary>
+    /// <summary>The link to the peer failed. The inner exception has the details.</summary>
     Link,
 
     /// <summary>
-    /// The clocks of the two nodes differ by more than <see cref="DiscoveryOptions.MaxTimeDrift"/>, so that they do not
-    /// hear each other's announcements.
+    /// The clock skew between the two nodes exceeds <see cref="DiscoveryOptions.MaxTimeDrift"/>, so they ignore each
+    /// other's announcements.
     /// </summary>
     ClocksDiffer,
 }

@@ -2,10 +2,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-/// <summary>Something happened to what this node knows of its peers.</summary>
+/// <summary>A change in this node's catalog of peers.</summary>
 /// <remarks>
-/// The catalog already contains the change when an event is handled. Events of one peer come in the order of the
-/// changes.
+/// The catalog already contains the change when the event is delivered. The events for one peer arrive in order.
 /// </remarks>
 public abstract record DiscoveryEvent
 {
@@ -13,22 +12,22 @@ public abstract record DiscoveryEvent
     {
     }
 
-    /// <summary>A peer became known.</summary>
-    /// <param name="Entry">Its entry.</param>
-    /// <param name="Signed">The same, signed by the peer; null if it was put in locally.</param>
+    /// <summary>A peer was added to the catalog.</summary>
+    /// <param name="Entry">The peer's entry.</param>
+    /// <param name="Signed">The entry with the peer's signature, or null if the entry was inserted locally.</param>
     public sealed record PeerDiscovered(PeerEntry Entry, SignedPeerEntry? Signed) : DiscoveryEvent;
 
-    /// <summary>A peer is known by a newer entry.</summary>
-    /// <param name="Entry">Its entry.</param>
-    /// <param name="Signed">The same, signed by the peer; null if it was put in locally.</param>
-    /// <param name="ContentChanged">False for a keep-alive: only version and signature differ.</param>
+    /// <summary>A peer's entry was replaced by a newer one.</summary>
+    /// <param name="Entry">The new entry.</param>
+    /// <param name="Signed">The entry with the peer's signature, or null if the entry was inserted locally.</param>
+    /// <param name="ContentChanged">False for a keep-alive, in which only the version and the signature change.</param>
     public sealed record PeerUpdated(PeerEntry Entry, SignedPeerEntry? Signed, bool ContentChanged) : DiscoveryEvent;
 
-    /// <summary>A peer has left, was not heard of for too long, or was removed.</summary>
+    /// <summary>A peer left the network, its entry expired, or it was removed from the catalog.</summary>
     /// <param name="PeerId">The peer.</param>
     public sealed record PeerDeparted(PeerId PeerId) : DiscoveryEvent;
 
-    /// <summary>The subscriber fell behind; the oldest events were dropped.</summary>
-    /// <param name="Missed">How many.</param>
+    /// <summary>The subscriber did not keep up, so the oldest events were dropped.</summary>
+    /// <param name="Missed">The number of dropped events.</param>
     public sealed record Lagged(long Missed) : DiscoveryEvent;
 }

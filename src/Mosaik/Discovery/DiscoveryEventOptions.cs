@@ -1,11 +1,11 @@
 namespace Mosaik.Discovery;
 
-/// <summary>What an event subscription wants to see.</summary>
+/// <summary>Options that select the events that <see cref="NetworkDiscovery.EventsAsync"/> delivers.</summary>
 public sealed record DiscoveryEventOptions
 {
     /// <summary>
-    /// Whether updates that change nothing but the version are delivered; otherwise they do not count for the backlog
-    /// either.
+    /// Whether to deliver keep-alives, which are updates that change only the version of a peer entry. The default is
+    /// true. If false, keep-alives also do not count toward <see cref="DiscoveryOptions.EventsBacklog"/>.
     /// </summary>
     public bool IncludeKeepAlives { get; init; } = true;
 }

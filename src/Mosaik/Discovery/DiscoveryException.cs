@@ -9,27 +9,36 @@ public sealed class DiscoveryException : MosaikException
     private DiscoveryException(DiscoveryError error, string message, Exception? innerException = null)
         : base(message, innerException) => Error = error;
 
-    /// <summary>What happened.</summary>
+    /// <summary>The cause of the failure.</summary>
     public DiscoveryError Error { get; }
 
-    /// <summary>The id that was expected (of the key) or that the entry had before.</summary>
+    /// <summary>
+    /// The peer id that was expected, such as the id of the secret key or the entry's current id. Null if it does not
+    /// apply.
+    /// </summary>
     public PeerId? ExpectedPeer { get; private init; }
 
-    /// <summary>The id that was found in the entry, or attempted.</summary>
+    /// <summary>
+    /// The peer id that was found or supplied instead of <see cref="ExpectedPeer"/>. Null if it does not apply.
+    /// </summary>
     public PeerId? ActualPeer { get; private init; }
 
-    /// <summary>Our network, for <see cref="DiscoveryError.DifferentNetwork"/>.</summary>
+    /// <summary>This node's network id for <see cref="DiscoveryError.DifferentNetwork"/>; otherwise null.</summary>
     public NetworkId? LocalNetwork { get; private init; }
 
-    /// <summary>The other node's network; zero if it did not say.</summary>
+    /// <summary>
+    /// The peer's network id for <see cref="DiscoveryError.DifferentNetwork"/>, or all zeros if the peer did not report
+    /// it.
+    /// </summary>
     public NetworkId? RemoteNetwork { get; private init; }
 
     /// <summary>
-    /// For <see cref="DiscoveryError.ClocksDiffer"/>: by how much the peer's clock is ahead, below zero if it is behind.
+    /// The clock skew for <see cref="DiscoveryError.ClocksDiffer"/>; otherwise null. It is positive if the peer's clock
+    /// is ahead, and negative if it is behind.
     /// </summary>
     public TimeSpan? ClockDifference { get; private init; }
 
-    /// <summary>A failed link may work later; the rest stays as it is.</summary>
+    /// <summary>True if a link failed and a retry may succeed. All other discovery errors are permanent.</summary>
     public override bool IsTransient => Error == DiscoveryError.Link && InnerException is not MosaikException { IsTransient: false };
 
     internal static DiscoveryException InvalidSecretKey(PeerId expected, PeerId actual) =>

@@ -5,62 +5,90 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-/// <summary>How a node finds its peers. Validated when the network starts.</summary>
+/// <summary>Options for peer discovery. They are validated when the node starts.</summary>
 public sealed record DiscoveryOptions
 {
-    /// <summary>How many events a slow subscriber may fall behind before the oldest are dropped; at least 1.</summary>
+    /// <summary>
+    /// The number of events that are buffered for a slow subscriber before the oldest are dropped. It must be at least
+    /// 1. The default is 100.
+    /// </summary>
     public int EventsBacklog { get; init; } = 100;
 
-    /// <summary>Peers to contact at the start; a bare <see cref="PeerId"/> converts to an address.</summary>
+    /// <summary>
+    /// The seed nodes to contact at startup. A <see cref="PeerId"/> converts implicitly to an address. The default is
+    /// empty.
+    /// </summary>
     public ImmutableArray<EndpointAddress> BootstrapPeers { get; init; } = [];
 
-    /// <summary>The roles of this node from the start.</summary>
+    /// <summary>The tags that this node has at startup. Peers use tags to select nodes. The default is empty.</summary>
     public ImmutableArray<Tag> Tags { get; init; } = [];
 
-    /// <summary>An entry that was not refreshed for so long is stale: no query shows it, and it is removed.</summary>
+    /// <summary>
+    /// The time to live (TTL) of a peer entry. An entry that is not refreshed within this time expires and is removed
+    /// from the catalog. The default is 5 minutes.
+    /// </summary>
     public TimeSpan PurgeAfter { get; init; } = TimeSpan.FromSeconds(300);
 
     /// <summary>
-    /// How far the clock of another node may differ: its announcements and its goodbye are ignored beyond that.
+    /// The maximum clock skew between nodes. This node ignores the announcements and leave notifications of a peer
+    /// whose clock differs by more. The default is 50 seconds.
     /// </summary>
     public TimeSpan MaxTimeDrift { get; init; } = TimeSpan.FromSeconds(50);
 
-    /// <summary>How often the node refreshes its own entry, on average.</summary>
+    /// <summary>
+    /// The average interval at which this node announces its peer entry as a keep-alive. The default is 15 seconds.
+    /// </summary>
     public TimeSpan AnnounceInterval { get; init; } = TimeSpan.FromSeconds(15);
 
-    /// <summary>Each interval is drawn from interval·(1 ± jitter); 0 … 1.</summary>
+    /// <summary>
+    /// The random variation of <see cref="AnnounceInterval"/>, from 0 to 1. Each interval is multiplied by a factor
+    /// between 1 − jitter and 1 + jitter. The default is 0.5.
+    /// </summary>
     public double AnnounceJitter { get; init; } = 0.5;
 
     /// <summary>
-    /// How long a node that leaves stays after it has said so, to let the word spread; 0 s … 60 s. Without neighbors
-    /// it does not wait. <see cref="NetworkOptions.ShutdownTimeout"/> bounds it too.
+    /// How long a stopping node waits for its leave notification to propagate, from 0 to 60 seconds. A node without
+    /// gossip neighbors does not wait, and <see cref="NetworkOptions.ShutdownTimeout"/> also limits the wait. The
+    /// default is 500 ms.
     /// </summary>
     public TimeSpan GracefulDepartureWindow { get; init; } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Which peers are pinged to learn their round-trip time.</summary>
+    /// <summary>
+    /// Which peers this node pings to measure their round-trip time. The default is <see cref="RttProbe.WhenNeeded"/>.
+    /// </summary>
     public RttProbe RttProbe { get; init; } = RttProbe.WhenNeeded;
 
-    /// <summary>How often, on average; each interval is drawn from 0.5 … 1.5 of it.</summary>
+    /// <summary>
+    /// The average interval between pings of a peer. Each interval is multiplied by a random factor between 0.5 and
+    /// 1.5. The default is 30 seconds.
+    /// </summary>
     public TimeSpan RttProbeInterval { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// Peers with a greater smoothed round-trip time are hidden; null = no limit. An unknown one passes.
+    /// The maximum smoothed round-trip time. Slower peers are hidden from the catalog's peer queries, and peers that
+    /// have not been measured are included. Null (the default) means no limit.
     /// </summary>
     public TimeSpan? MaxRtt { get; init; }
 
     /// <summary>
-    /// With <see cref="NetworkOptions.DhtNodes"/>: how often a node without a neighbor looks for others in the DHT; up to a third is added by
-    /// chance. With neighbors, and when that has been in vain for long, it is twelve times as long. From 1 s.
+    /// How often a node without gossip neighbors polls the DHT (<see cref="NetworkOptions.DhtNodes"/>) for peers.
+    /// Random jitter adds up to a third. The interval is 12 times as long when the node has neighbors, or after many
+    /// polls have found no peer. It must be between 1 second and 1 hour. The default is 5 seconds.
     /// </summary>
     public TimeSpan DhtPollInterval { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How often a node writes itself into the shared record of the DHT, besides when its address changes or it finds itself missing there;
-    /// 10 s … 10 min, for others take it out after 15. With <see cref="DhtScheme.SlotChain"/> it writes only when it is missing.
+    /// How often a node republishes itself in the shared DHT record. It also does so when its address changes or it is
+    /// missing from the record; with <see cref="DhtScheme.SlotChain"/>, only when it is missing. The interval must be
+    /// between 10 seconds and 10 minutes, because other nodes remove the node after 15 minutes. The default is 5
+    /// minutes.
     /// </summary>
     public TimeSpan DhtPublishInterval { get; init; } = TimeSpan.FromMinutes(5);
 
-    /// <summary>How announcements spread. The limit of its frames must be equal on all nodes of a network.</summary>
+    /// <summary>
+    /// Options for the gossip protocol that propagates announcements. <see cref="GossipOptions.MaxMessageSize"/> must
+    /// be the same on all nodes.
+    /// </summary>
     public GossipOptions Gossip { get; init; } = new();
 
     /// <summary>Whether the node only reads the catalogs of other nodes, without joining them or introducing them to each other.</summary>

@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery;
 
 /// <summary>
-/// A node's own entry cannot take another tag, stream, group or ticket: other nodes would not accept it, and forget the node. Nothing was
-/// changed.
+/// Adding a tag, stream, group or ticket would make this node's peer entry too large for other nodes to accept. The
+/// entry was not changed.
 /// </summary>
 public sealed class EntryLimitException : MosaikException
 {

@@ -3,38 +3,39 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Discovery;
 
 /// <summary>
-/// When a ticket ends to be valid: at a time, or never. Ordered by time, never last; the default is never.
+/// The time at which a ticket expires, or <see cref="Never"/> (the default). Values are ordered by time, and
+/// <see cref="Never"/> sorts last.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct Expiration : IComparable<Expiration>
 {
     private Expiration(DateTimeOffset? time) => Time = time;
 
-    /// <summary>No end.</summary>
+    /// <summary>The value for a ticket that never expires.</summary>
     public static Expiration Never => default;
 
-    /// <summary>The end, in UTC; null for never.</summary>
+    /// <summary>The expiration time in UTC, or null if the ticket never expires.</summary>
     public DateTimeOffset? Time { get; }
 
-    /// <summary>Valid before this instant.</summary>
-    /// <param name="time">The instant.</param>
+    /// <summary>Creates an expiration at an absolute time.</summary>
+    /// <param name="time">The first instant at which the ticket is no longer valid.</param>
     /// <returns>The expiration.</returns>
     public static Expiration At(DateTimeOffset time) => new(time.ToUniversalTime());
 
-    /// <summary>Valid for a while from now.</summary>
+    /// <summary>Creates an expiration relative to the current time.</summary>
     /// <param name="now">The current time.</param>
-    /// <param name="duration">How long.</param>
+    /// <param name="duration">How long the ticket stays valid.</param>
     /// <returns>The expiration.</returns>
     public static Expiration After(DateTimeOffset now, TimeSpan duration) => At(now + duration);
 
-    /// <summary>Whether the end has come.</summary>
+    /// <summary>Returns whether the expiration time has been reached.</summary>
     /// <param name="now">The current time.</param>
-    /// <returns>True at the instant itself and later.</returns>
+    /// <returns>True at or after the expiration time.</returns>
     public bool IsExpired(DateTimeOffset now) => Time <= now;
 
-    /// <summary>How long it still holds.</summary>
+    /// <summary>Returns the time left until expiration.</summary>
     /// <param name="now">The current time.</param>
-    /// <returns>Zero when expired, null for never.</returns>
+    /// <returns>The remaining time, zero if already expired, or null for <see cref="Never"/>.</returns>
     public TimeSpan? Remaining(DateTimeOffset now) => Time is not { } time ? null : time > now ? time - now : TimeSpan.Zero;
 
     /// <inheritdoc/>
@@ -46,23 +47,34 @@ public readonly record struct Expiration : IComparable<Expiration>
         var (x, y) => x.Value.CompareTo(y.Value),
     };
 
-    /// <summary>By time, never last.</summary>
-    /// <param name="left">One expiration.</param>
-    /// <param name="right">Another expiration.</param>
+    /// <summary>
+    /// Returns whether <paramref name="left"/> is earlier than <paramref name="right"/>. <see cref="Never"/> sorts
+    /// last.
+    /// </summary>
+    /// <param name="left">The first expiration.</param>
+    /// <param name="right">The second expiration.</param>
     public static bool operator <(Expiration left, Expiration right) => left.CompareTo(right) < 0;
 
-    /// <summary>By time, never last.</summary>
-    /// <param name="left">One expiration.</param>
-    /// <param name="right">Another expiration.</param>
+    /// <summary>
+    /// Returns whether <paramref name="left"/> is later than <paramref name="right"/>. <see cref="Never"/> sorts last.
+    /// </summary>
+    /// <param name="left">The first expiration.</param>
+    /// <param name="right">The second expiration.</param>
     public static bool operator >(Expiration left, Expiration right) => left.CompareTo(right) > 0;
 
-    /// <summary>By time, never last.</summary>
-    /// <param name="left">One expiration.</param>
-    /// <param name="right">Another expiration.</param>
+    /// <summary>
+    /// Returns whether <paramref name="left"/> is no later than <paramref name="right"/>. <see cref="Never"/> sorts
+    /// last.
+    /// </summary>
+    /// <param name="left">The first expiration.</param>
+    /// <param name="right">The second expiration.</param>
     public static bool operator <=(Expiration left, Expiration right) => left.CompareTo(right) <= 0;
 
-    /// <summary>By time, never last.</summary>
-    /// <param name="left">One expiration.</param>
-    /// <param name="right">Another expiration.</param>
+    /// <summary>
+    /// Returns whether <paramref name="left"/> is no earlier than <paramref name="right"/>. <see cref="Never"/> sorts
+    /// last.
+    /// </summary>
+    /// <param name="left">The first expiration.</param>
+    /// <param name="right">The second expiration.</param>
     public static bool operator >=(Expiration left, Expiration right) => left.CompareTo(right) >= 0;
 }

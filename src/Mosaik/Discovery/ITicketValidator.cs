@@ -2,25 +2,36 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-/// <summary>Decides whether a ticket is good. Synchronous, without I/O, thread-safe.</summary>
+/// <summary>
+/// Validates the tickets (credentials) that peers publish. Implementations must be synchronous and thread-safe, and
+/// must not perform I/O.
+/// </summary>
 public interface ITicketValidator
 {
-    /// <summary>Which tickets it looks at.</summary>
+    /// <summary>The class of the tickets that this validator checks.</summary>
     TicketClass Class { get; }
 
-    /// <summary>Identity of the validator's type <b>and</b> configuration; enters the ids of groups.</summary>
+    /// <summary>
+    /// A value that identifies both the validator's type and its configuration. It is part of the id of every group
+    /// that uses the validator.
+    /// </summary>
     UniqueId Signature { get; }
 
-    /// <summary>Judges one ticket.</summary>
-    /// <param name="ticket">The ticket's data, from a stranger.</param>
-    /// <param name="peer">The entry that carries it.</param>
-    /// <param name="expiration">Until when it is good.</param>
-    /// <returns>Whether it is good now.</returns>
+    /// <summary>Validates one ticket.</summary>
+    /// <param name="ticket">The ticket's data, which is untrusted input.</param>
+    /// <param name="peer">The peer entry that contains the ticket.</param>
+    /// <param name="expiration">When a valid ticket expires.</param>
+    /// <returns>True if the ticket is currently valid.</returns>
     bool TryValidate(ReadOnlySpan<byte> ticket, PeerEntry peer, out Expiration expiration);
 
-    /// <summary>Why <see cref="TryValidate"/> refuses a ticket, for logs and for its holder. It gives no secret away.</summary>
-    /// <param name="ticket">The ticket's data, from a stranger.</param>
-    /// <param name="peer">The entry that carries it.</param>
-    /// <returns>A phrase that goes on from "the ticket", such as "has expired"; null if it does not say.</returns>
+    /// <summary>
+    /// Explains why <see cref="TryValidate"/> rejects a ticket. The explanation is logged and sent to the ticket's
+    /// holder, so it must not reveal secrets.
+    /// </summary>
+    /// <param name="ticket">The ticket's data, which is untrusted input.</param>
+    /// <param name="peer">The peer entry that contains the ticket.</param>
+    /// <returns>
+    /// A phrase that completes the sentence "The ticket …", such as "has expired", or null for no explanation.
+    /// </returns>
     string? Explain(ReadOnlySpan<byte> ticket, PeerEntry peer) => null;
 }

@@ -10,11 +10,12 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery;
 
 /// <summary>
-/// How a node knows its peers: <c>network.Discovery</c>. A cheap, thread-safe handle; reading never waits.
+/// Provides peer discovery and membership for a node (<c>network.Discovery</c>). This class is a lightweight,
+/// thread-safe handle, and reads never block.
 /// </summary>
 /// <remarks>
-/// Everything known is in <see cref="Catalog"/>. Nothing here is authoritative except each node's signature over its
-/// own entry.
+/// <see cref="Catalog"/> holds the node's view of its peers. There is no central authority: each node signs its own
+/// peer entry.
 /// </remarks>
 public sealed class NetworkDiscovery
 {
@@ -22,18 +23,20 @@ public sealed class NetworkDiscovery
 
     internal NetworkDiscovery(DiscoveryDriver driver) => _driver = driver;
 
-    /// <summary>What is known now: an immutable snapshot.</summary>
+    /// <summary>An immutable snapshot of the currently known peers.</summary>
     public Catalog Catalog => _driver.Catalog;
 
-    /// <summary>This node's own entry, signed, with all changes made so far.</summary>
+    /// <summary>This node's signed peer entry, including all changes made so far.</summary>
     public SignedPeerEntry Me => _driver.Local.Sign(_driver.WallMs);
 
     internal DiscoveryDriver Driver => _driver;
 
-    /// <summary>Adds roles to this node; nothing happens if it has them all.</summary>
-    /// <param name="tags">The roles.</param>
-    /// <returns>Whether anything changed. The change is visible at once and published within milliseconds.</returns>
-    /// <exception cref="EntryLimitException">This node has as many tags, streams and groups as it can tell others of.</exception>
+    /// <summary>Adds tags to this node. Tags that it already has are ignored.</summary>
+    /// <param name="tags">The tags to add.</param>
+    /// <returns>
+    /// True if the peer entry changed. The change is visible locally immediately, and is published within milliseconds.
+    /// </returns>
+    /// <exception cref="EntryLimitException">This node's peer entry would exceed its size limit.</exception>
     public bool AddTags(params ReadOnlySpan<Tag> tags)
     {
         _driver.WarnOfEmpty(tags);
@@ -41,55 +44,66 @@ public sealed class NetworkDiscovery
         return Change((entry, now) => entry.AddTags(now, copy));
     }
 
-    /// <summary>Removes roles from this node; nothing happens if it has none of them.</summary>
-    /// <param name="tags">The roles.</param>
-    /// <returns>Whether anything changed.</returns>
+    /// <summary>Removes tags from this node. Tags that it does not have are ignored.</summary>
+    /// <param name="tags">The tags to remove.</param>
+    /// <returns>True if the peer entry changed.</returns>
     public bool RemoveTags(params ReadOnlySpan<Tag> tags)
     {
         var copy = tags.ToArray();
         return Change((entry, now) => entry.RemoveTags(now, copy));
     }
 
-    /// <summary>Tells all nodes of the network a short text about this one, which they read with <see cref="PeerInfo.Description"/>.</summary>
+    /// <summary>
+    /// Publishes a short named string about this node, such as its HTTP address. Other nodes read it with
+    /// <see cref="PeerInfo.Description"/>.
+    /// </summary>
     /// <example><code>network.Discovery.Describe("http", "http://10.0.0.5:8080");</code></example>
-    /// <param name="name">What the text is about; it replaces an earlier one of that name.</param>
-    /// <param name="text">Up to 1,024 bytes in UTF-8; null takes it away.</param>
-    /// <returns>Whether anything changed.</returns>
-    /// <exception cref="ArgumentException">The name is empty, or the text too long.</exception>
-    /// <exception cref="TicketLimitException">Descriptions and tickets would be more than 16 together.</exception>
-    /// <exception cref="EntryLimitException">This node has as many tags, streams and groups as it can tell others of.</exception>
+    /// <param name="name">The name of the description. An existing description with this name is replaced.</param>
+    /// <param name="text">The value, at most 1,024 bytes in UTF-8, or null to remove the description.</param>
+    /// <returns>True if the peer entry changed.</returns>
+    /// <exception cref="ArgumentException">The name is empty, or the value is too long.</exception>
+    /// <exception cref="TicketLimitException">
+    /// The node would have more than 16 descriptions and tickets in total.
+    /// </exception>
+    /// <exception cref="EntryLimitException">This node's peer entry would exceed its size limit.</exception>
     public bool Describe(string name, string? text) =>
         text is null ? RemoveTicketsOf(Descriptions.ClassOf(name)) : ReplaceTicket(Descriptions.TicketOf(name, text));
 
-    /// <summary>Adds a ticket to this node's entry; nothing happens if it has a ticket of that id.</summary>
+    /// <summary>Adds a ticket to this node's peer entry, unless the entry already has a ticket with the same id.</summary>
     /// <param name="ticket">The ticket, which every node of the network can read.</param>
-    /// <returns>Whether anything changed.</returns>
-    /// <exception cref="TicketLimitException">It would be the 17th, or more than 64 KiB of data in all.</exception>
-    /// <exception cref="EntryLimitException">This node has as many tags, streams and groups as it can tell others of.</exception>
+    /// <returns>True if the peer entry changed.</returns>
+    /// <exception cref="TicketLimitException">
+    /// The entry would have more than 16 tickets, or more than 64 KiB of ticket data.
+    /// </exception>
+    /// <exception cref="EntryLimitException">This node's peer entry would exceed its size limit.</exception>
     public bool AddTicket(Ticket ticket) => Change((entry, now) => entry.AddTicket(now, ticket));
 
-    /// <summary>Removes a ticket from this node's entry.</summary>
+    /// <summary>Removes a ticket from this node's peer entry.</summary>
     /// <param name="ticketId">The id of the ticket.</param>
-    /// <returns>Whether anything changed.</returns>
+    /// <returns>True if the peer entry changed.</returns>
     public bool RemoveTicket(UniqueId ticketId) => Change((entry, now) => entry.RemoveTicket(now, ticketId));
 
-    /// <summary>Removes all tickets of a class from this node's entry.</summary>
+    /// <summary>Removes all tickets of a class from this node's peer entry.</summary>
     /// <param name="ticketClass">The class.</param>
-    /// <returns>Whether anything changed.</returns>
+    /// <returns>True if the peer entry changed.</returns>
     public bool RemoveTicketsOf(TicketClass ticketClass) => Change((entry, now) => entry.RemoveTicketsOf(now, ticketClass));
 
-    /// <summary>Puts a ticket in the place of all tickets of its class, as one change.</summary>
-    /// <param name="ticket">The ticket.</param>
-    /// <returns>Whether anything changed.</returns>
-    /// <exception cref="TicketLimitException">There would be more than 16, or more than 64 KiB of data in
-    /// all.</exception>
-    /// <exception cref="EntryLimitException">This node has as many tags, streams and groups as it can tell others of.</exception>
+    /// <summary>Atomically replaces all of this node's tickets of one class with the given ticket.</summary>
+    /// <param name="ticket">The new ticket, which determines the class.</param>
+    /// <returns>True if the peer entry changed.</returns>
+    /// <exception cref="TicketLimitException">
+    /// The entry would have more than 16 tickets, or more than 64 KiB of ticket data.
+    /// </exception>
+    /// <exception cref="EntryLimitException">This node's peer entry would exceed its size limit.</exception>
     public bool ReplaceTicket(Ticket ticket) => Change((entry, now) => entry.ReplaceTicket(now, ticket));
 
-    /// <summary>Offers a signed entry that came by some other way.</summary>
+    /// <summary>
+    /// Adds a signed peer entry that the application obtained out of band to the catalog. This does not start a catalog
+    /// sync.
+    /// </summary>
     /// <param name="entry">The entry.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>True if it was new or newer than the known one. No sync is started.</returns>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>True if the entry was unknown, or newer than the known one.</returns>
     public async ValueTask<bool> FeedAsync(SignedPeerEntry entry, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(entry);
@@ -97,41 +111,45 @@ public sealed class NetworkDiscovery
         return results[0] is UpsertResult.New or UpsertResult.Updated;
     }
 
-    /// <summary>Puts in an entry without a signature, for this node only: it is never sent to others.</summary>
+    /// <summary>Inserts an unsigned peer entry into this node's catalog. The entry is never sent to other nodes.</summary>
     /// <param name="entry">The entry.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>False if it is about this node, of another network, or a fresh signed entry of the peer is
-    /// known.</returns>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>
+    /// False if the entry describes this node or belongs to another network, or if the catalog has an unexpired signed
+    /// entry for the peer; otherwise true.
+    /// </returns>
     public ValueTask<bool> InsertAsync(PeerEntry entry, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(entry);
         return _driver.InsertAsync(entry, cancellationToken);
     }
 
-    /// <summary>Removes an unsigned entry.</summary>
+    /// <summary>Removes an unsigned peer entry from the catalog.</summary>
     /// <param name="peer">The peer.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>Whether there was one.</returns>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>True if an entry was removed.</returns>
     public ValueTask<bool> RemoveAsync(PeerId peer, CancellationToken cancellationToken = default) =>
         _driver.RemoveUnsignedAsync(peer, cancellationToken);
 
-    /// <summary>Removes all unsigned entries.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>Whether there were any.</returns>
+    /// <summary>Removes all unsigned peer entries from the catalog.</summary>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>True if any entry was removed.</returns>
     public ValueTask<bool> ClearUnsignedAsync(CancellationToken cancellationToken = default) =>
         _driver.ClearUnsignedAsync(cancellationToken);
 
     /// <summary>
-    /// Exchanges catalogs with a node: when it completes, both know everything the other knew. Concurrent calls for one
-    /// peer share connections where that gives the same result.
+    /// Exchanges catalogs with a peer, so that each node learns all entries that the other has. Concurrent calls for
+    /// the same peer share a connection if that does not affect the result.
     /// </summary>
-    /// <param name="address">The node; a bare <see cref="PeerId"/> is looked up.</param>
-    /// <param name="cancellationToken">Ends the wait, and the exchange if no other call waits for it.</param>
-    /// <returns>A task for the exchange.</returns>
+    /// <param name="address">The peer. If only a <see cref="PeerId"/> is given, its addresses are looked up.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait, and also the exchange if no other call is waiting for it.
+    /// </param>
+    /// <returns>A task that completes when the catalogs have been exchanged.</returns>
     /// <exception cref="DiscoveryException">The link failed, the node belongs to another network, or its clock differs by
     /// more than <see cref="DiscoveryOptions.MaxTimeDrift"/>.</exception>
-    /// <exception cref="MosaikTimeoutException">Connecting or a step took too long.</exception>
-    /// <exception cref="NetworkClosedException">The network is stopping.</exception>
+    /// <exception cref="MosaikTimeoutException">Connecting or a step of the exchange timed out.</exception>
+    /// <exception cref="NetworkClosedException">The node is stopping or has stopped.</exception>
     public ValueTask SyncWithAsync(EndpointAddress address, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(address);
@@ -140,25 +158,25 @@ public sealed class NetworkDiscovery
         return _driver.SyncWithAsync(address, cancellationToken);
     }
 
-    /// <summary>
-    /// Tells the node of peers it should get to know. Best effort: completes when that is queued, not when connected.
-    /// </summary>
-    /// <param name="peers">The peers; bare <see cref="PeerId"/>s are looked up.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>A task for the queueing.</returns>
+    /// <summary>Asks this node to connect to the given peers in the background, on a best-effort basis.</summary>
+    /// <param name="peers">The peers. If only a <see cref="PeerId"/> is given, its addresses are looked up.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A task that completes when the request is queued, not when the peers are connected.</returns>
     public ValueTask DialAsync(IEnumerable<EndpointAddress> peers, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(peers);
         return _driver.DialAsync([.. peers], cancellationToken);
     }
 
-    /// <summary>Asks a node whether it is there. Feeds nothing to the catalog.</summary>
-    /// <param name="address">The node; a bare <see cref="PeerId"/> is looked up.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>Its current entry and the round-trip time.</returns>
-    /// <exception cref="DiscoveryException">The answer is not its entry, or names another network.</exception>
-    /// <exception cref="LinkException">It cannot be reached.</exception>
-    /// <exception cref="MosaikTimeoutException">No answer within 5 s.</exception>
+    /// <summary>Pings a peer to check that it is reachable. The catalog is not updated.</summary>
+    /// <param name="address">The peer. If only a <see cref="PeerId"/> is given, its addresses are looked up.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>The peer's current entry and the round-trip time.</returns>
+    /// <exception cref="DiscoveryException">
+    /// The response is not the peer's own entry, or the peer belongs to another network.
+    /// </exception>
+    /// <exception cref="LinkException">The peer cannot be reached.</exception>
+    /// <exception cref="MosaikTimeoutException">The peer did not respond within 5 seconds.</exception>
     public ValueTask<PingResult> PingAsync(EndpointAddress address, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(address);
@@ -166,23 +184,26 @@ public sealed class NetworkDiscovery
     }
 
     /// <summary>
-    /// Events from now on: the subscription is active when this method returns. A subscriber that falls more than
-    /// <see cref="DiscoveryOptions.EventsBacklog"/> behind is told how many it missed. Ends when the network stops.
+    /// Subscribes to changes in the catalog until the node stops. The subscription is active when this method returns.
+    /// A subscriber that lags by more than <see cref="DiscoveryOptions.EventsBacklog"/> events receives a
+    /// <see cref="DiscoveryEvent.Lagged"/> event.
     /// </summary>
-    /// <param name="options">What to see; null for everything.</param>
-    /// <param name="cancellationToken">Ends the enumeration.</param>
-    /// <returns>The events; can be enumerated once. The enumeration throws <see cref="NetworkClosedException"/> when the
-    /// node fails, after what had happened before.</returns>
+    /// <param name="options">Options that select the events, or null for all events.</param>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
+    /// <returns>
+    /// The events, which can be enumerated only once. If the node fails, the enumeration delivers the earlier events
+    /// and then throws <see cref="NetworkClosedException"/>.
+    /// </returns>
     public IAsyncEnumerable<DiscoveryEvent> EventsAsync(
         DiscoveryEventOptions? options = null, CancellationToken cancellationToken = default) =>
         _driver.Hub.Subscribe(options ?? new DiscoveryEventOptions()).With(cancellationToken);
 
     /// <summary>
-    /// The current catalog, then the latest one after changes; intermediate ones may be skipped, and each says how it
-    /// differs from the one before. Ends when the network stops.
+    /// Yields the current catalog, and then the latest catalog whenever it changes, until the node stops. Intermediate
+    /// snapshots may be skipped. Each update lists the changes since the previous update.
     /// </summary>
-    /// <param name="cancellationToken">Ends the enumeration.</param>
-    /// <returns>The catalogs. The enumeration throws <see cref="NetworkClosedException"/> when the node fails.</returns>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
+    /// <returns>The updates. The enumeration throws <see cref="NetworkClosedException"/> if the node fails.</returns>
     public async IAsyncEnumerable<CatalogUpdate> WatchCatalogAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {

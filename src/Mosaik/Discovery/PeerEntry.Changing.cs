@@ -9,11 +9,13 @@ namespace Mosaik.Discovery;
 // free-standing entry it advances to max(update, now) + 1.
 public sealed partial class PeerEntry
 {
-    /// <summary>Another way to reach the node. The version always advances.</summary>
-    /// <param name="address">The address; its id must be the entry's.</param>
+    /// <summary>Returns a copy of this entry with a different address. The version always advances.</summary>
+    /// <param name="address">The new address, which must have the same peer id as the entry.</param>
     /// <param name="now">The current time.</param>
     /// <returns>The changed entry.</returns>
-    /// <exception cref="DiscoveryException">The id differs (<see cref="DiscoveryError.PeerIdChanged"/>).</exception>
+    /// <exception cref="DiscoveryException">
+    /// The address has a different peer id (<see cref="DiscoveryError.PeerIdChanged"/>).
+    /// </exception>
     public PeerEntry WithAddress(EndpointAddress address, DateTimeOffset now)
     {
         ArgumentNullException.ThrowIfNull(address);
@@ -22,69 +24,69 @@ public sealed partial class PeerEntry
             : throw DiscoveryException.PeerIdChanged(Id, address.Id);
     }
 
-    /// <summary>Adds roles.</summary>
+    /// <summary>Returns a copy of this entry with the given tags added.</summary>
     /// <param name="now">The current time.</param>
-    /// <param name="tags">The roles.</param>
-    /// <returns>The changed entry, or this one if it has them all.</returns>
+    /// <param name="tags">The tags to add.</param>
+    /// <returns>The new entry, or this entry if it already has all the tags.</returns>
     public PeerEntry AddTags(DateTimeOffset now, params ReadOnlySpan<Tag> tags) =>
         Change(_layout.Tags, tags, static id => id, isAdded: true, now);
 
-    /// <summary>Removes roles.</summary>
+    /// <summary>Returns a copy of this entry with the given tags removed.</summary>
     /// <param name="now">The current time.</param>
-    /// <param name="tags">The roles.</param>
-    /// <returns>The changed entry, or this one if it has none of them.</returns>
+    /// <param name="tags">The tags to remove.</param>
+    /// <returns>The new entry, or this entry if it has none of the tags.</returns>
     public PeerEntry RemoveTags(DateTimeOffset now, params ReadOnlySpan<Tag> tags) =>
         Change(_layout.Tags, tags, static id => id, isAdded: false, now);
 
-    /// <summary>Adds produced streams.</summary>
+    /// <summary>Returns a copy of this entry with the given produced streams added.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="streams">The streams.</param>
-    /// <returns>The changed entry, or this one if it has them all.</returns>
+    /// <returns>The new entry, or this entry if it already has all the streams.</returns>
     public PeerEntry AddStreams(DateTimeOffset now, params ReadOnlySpan<StreamId> streams) =>
         Change(_layout.Streams, streams, static id => id, isAdded: true, now);
 
-    /// <summary>Removes produced streams.</summary>
+    /// <summary>Returns a copy of this entry with the given produced streams removed.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="streams">The streams.</param>
-    /// <returns>The changed entry, or this one if it has none of them.</returns>
+    /// <returns>The new entry, or this entry if it has none of the streams.</returns>
     public PeerEntry RemoveStreams(DateTimeOffset now, params ReadOnlySpan<StreamId> streams) =>
         Change(_layout.Streams, streams, static id => id, isAdded: false, now);
 
-    /// <summary>Adds groups.</summary>
+    /// <summary>Returns a copy of this entry with the given groups added.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="groups">The groups.</param>
-    /// <returns>The changed entry, or this one if it has them all.</returns>
+    /// <returns>The new entry, or this entry if it already has all the groups.</returns>
     public PeerEntry AddGroups(DateTimeOffset now, params ReadOnlySpan<GroupId> groups) =>
         Change(_layout.Groups, groups, static id => id, isAdded: true, now);
 
-    /// <summary>Removes groups.</summary>
+    /// <summary>Returns a copy of this entry with the given groups removed.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="groups">The groups.</param>
-    /// <returns>The changed entry, or this one if it has none of them.</returns>
+    /// <returns>The new entry, or this entry if it has none of the groups.</returns>
     public PeerEntry RemoveGroups(DateTimeOffset now, params ReadOnlySpan<GroupId> groups) =>
         Change(_layout.Groups, groups, static id => id, isAdded: false, now);
 
-    /// <summary>Adds a ticket.</summary>
+    /// <summary>Returns a copy of this entry with a ticket added.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="ticket">The ticket.</param>
-    /// <returns>The changed entry, or this one if it has a ticket of that id.</returns>
+    /// <returns>The new entry, or this entry if it already has a ticket with the same id.</returns>
     public PeerEntry AddTicket(DateTimeOffset now, Ticket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
         return Tickets.ContainsKey(ticket.Id) ? this : WithTickets(Tickets.Add(ticket.Id, ticket), now);
     }
 
-    /// <summary>Removes a ticket.</summary>
+    /// <summary>Returns a copy of this entry with a ticket removed.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="ticketId">The id of the ticket.</param>
-    /// <returns>The changed entry, or this one if it has no such ticket.</returns>
+    /// <returns>The new entry, or this entry if it has no such ticket.</returns>
     public PeerEntry RemoveTicket(DateTimeOffset now, UniqueId ticketId) =>
         Tickets.ContainsKey(ticketId) ? WithTickets(Tickets.Remove(ticketId), now) : this;
 
-    /// <summary>Removes all tickets of a class.</summary>
+    /// <summary>Returns a copy of this entry without the tickets of a class.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="ticketClass">The class.</param>
-    /// <returns>The changed entry, or this one if it has none of that class.</returns>
+    /// <returns>The new entry, or this entry if it has no tickets of that class.</returns>
     public PeerEntry RemoveTicketsOf(DateTimeOffset now, TicketClass ticketClass)
     {
         var remaining =
@@ -92,10 +94,10 @@ public sealed partial class PeerEntry
         return remaining.Count == Tickets.Count ? this : WithTickets(remaining, now);
     }
 
-    /// <summary>Puts a ticket in the place of all tickets of its class, as one change.</summary>
+    /// <summary>Returns a copy of this entry in which a ticket replaces all tickets of its class.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="ticket">The ticket.</param>
-    /// <returns>The changed entry, or this one if it already is its only ticket of the class.</returns>
+    /// <returns>The new entry, or this entry if the ticket is already the only one of its class.</returns>
     public PeerEntry ReplaceTicket(DateTimeOffset now, Ticket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);

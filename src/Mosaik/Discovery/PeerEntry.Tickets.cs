@@ -9,35 +9,35 @@ public sealed partial class PeerEntry
 {
     private const int MostExplained = 3;
 
-    /// <summary>What the node says of itself with <see cref="NetworkDiscovery.Describe"/>.</summary>
-    /// <param name="name">What the text is about.</param>
-    /// <returns>The text; null if there is none.</returns>
+    /// <summary>Returns a description that the node published with <see cref="NetworkDiscovery.Describe"/>.</summary>
+    /// <param name="name">The name of the description.</param>
+    /// <returns>The value, or null if the node has no description with this name.</returns>
     public string? Description(string name) => Descriptions.Find(this, name);
 
-    /// <summary>The tickets of a class, ascending by id.</summary>
+    /// <summary>Returns the tickets of a class, ordered by id.</summary>
     /// <param name="ticketClass">The class.</param>
     /// <returns>The tickets.</returns>
     public IEnumerable<Ticket> TicketsOf(TicketClass ticketClass) => Tickets.Values.Where(t => t.Class == ticketClass);
 
-    /// <summary>The tickets of a class that a predicate accepts.</summary>
+    /// <summary>Returns the tickets of a class that satisfy a predicate.</summary>
     /// <param name="ticketClass">The class.</param>
-    /// <param name="predicate">Judges the data of a ticket.</param>
+    /// <param name="predicate">A function that returns true if a ticket's data is valid.</param>
     /// <returns>The tickets.</returns>
     public IEnumerable<Ticket> ValidTickets(TicketClass ticketClass, Func<ReadOnlyMemory<byte>, bool> predicate) =>
         TicketsOf(ticketClass).Where(t => predicate(t.Data));
 
-    /// <summary>Whether a predicate accepts some ticket of a class.</summary>
+    /// <summary>Returns whether any ticket of a class satisfies a predicate.</summary>
     /// <param name="ticketClass">The class.</param>
-    /// <param name="predicate">Judges the data of a ticket.</param>
-    /// <returns>True if one is accepted.</returns>
+    /// <param name="predicate">A function that returns true if a ticket's data is valid.</param>
+    /// <returns>True if at least one ticket is valid.</returns>
     public bool HasValidTicket(TicketClass ticketClass, Func<ReadOnlyMemory<byte>, bool> predicate) =>
         ValidTickets(ticketClass, predicate).Any();
 
-    /// <summary>The latest expiration among the tickets that a validator accepts and that have not expired.</summary>
+    /// <summary>Checks whether this entry has an unexpired ticket that a validator accepts.</summary>
     /// <param name="validator">The validator.</param>
     /// <param name="now">The current time.</param>
-    /// <param name="expiration">The latest expiration.</param>
-    /// <returns>False if it accepts none.</returns>
+    /// <param name="expiration">The latest expiration among the accepted tickets.</param>
+    /// <returns>True if the validator accepts at least one ticket.</returns>
     public bool ValidateTicket(ITicketValidator validator, DateTimeOffset now, out Expiration expiration)
     {
         ArgumentNullException.ThrowIfNull(validator);
@@ -53,11 +53,11 @@ public sealed partial class PeerEntry
         return found;
     }
 
-    /// <summary>The earliest of the validators' results; every validator must accept a ticket.</summary>
-    /// <param name="validators">The validators; none of them is no restriction and never expires.</param>
+    /// <summary>Checks whether every validator accepts at least one unexpired ticket of this entry.</summary>
+    /// <param name="validators">The validators. If there are none, the check succeeds and never expires.</param>
     /// <param name="now">The current time.</param>
-    /// <param name="expiration">The earliest result.</param>
-    /// <returns>False if one of them accepts no ticket.</returns>
+    /// <param name="expiration">The earliest time at which a validator no longer has a valid ticket.</param>
+    /// <returns>True if every validator accepts a ticket.</returns>
     public bool ValidateTickets(IEnumerable<ITicketValidator> validators, DateTimeOffset now, out Expiration expiration)
     {
         ArgumentNullException.ThrowIfNull(validators);
@@ -71,10 +71,12 @@ public sealed partial class PeerEntry
         return true;
     }
 
-    /// <summary>Why <see cref="ValidateTickets"/> says no, in words for people.</summary>
+    /// <summary>Returns a human-readable explanation of why <see cref="ValidateTickets"/> fails.</summary>
     /// <param name="validators">The validators.</param>
     /// <param name="now">The current time.</param>
-    /// <returns>What the first validator that accepts no ticket has against them; null if all accept one.</returns>
+    /// <returns>
+    /// The reasons of the first validator that accepts no ticket, or null if every validator accepts a ticket.
+    /// </returns>
     public string? ExplainTickets(IEnumerable<ITicketValidator> validators, DateTimeOffset now)
     {
         ArgumentNullException.ThrowIfNull(validators);

@@ -6,12 +6,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery;
 
 /// <summary>
-/// What a node says about itself: its network, version, addresses, roles, what it produces, and tickets. Immutable;
-/// every change gives a new entry.
+/// The record that a node publishes about itself: its network, version, addresses, tags, streams, groups and tickets.
+/// It is immutable, so every change returns a new entry.
 /// </summary>
 /// <remarks>
-/// Kept as its encoded bytes, which are what is signed, compared and passed on; fields become objects when they are
-/// first read. Thread-safe.
+/// The entry is stored as its encoded bytes, which are used for signing, comparison and forwarding. Properties are
+/// decoded on first access. This class is thread-safe.
 /// </remarks>
 public sealed partial class PeerEntry : IEquatable<PeerEntry>
 {
@@ -43,42 +43,42 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
         NetworkId = NetworkId.FromRaw(bytes.Span.Slice(layout.NetworkStart, UniqueId.Length));
     }
 
-    /// <summary>The node.</summary>
+    /// <summary>The id of the node that this entry describes.</summary>
     public PeerId Id { get; }
 
-    /// <summary>The network it belongs to.</summary>
+    /// <summary>The id of the network that the node belongs to.</summary>
     public NetworkId NetworkId { get; }
 
-    /// <summary>The publisher's version of Mosaik; a semantic version, otherwise without meaning.</summary>
+    /// <summary>The node's Mosaik version as a semantic version string. It is informational only.</summary>
     public string ProtocolVersion =>
         _protocol ??= Encoding.ASCII.GetString(_bytes.Span[_layout.ProtocolStart.._layout.NetworkStart]);
 
     /// <summary>The version of the entry.</summary>
     public PeerVersion Version => _layout.Version;
 
-    /// <summary>When it was last changed.</summary>
+    /// <summary>The time at which the entry was last changed.</summary>
     public DateTimeOffset UpdatedAt => Version.UpdatedAt;
 
     /// <summary>When the node's process started.</summary>
     public DateTimeOffset StartedAt => Version.StartedAt;
 
-    /// <summary>How to reach the node.</summary>
+    /// <summary>The addresses at which the node can be reached.</summary>
     public EndpointAddress Address => _address ??= DecodeAddress();
 
-    /// <summary>The node's roles.</summary>
+    /// <summary>The node's tags.</summary>
     public ImmutableSortedSet<Tag> Tags => _tags ??= DecodeIds(_layout.Tags, static raw => Tag.FromRaw(raw));
 
-    /// <summary>The streams it produces.</summary>
+    /// <summary>The streams that the node produces.</summary>
     public ImmutableSortedSet<StreamId> Streams =>
         _streams ??= DecodeIds(_layout.Streams, static raw => StreamId.FromRaw(raw));
 
-    /// <summary>The groups it is a member of.</summary>
+    /// <summary>The groups that the node is a member of.</summary>
     public ImmutableSortedSet<GroupId> Groups => _groups ??= DecodeIds(_layout.Groups, static raw => GroupId.FromRaw(raw));
 
-    /// <summary>Its tickets by their id.</summary>
+    /// <summary>The node's tickets, keyed by ticket id.</summary>
     public ImmutableSortedDictionary<UniqueId, Ticket> Tickets => _tickets ??= DecodeTickets();
 
-    /// <summary>BLAKE3 of the encoded entry: what its owner signs.</summary>
+    /// <summary>The BLAKE3 hash of the encoded entry. The node signs this hash.</summary>
     public UniqueId Digest => UniqueId.Hash(_bytes.Span);
 
     /// <summary>The encoded entry.</summary>
@@ -92,12 +92,12 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     /// </summary>
     internal bool IsPlain => _layout.IsPlain(_bytes.Span);
 
-    /// <summary>A new entry without roles, streams, groups and tickets.</summary>
+    /// <summary>Creates an entry without tags, streams, groups or tickets.</summary>
     /// <param name="networkId">The network.</param>
-    /// <param name="address">The node and how to reach it.</param>
+    /// <param name="address">The node's id and addresses.</param>
     /// <param name="version">The version.</param>
     /// <returns>The entry.</returns>
-    /// <exception cref="ArgumentException">The address cannot be published: a relay is not canonical.</exception>
+    /// <exception cref="ArgumentException">The address contains a relay URL that is not in canonical form.</exception>
     public static PeerEntry Create(NetworkId networkId, EndpointAddress address, PeerVersion version)
     {
         ArgumentNullException.ThrowIfNull(address);
@@ -114,23 +114,23 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     /// <summary>Whether it has a stream, without decoding them all.</summary>
     internal bool Lists(StreamId stream) => _layout.Streams.Find(_bytes.Span, stream.AsSpan()) >= 0;
 
-    /// <summary>Time since the start of the node's process, not below zero.</summary>
+    /// <summary>Returns the time since the node's process started. The result is never negative.</summary>
     /// <param name="now">The current time.</param>
     /// <returns>The uptime.</returns>
     public TimeSpan UptimeAt(DateTimeOffset now) => Version.UptimeAt(now);
 
-    /// <summary>Whether this entry has a strictly greater version.</summary>
+    /// <summary>Returns whether this entry has a strictly greater version than another entry.</summary>
     /// <param name="other">The other entry.</param>
-    /// <returns>True if it has.</returns>
+    /// <returns>True if this entry is newer.</returns>
     public bool IsNewerThan(PeerEntry other)
     {
         ArgumentNullException.ThrowIfNull(other);
         return Version.IsNewerThan(other.Version);
     }
 
-    /// <summary>Whether both say the same except for the version.</summary>
+    /// <summary>Returns whether two entries are equal apart from their versions.</summary>
     /// <param name="other">The other entry.</param>
-    /// <returns>True if so.</returns>
+    /// <returns>True if the contents are equal.</returns>
     public bool ContentEquals(PeerEntry other)
     {
         ArgumentNullException.ThrowIfNull(other);
@@ -148,15 +148,16 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(Id, Version);
 
-    /// <summary>Short id and version, for logs.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns the short id and the version, for use in logs.</summary>
+    /// <returns>The string.</returns>
     public override string ToString() => $"{Id:N} v{Version.ToShortString()}";
 
-    /// <summary>Signs the entry with the key of its node.</summary>
+    /// <summary>Signs the entry with its node's secret key.</summary>
     /// <param name="secretKey">The key.</param>
     /// <returns>The signed entry.</returns>
-    /// <exception cref="DiscoveryException">The key belongs to another id
-    /// (<see cref="DiscoveryError.InvalidSecretKey"/>).</exception>
+    /// <exception cref="DiscoveryException">
+    /// The key belongs to another node (<see cref="DiscoveryError.InvalidSecretKey"/>).
+    /// </exception>
     public SignedPeerEntry Sign(SecretKey secretKey)
     {
         ArgumentNullException.ThrowIfNull(secretKey);

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-/// <summary>A peer as this node sees it: its entry and the round-trip time measured here.</summary>
+/// <summary>A peer's entry, together with the round-trip time that this node has measured to the peer.</summary>
 public sealed class PeerInfo
 {
     private readonly TimeSpan? _rtt;
@@ -14,7 +14,7 @@ public sealed class PeerInfo
         _rtt = rtt;
     }
 
-    /// <summary>What the peer says about itself.</summary>
+    /// <summary>The entry that the peer has published.</summary>
     public PeerEntry Entry { get; }
 
     /// <summary>The smoothed round-trip time; null if unknown.</summary>
@@ -65,9 +65,9 @@ public sealed class PeerInfo
     /// <inheritdoc cref="PeerEntry.Tickets"/>
     public ImmutableSortedDictionary<UniqueId, Ticket> Tickets => Entry.Tickets;
 
-    /// <summary>Whether the round-trip time is below a limit; true while it is unknown.</summary>
-    /// <param name="limit">The limit, which itself is not below.</param>
-    /// <returns>True if unknown or strictly less.</returns>
+    /// <summary>Returns whether the round-trip time is below a limit, or has not been measured yet.</summary>
+    /// <param name="limit">The exclusive upper limit.</param>
+    /// <returns>True if the round-trip time is unknown or less than <paramref name="limit"/>.</returns>
     public bool RttBelow(TimeSpan limit) => Rtt is not { } rtt || rtt < limit;
 
     /// <inheritdoc cref="PeerEntry.Description"/>

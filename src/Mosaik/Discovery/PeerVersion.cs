@@ -5,36 +5,43 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Discovery;
 
-/// <summary>The version of a peer entry: when its process started and when it was last changed.</summary>
+/// <summary>
+/// The version of a peer entry, which consists of the start time of the node's process and the time of the entry's last
+/// change.
+/// </summary>
 /// <remarks>
-/// Ordered by start, then by update. Decisions use the raw integers; the times are for people. When the clock of a node
-/// is set, its entry begins anew as if the process had, so the start may be later than the update.
+/// Versions are ordered by start, then by update. Comparisons use the raw integers, and the
+/// <see cref="DateTimeOffset"/> properties are for display. When a node's clock jumps, its version restarts as if the
+/// process had restarted, so the start can be later than the update.
 /// </remarks>
-/// <param name="Start">Start of the process, milliseconds since the Unix epoch.</param>
-/// <param name="Update">Last change, milliseconds since the Unix epoch; runs ahead of the clock in bursts.</param>
+/// <param name="Start">The start time of the process, in milliseconds since the Unix epoch.</param>
+/// <param name="Update">
+/// The time of the last change, in milliseconds since the Unix epoch. During a burst of changes it can run ahead of the
+/// clock.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct PeerVersion(long Start, long Update) : IComparable<PeerVersion>
 {
     private const long MillisecondsPerWeek = 7L * 24 * 60 * 60 * 1000;
 
-    /// <summary>Start of the process; the epoch when the raw value is out of range.</summary>
+    /// <summary>The start time of the process, or the Unix epoch if <see cref="Start"/> is out of range.</summary>
     public DateTimeOffset StartedAt => ToTime(Start);
 
-    /// <summary>Last change; the epoch when the raw value is out of range.</summary>
+    /// <summary>The time of the last change, or the Unix epoch if <see cref="Update"/> is out of range.</summary>
     public DateTimeOffset UpdatedAt => ToTime(Update);
 
-    /// <summary>Whether this version is strictly greater.</summary>
+    /// <summary>Returns whether this version is strictly greater than another version.</summary>
     /// <param name="other">The other version.</param>
-    /// <returns>True if it is.</returns>
+    /// <returns>True if this version is newer.</returns>
     public bool IsNewerThan(PeerVersion other) => CompareTo(other) > 0;
 
-    /// <summary>Start first, then update.</summary>
+    /// <summary>Compares two versions by <see cref="Start"/>, then by <see cref="Update"/>.</summary>
     /// <param name="other">The other version.</param>
     /// <returns>Negative, zero or positive.</returns>
     public int CompareTo(PeerVersion other) =>
         Start != other.Start ? Start.CompareTo(other.Start) : Update.CompareTo(other.Update);
 
-    /// <summary>Time since the start of the process, not below zero.</summary>
+    /// <summary>Returns the time since the process started. The result is never negative.</summary>
     /// <param name="now">The current time.</param>
     /// <returns>The uptime.</returns>
     public TimeSpan UptimeAt(DateTimeOffset now)
@@ -43,12 +50,12 @@ public readonly record struct PeerVersion(long Start, long Update) : IComparable
         return uptime > TimeSpan.Zero ? uptime : TimeSpan.Zero;
     }
 
-    /// <summary><c>start.update</c>.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns the version in the format <c>start.update</c>.</summary>
+    /// <returns>The string.</returns>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Start}.{Update}");
 
-    /// <summary>The update modulo one week, for logs.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns <see cref="Update"/> modulo one week, as a short form for logs.</summary>
+    /// <returns>The string.</returns>
     public string ToShortString() => (Update % MillisecondsPerWeek).ToString(CultureInfo.InvariantCulture);
 
     /// <summary>The version of an observer's entry in a sync. It expired long ago, so no node stores the entry.</summary>
@@ -88,24 +95,24 @@ public readonly record struct PeerVersion(long Start, long Update) : IComparable
         return read;
     }
 
-    /// <summary>Order by start, then by update.</summary>
-    /// <param name="left">One version.</param>
-    /// <param name="right">Another version.</param>
+    /// <summary>Returns whether <paramref name="left"/> is older than <paramref name="right"/>.</summary>
+    /// <param name="left">The first version.</param>
+    /// <param name="right">The second version.</param>
     public static bool operator <(PeerVersion left, PeerVersion right) => left.CompareTo(right) < 0;
 
-    /// <summary>Order by start, then by update.</summary>
-    /// <param name="left">One version.</param>
-    /// <param name="right">Another version.</param>
+    /// <summary>Returns whether <paramref name="left"/> is newer than <paramref name="right"/>.</summary>
+    /// <param name="left">The first version.</param>
+    /// <param name="right">The second version.</param>
     public static bool operator >(PeerVersion left, PeerVersion right) => left.CompareTo(right) > 0;
 
-    /// <summary>Order by start, then by update.</summary>
-    /// <param name="left">One version.</param>
-    /// <param name="right">Another version.</param>
+    /// <summary>Returns whether <paramref name="left"/> is older than or equal to <paramref name="right"/>.</summary>
+    /// <param name="left">The first version.</param>
+    /// <param name="right">The second version.</param>
     public static bool operator <=(PeerVersion left, PeerVersion right) => left.CompareTo(right) <= 0;
 
-    /// <summary>Order by start, then by update.</summary>
-    /// <param name="left">One version.</param>
-    /// <param name="right">Another version.</param>
+    /// <summary>Returns whether <paramref name="left"/> is newer than or equal to <paramref name="right"/>.</summary>
+    /// <param name="left">The first version.</param>
+    /// <param name="right">The second version.</param>
     public static bool operator >=(PeerVersion left, PeerVersion right) => left.CompareTo(right) >= 0;
 
     private static DateTimeOffset ToTime(long milliseconds) =>

@@ -1,6 +1,6 @@
 namespace Mosaik.Discovery;
 
-/// <summary>The answer to a ping.</summary>
-/// <param name="Entry">The peer's entry, freshly signed for this answer.</param>
-/// <param name="Rtt">The round-trip time of the connection; null if the transport has none.</param>
+/// <summary>The response to a ping.</summary>
+/// <param name="Entry">The peer's entry, newly signed for this response.</param>
+/// <param name="Rtt">The round-trip time of the connection, or null if the transport does not measure it.</param>
 public sealed record PingResult(SignedPeerEntry Entry, TimeSpan? Rtt);

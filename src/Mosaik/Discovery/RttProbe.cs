@@ -1,16 +1,17 @@
 namespace Mosaik.Discovery;
 
-/// <summary>Which peers are pinged to learn their round-trip time.</summary>
+/// <summary>Specifies which peers a node pings to measure their round-trip time.</summary>
 public enum RttProbe
 {
-    /// <summary>None; only connections that exist anyway are sampled.</summary>
+    /// <summary>No peers are pinged. Round-trip times are sampled only from existing connections.</summary>
     Never,
 
     /// <summary>
-    /// Those whose round-trip time somebody needs: all when <see cref="DiscoveryOptions.MaxRtt"/> is set.
+    /// A peer is pinged if its round-trip time is needed, for example by an access rule. All peers are pinged if
+    /// <see cref="DiscoveryOptions.MaxRtt"/> is set.
     /// </summary>
     WhenNeeded,
 
-    /// <summary>Every fresh signed peer.</summary>
+    /// <summary>Every peer with an unexpired signed entry is pinged.</summary>
     Always,
 }

@@ -6,12 +6,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-/// <summary>
-/// A peer entry with the signature of the node it speaks of. An instance that was not verified cannot exist.
-/// </summary>
+/// <summary>A peer entry with the signature of the node that it describes. Every instance has a valid signature.</summary>
 /// <remarks>
-/// Keeps the bytes it came in: passing it on never encodes it again. On the wire: the entry's bytes and 64 bytes of
-/// signature over BLAKE3 of them, without prefix.
+/// The original bytes are retained, so forwarding never re-encodes the entry. The wire format is the entry's bytes
+/// followed by a 64-byte signature of their BLAKE3 hash, without a length prefix.
 /// </remarks>
 [PostcardConverter(typeof(SignedPeerEntryPostcardConverter))]
 public sealed class SignedPeerEntry : IEquatable<SignedPeerEntry>
@@ -24,31 +22,33 @@ public sealed class SignedPeerEntry : IEquatable<SignedPeerEntry>
         Entry = new PeerEntry(bytes[..layout.Length], layout);
     }
 
-    /// <summary>What was signed.</summary>
+    /// <summary>The peer entry that was signed.</summary>
     public PeerEntry Entry { get; }
 
     /// <summary>The signature over <see cref="Digest"/>.</summary>
     public Signature Signature { get; }
 
-    /// <summary>BLAKE3 of the entry's bytes.</summary>
+    /// <summary>The BLAKE3 hash of the encoded entry.</summary>
     public UniqueId Digest { get; }
 
-    /// <summary>Entry and signature as they are on the wire.</summary>
+    /// <summary>The entry and its signature in wire format.</summary>
     public ReadOnlyMemory<byte> Bytes { get; }
 
-    /// <summary>The node.</summary>
+    /// <summary>The id of the node that this entry describes.</summary>
     public PeerId Id => Entry.Id;
 
-    /// <summary>The network it belongs to.</summary>
+    /// <summary>The id of the network that the node belongs to.</summary>
     public NetworkId NetworkId => Entry.NetworkId;
 
     /// <summary>The version of the entry.</summary>
     public PeerVersion Version => Entry.Version;
 
-    /// <summary>Decodes and verifies; bytes after the signature are ignored.</summary>
-    /// <param name="bytes">The bytes, possibly from a stranger.</param>
+    /// <summary>Decodes a signed entry and verifies its signature. Bytes after the signature are ignored.</summary>
+    /// <param name="bytes">The encoded entry, which may be untrusted input.</param>
     /// <param name="entry">The entry.</param>
-    /// <returns>False when the bytes are malformed or not canonical, or the signature does not verify.</returns>
+    /// <returns>
+    /// False if the bytes are malformed or not canonical, or if the signature is invalid; otherwise true.
+    /// </returns>
     public static bool TryDecode(ReadOnlySpan<byte> bytes, [NotNullWhen(true)] out SignedPeerEntry? entry) =>
         TryDecode(bytes.ToArray(), SignatureVerifier.Shared, out entry) == EntryFault.None && entry is not null;
 
@@ -79,7 +79,7 @@ public sealed class SignedPeerEntry : IEquatable<SignedPeerEntry>
     /// <inheritdoc/>
     public override int GetHashCode() => Digest.GetHashCode();
 
-    /// <summary>Short id and version, for logs.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns the short id and the version, for use in logs.</summary>
+    /// <returns>The string.</returns>
     public override string ToString() => Entry.ToString();
 }

@@ -3,16 +3,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery;
 
 /// <summary>
-/// Something a node shows to be let in: a class that says which validators look at it, and opaque data. Part of the
-/// node's entry, hence public and unencrypted.
+/// A credential, such as a JWT, that a node presents for authorization. It consists of a class, which selects the
+/// validators, and opaque data. Tickets are published unencrypted in the node's peer entry, so every node of the
+/// network can read them.
 /// </summary>
 public sealed class Ticket : IEquatable<Ticket>
 {
     private const int ShownBytes = 8;
 
     /// <summary>Creates a ticket.</summary>
-    /// <param name="ticketClass">Which validators look at it.</param>
-    /// <param name="data">The content; copied.</param>
+    /// <param name="ticketClass">The class, which selects the validators that check the ticket.</param>
+    /// <param name="data">The ticket's content, which is copied.</param>
     public Ticket(TicketClass ticketClass, ReadOnlySpan<byte> data)
         : this(ticketClass.Derive(data), ticketClass, data.ToArray())
     {
@@ -25,13 +26,16 @@ public sealed class Ticket : IEquatable<Ticket>
         Data = data;
     }
 
-    /// <summary>H(class ‖ data); in a received entry the key under which its owner filed it.</summary>
+    /// <summary>
+    /// The ticket's id, which is the hash of its class and data. In a received peer entry, it is the id under which the
+    /// peer published the ticket.
+    /// </summary>
     public UniqueId Id { get; }
 
-    /// <summary>Which validators look at it.</summary>
+    /// <summary>The class, which selects the validators that check the ticket.</summary>
     public TicketClass Class { get; }
 
-    /// <summary>The content.</summary>
+    /// <summary>The ticket's opaque content.</summary>
     public ReadOnlyMemory<byte> Data { get; }
 
     /// <summary>A ticket of a received entry: the key is taken as it is, as Rust does.</summary>
@@ -48,8 +52,8 @@ public sealed class Ticket : IEquatable<Ticket>
     /// <inheritdoc/>
     public override int GetHashCode() => Id.GetHashCode();
 
-    /// <summary>The class, the size and the first bytes; never the whole content.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns the class, the size and the first bytes of the ticket, but never its whole content.</summary>
+    /// <returns>The string.</returns>
     public override string ToString()
     {
         var start = Convert.ToHexStringLower(Data.Span[..Math.Min(ShownBytes, Data.Length)]);

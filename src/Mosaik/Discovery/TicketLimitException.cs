@@ -3,7 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-/// <summary>A node's own entry cannot take the ticket: too many of them, or too much data.</summary>
+/// <summary>
+/// Adding a ticket would exceed the limit on the number or total size of the tickets in this node's peer entry.
+/// </summary>
 public sealed class TicketLimitException : MosaikException
 {
     internal TicketLimitException(int count, long bytes)

@@ -3,22 +3,20 @@ using System.Globalization;
 namespace Mosaik.Networking;
 
 /// <summary>
-/// The application error code that ends a connection. A number with names: codes nobody has named
-/// survive a round trip unchanged.
+/// The application error code with which a connection is closed. Well-known codes have names, and all other codes are
+/// transmitted unchanged.
 /// </summary>
 /// <remarks>
-/// Peers compare codes only; the reason text that travels beside a code is its name and is informational. Codes 0–199
-/// are reserved for Mosaik; applications may use 200 and above, except the codes named here.
+/// Peers compare only the numeric code. The reason string that accompanies it is the code's name and is informational.
+/// Codes 0–199 are reserved for Mosaik. Applications may use 200 and above, except for the codes defined here.
 /// </remarks>
-/// <param name="Value">The number.</param>
+/// <param name="Value">The numeric code.</param>
 public readonly record struct CloseCode(ulong Value)
 {
-    /// <summary>
-    /// 0: the whole endpoint was torn down, or a connection was dropped without a code. Empty reason.
-    /// </summary>
+    /// <summary>0: the endpoint was shut down, or the connection was dropped without a code. The reason is empty.</summary>
     public static readonly CloseCode None = new(0);
 
-    /// <summary>100: a link was accepted under an unexpected protocol name.</summary>
+    /// <summary>100: the connection used an unexpected protocol name (ALPN).</summary>
     public static readonly CloseCode InvalidAlpn = new(100);
 
     /// <summary>101: the peer belongs to another network.</summary>
@@ -27,55 +25,57 @@ public readonly record struct CloseCode(ulong Value)
     /// <summary>102: an operation was cancelled or timed out.</summary>
     public static readonly CloseCode Cancelled = new(102);
 
-    /// <summary>103: the peer ended its stream without closing.</summary>
+    /// <summary>103: the peer finished its stream without closing the connection.</summary>
     public static readonly CloseCode UnexpectedClose = new(103);
 
-    /// <summary>104: the network has a key, and the other end has proved none, or another one.</summary>
+    /// <summary>104: the network requires a network key, and the peer has no key or a different one.</summary>
     public static readonly CloseCode WrongKey = new(104);
 
-    /// <summary>200: the exchange is complete.</summary>
+    /// <summary>200: the exchange completed successfully.</summary>
     public static readonly CloseCode Success = new(200);
 
-    /// <summary>204: a producer shuts down.</summary>
+    /// <summary>204: a producer or listener is shutting down gracefully.</summary>
     public static readonly CloseCode GracefulShutdown = new(204);
 
-    /// <summary>400: an undecodable or oversized frame, or an unexpected stream.</summary>
+    /// <summary>400: the peer sent an undecodable or oversized frame, or opened an unexpected stream.</summary>
     public static readonly CloseCode ProtocolViolation = new(400);
 
-    /// <summary>401: the caller is not in the catalog; it syncs and tries again.</summary>
+    /// <summary>401: the client is not in the server's catalog. The client should sync catalogs and retry.</summary>
     public static readonly CloseCode UnknownPeer = new(401);
 
-    /// <summary>10403: a stream's predicate, ticket or round-trip limit says no.</summary>
+    /// <summary>10403: an access rule, a ticket check or a round-trip time limit rejected the peer.</summary>
     public static readonly CloseCode NotAllowed = new(10403);
 
     /// <summary>10404: the node does not produce the stream.</summary>
     public static readonly CloseCode StreamNotFound = new(10404);
 
-    /// <summary>10413: a consumer lags too far behind.</summary>
+    /// <summary>10413: the consumer was disconnected because it lagged too far behind.</summary>
     public static readonly CloseCode TooSlow = new(10413);
 
-    /// <summary>10509: the stream has all the consumers it takes.</summary>
+    /// <summary>10509: the stream has reached its limit of consumers, or the listener its limit of links.</summary>
     public static readonly CloseCode NoCapacity = new(10509);
 
-    /// <summary>30400: a malformed group handshake.</summary>
+    /// <summary>30400: the group handshake was malformed.</summary>
     public static readonly CloseCode InvalidHandshake = new(30400);
 
-    /// <summary>30403: a group's ticket or round-trip limit says no.</summary>
+    /// <summary>30403: a group's ticket check or round-trip time limit rejected the peer.</summary>
     public static readonly CloseCode GroupNotAllowed = new(30403);
 
-    /// <summary>30404: the peer is no member of the group.</summary>
+    /// <summary>30404: the node is not a member of the requested group.</summary>
     public static readonly CloseCode GroupNotFound = new(30404);
 
-    /// <summary>30405: the proof of membership is wrong.</summary>
+    /// <summary>30405: the peer failed to prove that it has the group key.</summary>
     public static readonly CloseCode InvalidProof = new(30405);
 
-    /// <summary>30408: a step of a group handshake took too long.</summary>
+    /// <summary>30408: a step of the group handshake timed out.</summary>
     public static readonly CloseCode Timeout = new(30408);
 
-    /// <summary>30429: the two members are bonded already.</summary>
+    /// <summary>30429: the two members already have a bond (a connection for this group).</summary>
     public static readonly CloseCode AlreadyBonded = new(30429);
 
-    /// <summary>The ASCII name that travels as the reason; empty for 0 and for codes without a name.</summary>
+    /// <summary>
+    /// The ASCII name that is sent as the close reason. It is empty for code 0 and for codes that have no name.
+    /// </summary>
     public string Name => Value switch
     {
         100 => "InvalidAlpn",
@@ -99,7 +99,7 @@ public readonly record struct CloseCode(ulong Value)
         _ => "",
     };
 
-    /// <summary>The number and, if it has one, the name.</summary>
+    /// <summary>Returns the numeric code, followed by its name if it has one.</summary>
     /// <returns>For example <c>400 (ProtocolViolation)</c>.</returns>
     public override string ToString() => Name.Length == 0
         ? Value.ToString(CultureInfo.InvariantCulture)

@@ -1,14 +1,15 @@
 namespace Mosaik.Networking;
 
-/// <summary>Why a link failed.</summary>
+/// <summary>The cause of a <see cref="LinkException"/>.</summary>
 public enum LinkErrorKind
 {
     /// <summary>
-    /// The connection could not be made, or it ended; <see cref="LinkException.RemoteCode"/> tells what the peer said.
+    /// The connection could not be established, or it was closed or lost. <see cref="LinkException.RemoteCode"/> has
+    /// the peer's close code, if any.
     /// </summary>
     Io,
 
-    /// <summary>The connection speaks another protocol than expected.</summary>
+    /// <summary>The connection uses a different protocol (ALPN) than expected.</summary>
     InvalidAlpn,
 
     /// <summary>A message could not be decoded. The link is closed.</summary>
@@ -18,19 +19,20 @@ public enum LinkErrorKind
     Encode,
 
     /// <summary>
-    /// A frame is above the limit: a received one closes the link, one to be sent is refused and leaves it open.
+    /// A message exceeds the size limit. An oversized incoming message closes the link. An oversized outgoing message
+    /// is rejected, and the link stays open.
     /// </summary>
     FrameTooLarge,
 
-    /// <summary>The peer ended its stream without closing the connection.</summary>
+    /// <summary>The peer finished its stream without closing the connection.</summary>
     UnexpectedClose,
 
-    /// <summary>The link was closed before.</summary>
+    /// <summary>The link was already closed.</summary>
     AlreadyClosed,
 
-    /// <summary>The peer closed with a code the exchange does not expect.</summary>
+    /// <summary>The peer closed the link with an unexpected close code.</summary>
     UnexpectedReason,
 
-    /// <summary>Anything else.</summary>
+    /// <summary>The link failed for another reason.</summary>
     Unknown,
 }

@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking;
 
-/// <summary>A link to a peer could not be made, or it ended.</summary>
+/// <summary>A link to a peer could not be established, was closed, or failed to send or receive a message.</summary>
 public sealed class LinkException : MosaikException
 {
     internal LinkException(
@@ -20,25 +20,33 @@ public sealed class LinkException : MosaikException
         RemoteCode = remoteCode;
     }
 
-    /// <summary>What the link was doing.</summary>
+    /// <summary>The operation during which the link failed.</summary>
     public LinkPhase Phase { get; }
 
-    /// <summary>Why it failed.</summary>
+    /// <summary>The cause of the failure.</summary>
     public LinkErrorKind Kind { get; }
 
-    /// <summary>The peer at the other end, where known.</summary>
+    /// <summary>The id of the peer, or null if it is unknown.</summary>
     public PeerId? Peer { get; }
 
-    /// <summary>The application code the peer closed the connection with, if it was the peer and it gave one.</summary>
+    /// <summary>
+    /// The code with which the peer closed the connection, or null if the peer did not close it with an application
+    /// code.
+    /// </summary>
     public CloseCode? RemoteCode { get; }
 
-    /// <summary>The protocol name that was expected, for <see cref="LinkErrorKind.InvalidAlpn"/>.</summary>
+    /// <summary>The expected protocol name for <see cref="LinkErrorKind.InvalidAlpn"/>; otherwise null.</summary>
     public string? ExpectedAlpn { get; init; }
 
-    /// <summary>The protocol name of the connection, for <see cref="LinkErrorKind.InvalidAlpn"/>.</summary>
+    /// <summary>
+    /// The connection's actual protocol name for <see cref="LinkErrorKind.InvalidAlpn"/>; otherwise null.
+    /// </summary>
     public string? ReceivedAlpn { get; init; }
 
-    /// <summary>A lost connection can be made again; what the peer refuses or cannot be encoded stays so.</summary>
+    /// <summary>
+    /// True if the connection was lost and a retry may succeed. Rejections by the peer and encoding errors are
+    /// permanent.
+    /// </summary>
     public override bool IsTransient => Kind is LinkErrorKind.Io or LinkErrorKind.UnexpectedClose
         && (RemoteCode is not { } code || code == CloseCode.None || code == CloseCode.Cancelled);
 }

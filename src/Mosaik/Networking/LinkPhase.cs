@@ -1,20 +1,20 @@
 namespace Mosaik.Networking;
 
-/// <summary>What a link was doing when it failed.</summary>
+/// <summary>The operation during which a link failed.</summary>
 public enum LinkPhase
 {
-    /// <summary>Connecting and opening the stream.</summary>
+    /// <summary>The link was connecting to the peer or opening its stream.</summary>
     Open,
 
-    /// <summary>Taking the peer's stream.</summary>
+    /// <summary>The link was accepting the peer's stream.</summary>
     Accept,
 
-    /// <summary>Waiting for or decoding a message.</summary>
+    /// <summary>The link was receiving or decoding a message.</summary>
     Receive,
 
-    /// <summary>Encoding or writing a message.</summary>
+    /// <summary>The link was encoding or sending a message.</summary>
     Send,
 
-    /// <summary>Closing.</summary>
+    /// <summary>The link was closing.</summary>
     Close,
 }

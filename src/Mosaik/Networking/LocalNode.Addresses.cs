@@ -10,11 +10,11 @@ public sealed partial class LocalNode
     private bool _awaitsRelay;
 
     /// <summary>
-    /// How this node reaches a peer: the path of a connection that is open, or else of the last one. A
-    /// <see cref="TransportAddress.Relay"/> says that there is no direct way, or none yet.
+    /// Returns the network path to a peer: that of an open connection, or else that of the most recent one. A
+    /// <see cref="TransportAddress.Relay"/> means that no direct path has been found so far.
     /// </summary>
     /// <param name="peer">The peer.</param>
-    /// <returns>The address of the peer, or the relay in between; null if there was no connection lately.</returns>
+    /// <returns>The peer's address or the relay in use, or null if there was no recent connection to the peer.</returns>
     public TransportAddress? PathTo(PeerId peer)
     {
         var now = Now;

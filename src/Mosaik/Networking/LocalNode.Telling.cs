@@ -8,7 +8,7 @@ namespace Mosaik.Networking;
 /// <content>What this node tells those who watch the network.</content>
 public sealed partial class LocalNode
 {
-    /// <summary>What people call this node: <c>NetworkOptions.Name</c>, or else the name of its host.</summary>
+    /// <summary>The display name of this node: <c>NetworkOptions.Name</c> if it is set, otherwise the host name.</summary>
     public string Name { get; internal init; } = "";
 
     /// <summary>Its last events.</summary>

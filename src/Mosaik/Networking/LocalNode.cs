@@ -8,7 +8,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Networking;
 
 /// <summary>
-/// This node: its identity, its address, and its connections to others. A cheap shared handle.
+/// Provides the local node's identity, address and connection state. This class is a lightweight handle that can be
+/// shared.
 /// </summary>
 public sealed partial class LocalNode
 {
@@ -78,13 +79,13 @@ public sealed partial class LocalNode
     /// <summary>The network this node belongs to.</summary>
     public NetworkId NetworkId { get; }
 
-    /// <summary>The identity: the public half of <see cref="SecretKey"/>.</summary>
+    /// <summary>This node's id, which is the public key of <see cref="SecretKey"/>.</summary>
     public PeerId Id => SecretKey.PeerId;
 
-    /// <summary>The identity's secret half.</summary>
+    /// <summary>The private key of this node's identity.</summary>
     public SecretKey SecretKey { get; }
 
-    /// <summary>Where peers reach this node now, as it is published.</summary>
+    /// <summary>The addresses that this node currently publishes to its peers.</summary>
     public EndpointAddress Address
     {
         get
@@ -94,15 +95,18 @@ public sealed partial class LocalNode
         }
     }
 
-    /// <summary>The transport below, for advanced use. It knows nothing of the network's key.</summary>
+    /// <summary>
+    /// The underlying transport, for advanced use. Connections made directly through it do not verify the network key.
+    /// </summary>
     public ITransport Endpoint { get; }
 
     /// <summary>
-    /// Whether protocols are installed, sockets bound and at least one address is usable.
+    /// Whether the node is online: its protocols are registered, its sockets are bound, and it has at least one usable
+    /// address.
     /// </summary>
     public bool IsOnline => _online.IsMet;
 
-    /// <summary>Cancelled when the node stops.</summary>
+    /// <summary>A token that is cancelled when the node stops.</summary>
     public CancellationToken Termination => _context.Termination;
 
     /// <summary>Where all connections of the node come from: if the network has a key, both ends have proved it.</summary>
@@ -133,10 +137,10 @@ public sealed partial class LocalNode
     /// <summary>Monotonic time since the node was made: the time of the address book.</summary>
     internal TimeSpan Now => _context.TimeProvider.GetElapsedTime(_epoch);
 
-    /// <summary>Completes when the node is online, at once if it is.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>A task for that.</returns>
-    /// <exception cref="NetworkClosedException">The node has stopped before.</exception>
+    /// <summary>Waits until the node is online. Completes immediately if it already is.</summary>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A task that completes when the node is online.</returns>
+    /// <exception cref="NetworkClosedException">The node stopped before it came online.</exception>
     public ValueTask OnlineAsync(CancellationToken cancellationToken = default) =>
         _online.Condition.WaitAsync(cancellationToken);
 

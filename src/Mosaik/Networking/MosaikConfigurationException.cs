@@ -2,15 +2,19 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking;
 
-/// <summary>An option has a value that cannot work. Raised before anything is started.</summary>
+/// <summary>An option has an invalid value. The exception is thrown before anything is started.</summary>
 public sealed class MosaikConfigurationException : MosaikException
 {
     /// <summary>Creates the exception.</summary>
-    /// <param name="property">The property, with the record it belongs to: <c>NetworkOptions.OnlineTimeout</c>.</param>
-    /// <param name="problem">What is wrong with it, to be read after the name.</param>
+    /// <param name="property">
+    /// The name of the option, including its options type, such as <c>NetworkOptions.OnlineTimeout</c>.
+    /// </param>
+    /// <param name="problem">
+    /// A phrase that follows the option's name in the message, such as "must not be negative".
+    /// </param>
     public MosaikConfigurationException(string property, string problem)
         : base($"{property} {problem}.") => Property = property;
 
-    /// <summary>The property, with the record it belongs to.</summary>
+    /// <summary>The name of the invalid option, such as <c>NetworkOptions.OnlineTimeout</c>.</summary>
     public string Property { get; }
 }

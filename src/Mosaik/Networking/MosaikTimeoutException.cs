@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking;
 
-/// <summary>A configured deadline expired. Never raised for a cancelled token.</summary>
+/// <summary>An operation exceeded its timeout. This exception is never thrown for a cancelled token.</summary>
 public sealed class MosaikTimeoutException : MosaikException
 {
     internal MosaikTimeoutException(string phase, PeerId? peer, TimeSpan limit, Exception? innerException = null)
@@ -18,13 +18,13 @@ public sealed class MosaikTimeoutException : MosaikException
         Limit = limit;
     }
 
-    /// <summary>What took too long, in words.</summary>
+    /// <summary>A description of the operation that timed out.</summary>
     public string Phase { get; }
 
-    /// <summary>The peer that was waited for, if it was one.</summary>
+    /// <summary>The peer that did not respond in time, or null if the operation did not involve a specific peer.</summary>
     public PeerId? Peer { get; }
 
-    /// <summary>The configured limit that was reached.</summary>
+    /// <summary>The timeout that was exceeded.</summary>
     public TimeSpan Limit { get; }
 
     /// <inheritdoc/>

@@ -3,15 +3,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking;
 
-/// <summary>A configured address could not be bound; the inner exception is the operating system's.</summary>
+/// <summary>A configured address could not be bound. The inner exception has the operating system's error.</summary>
 public sealed class NetworkBindException : MosaikException
 {
     internal NetworkBindException(IPEndPoint endPoint, Exception innerException)
         : base($"Cannot bind {endPoint}: {innerException.Message}", innerException) => EndPoint = endPoint;
 
-    /// <summary>The address.</summary>
+    /// <summary>The address that could not be bound.</summary>
     public IPEndPoint EndPoint { get; }
 
-    /// <summary>The address may be free later.</summary>
+    /// <summary>Always true, because the address may become available later.</summary>
     public override bool IsTransient => true;
 }

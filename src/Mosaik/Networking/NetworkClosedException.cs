@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking;
 
-/// <summary>The node is stopping or has stopped; if it has failed, the inner exception is the cause.</summary>
+/// <summary>The node is stopping or has stopped. If it failed, the inner exception is the cause.</summary>
 public class NetworkClosedException : MosaikException
 {
     internal NetworkClosedException(Exception? innerException = null)

@@ -3,7 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Networking;
 
 /// <summary>
-/// Which relay servers a node uses to be reached where no direct way leads to it. A relay forwards sealed datagrams between nodes.
+/// Specifies the relay servers through which a node can be reached when there is no direct path, for example behind
+/// NAT. A relay forwards encrypted datagrams between nodes.
 /// </summary>
 public abstract record RelayMode
 {
@@ -11,22 +12,30 @@ public abstract record RelayMode
     {
     }
 
-    /// <summary>The public relays of n0, the makers of iroh. They see which nodes talk to each other, and when.</summary>
+    /// <summary>
+    /// Uses the public relays of n0, the developers of iroh. These relays can see which nodes communicate, and when.
+    /// </summary>
     public static RelayMode Default { get; } = new PublicRelays();
 
-    /// <summary>None: no relay is contacted, and those of peers are not used.</summary>
+    /// <summary>Uses no relays, including those that peers publish.</summary>
     public static RelayMode Disabled { get; } = new NoRelays();
 
     /// <summary>
-    /// The given relays. The nearest one is where peers find the node, and another one takes its place when it fails: name two.
+    /// Uses the given relays. The node publishes the nearest relay and fails over to another if that one is
+    /// unavailable, so specify at least two for high availability.
     /// </summary>
-    /// <param name="urls">At least one, such as <c>https://relay.example.org</c> or <c>http://10.0.0.1:3340</c>.</param>
+    /// <param name="urls">
+    /// One or more relay URLs, such as <c>https://relay.example.org</c> or <c>http://10.0.0.1:3340</c>.
+    /// </param>
     /// <returns>The mode.</returns>
     public static RelayMode Custom(params IReadOnlyList<string> urls) =>
         new CustomRelays(urls is null ? [] : [.. urls.Select(ToCanonical)]);
 
-    /// <summary>What a setting says that lists relays: nothing is <see cref="Disabled"/>, <c>public</c> alone is <see cref="Default"/>.</summary>
-    /// <param name="urls">The list.</param>
+    /// <summary>
+    /// Creates a mode from a configured list of relays. An empty list means <see cref="Disabled"/>, the single value
+    /// <c>public</c> means <see cref="Default"/>, and any other list means <see cref="Custom"/>.
+    /// </summary>
+    /// <param name="urls">The configured values.</param>
     /// <returns>The mode.</returns>
     public static RelayMode FromSetting(IReadOnlyList<string> urls) => urls switch
     {

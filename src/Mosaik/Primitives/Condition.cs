@@ -3,18 +3,18 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Something that is met or not, and can be awaited: <c>await producer.When.Online()</c>. Event-driven; fails rather
-/// than waits for ever when the thing it speaks of is gone.
+/// An awaitable condition, as in <c>await producer.When.Online()</c>. It is event-driven. If the object that it
+/// observes is closed, waits fail instead of hanging.
 /// </summary>
 /// <remarks>
-/// <para>The first wait completes at once if the condition is met, otherwise at the next change from not met to met.
-/// From then on changes are counted: each later wait <b>on the same object</b> completes as soon as there was at least
-/// one such change since the previous completion, also if it happened before the call or has been undone meanwhile. So
-/// a loop of waits misses nothing and does not spin while the condition stays met.</para>
-/// <para>Where a condition is said to be met <i>while</i> something holds, as of <c>When.Online()</c>, there is no such
-/// memory: every wait completes at once as long as it holds.</para>
-/// <para>A cancelled wait consumes nothing. Concurrent waits complete on the same change. A condition made by
-/// <see cref="Not"/> or <see cref="Clone"/> starts with fresh memory. Thread-safe; nothing has to be disposed.</para>
+/// <para>The first wait completes immediately if the condition is met, and otherwise at the next transition from not
+/// met to met. Each later wait <b>on the same object</b> completes once there has been such a transition since the
+/// previous wait completed, even if the transition happened before the call or has since been reversed. A loop of waits
+/// therefore misses nothing, and does not spin while the condition stays met.</para> <para>Conditions that are
+/// documented as met <i>while</i> a state holds, such as <c>When.Online()</c>, are level-triggered instead: every wait
+/// completes immediately as long as the state holds.</para> <para>A cancelled wait does not consume a transition, and
+/// concurrent waits complete on the same transition. A condition returned by <see cref="Not"/> or <see cref="Clone"/>
+/// has no history of earlier waits. This class is thread-safe and does not need to be disposed.</para>
 /// </remarks>
 public sealed class Condition
 {
@@ -32,21 +32,28 @@ public sealed class Condition
         _wanted = !inverted;
     }
 
-    /// <summary>Whether it is met now.</summary>
+    /// <summary>Whether the condition is currently met.</summary>
     public bool IsMet => _source.IsMet == _wanted;
 
-    /// <summary>The opposite condition, with fresh memory.</summary>
+    /// <summary>Returns the negated condition, which has no history of earlier waits.</summary>
     /// <returns>A new condition.</returns>
     public Condition Not() => new(_source, inverted: _wanted, _isLevel);
 
-    /// <summary>The same condition with fresh memory: it completes at once if it is met.</summary>
+    /// <summary>
+    /// Returns a copy that has no history of earlier waits, so its first wait completes immediately if the condition is
+    /// met.
+    /// </summary>
     /// <returns>A new condition.</returns>
     public Condition Clone() => new(_source, inverted: !_wanted, _isLevel);
 
-    /// <summary>Waits for the condition, see the remarks of the type. Counting starts at the call.</summary>
-    /// <param name="cancellationToken">Ends this wait only.</param>
-    /// <returns>A task that completes when the condition is (or became) met and faults when it no longer can
-    /// be.</returns>
+    /// <summary>
+    /// Waits until the condition is met. The wait starts at the call, not when the task is awaited. See the remarks on
+    /// <see cref="Condition"/> for repeated waits.
+    /// </summary>
+    /// <param name="cancellationToken">A token that cancels only this wait.</param>
+    /// <returns>
+    /// A task that completes when the condition is or has been met, and faults if it can no longer be met.
+    /// </returns>
     public ValueTask WaitAsync(CancellationToken cancellationToken = default)
     {
         if (cancellationToken.IsCancellationRequested)
@@ -70,24 +77,30 @@ public sealed class Condition
         return TryDeliver(state, delivered) ? ValueTask.CompletedTask : WaitForTransitionAsync(state, delivered, cancellationToken);
     }
 
-    /// <summary>The same for a limited time, by the clock of the node.</summary>
-    /// <param name="timeout">How long; <see cref="Timeout.InfiniteTimeSpan"/> for ever.</param>
-    /// <param name="cancellationToken">Ends this wait only.</param>
-    /// <returns>A task for that.</returns>
-    /// <exception cref="TimeoutException">It was not met in time.</exception>
+    /// <summary>Waits until the condition is met, or until a timeout elapses on the node's clock.</summary>
+    /// <param name="timeout">
+    /// The maximum time to wait, or <see cref="Timeout.InfiniteTimeSpan"/> to wait indefinitely.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels only this wait.</param>
+    /// <returns>A task that completes when the condition is or has been met.</returns>
+    /// <exception cref="TimeoutException">The condition was not met in time.</exception>
     [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
     public ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default) =>
         TimeLimit.WaitAsync(WaitAsync, timeout, _source.Time, _source.Subject, cancellationToken);
 
-    /// <summary>Lets the condition be awaited: the same as <see cref="WaitAsync(CancellationToken)"/> without a token.</summary>
+    /// <summary>
+    /// Makes the condition awaitable. Awaiting it is equivalent to <see cref="WaitAsync(CancellationToken)"/> without a
+    /// token.
+    /// </summary>
     /// <returns>The awaiter.</returns>
     public ValueTaskAwaiter GetAwaiter() => WaitAsync().GetAwaiter();
 
     /// <summary>
-    /// The current value, then every change, none left out. Faults when the thing it speaks of is gone.
+    /// Yields the current value of the condition, and then every change. The enumeration throws if the observed object
+    /// is closed.
     /// </summary>
-    /// <param name="cancellationToken">Ends the enumeration.</param>
-    /// <returns>The values.</returns>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
+    /// <returns>True for each change to met, and false for each change to not met.</returns>
     public IAsyncEnumerable<bool> TransitionsAsync(CancellationToken cancellationToken = default) =>
         // Looks at once, so that changes count from the call and not from the first step of the enumeration.
         EnumerateAsync(_source.Look(), cancellationToken);

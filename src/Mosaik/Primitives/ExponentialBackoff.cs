@@ -2,19 +2,18 @@ using Mosaik.Quic;
 
 namespace Mosaik.Primitives;
 
-/// <summary>
-/// Delays that grow by a factor up to a cap, each with jitter, until too much time has passed.
-/// </summary>
+/// <summary>An exponential backoff policy with jitter, a maximum delay and a limit on the total elapsed time.</summary>
 /// <remarks>
-/// Elapsed time counts from the first <see cref="NextDelay"/> after construction or <see cref="Reset"/>. With the
-/// defaults the mean delays are 0.5, 0.75, 1.1, 1.7 … 60, 60 s, and attempts end after 300 s.
+/// Elapsed time is measured from the first call of <see cref="NextDelay"/> after construction or <see cref="Reset"/>.
+/// With the defaults, the mean delays are 0.5, 0.75, 1.1 and 1.7 seconds and so on up to 60 seconds, and retries stop
+/// after 300 seconds.
 /// </remarks>
 public sealed class ExponentialBackoff : IBackoff
 {
     private TimeSpan? _start;
     private TimeSpan _current;
 
-    /// <summary>The first delay before jitter; positive.</summary>
+    /// <summary>The first delay, before jitter is applied. It must be positive. The default is 500 ms.</summary>
     public TimeSpan Initial
     {
         get;
@@ -25,7 +24,9 @@ public sealed class ExponentialBackoff : IBackoff
         }
     } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The factor from one delay to the next; at least 1.</summary>
+    /// <summary>
+    /// The factor by which each delay exceeds the previous one. It must be at least 1. The default is 1.5.
+    /// </summary>
     public double Multiplier
     {
         get;
@@ -36,7 +37,10 @@ public sealed class ExponentialBackoff : IBackoff
         }
     } = 1.5;
 
-    /// <summary>Each delay is uniform in [d·(1−j), d·(1+j)]; 0 … 1.</summary>
+    /// <summary>
+    /// The random variation of each delay, from 0 to 1. The delay is multiplied by a uniformly distributed factor
+    /// between 1 − jitter and 1 + jitter. The default is 0.5.
+    /// </summary>
     public double Jitter
     {
         get;
@@ -48,7 +52,7 @@ public sealed class ExponentialBackoff : IBackoff
         }
     } = 0.5;
 
-    /// <summary>The largest delay before jitter; positive.</summary>
+    /// <summary>The maximum delay, before jitter is applied. It must be positive. The default is 60 seconds.</summary>
     public TimeSpan Cap
     {
         get;
@@ -60,8 +64,9 @@ public sealed class ExponentialBackoff : IBackoff
     } = TimeSpan.FromSeconds(60);
 
     /// <summary>
-    /// After how long it has no further delay; <see cref="Timeout.InfiniteTimeSpan"/> for never. A consumer does not give up then: it
-    /// goes on asking, after 5 s, growing to 60 s.
+    /// The elapsed time after which <see cref="NextDelay"/> returns null, or <see cref="Timeout.InfiniteTimeSpan"/> for
+    /// no limit. The default is 300 seconds. A stream consumer keeps retrying after this time, with delays that grow
+    /// from 5 to 60 seconds.
     /// </summary>
     public TimeSpan MaxElapsed { get; init; } = TimeSpan.FromSeconds(300);
 

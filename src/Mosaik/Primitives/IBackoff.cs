@@ -3,17 +3,20 @@ using Mosaik.Quic;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Decides how long to wait before the next attempt. One instance per thing that is retried; not thread-safe.
+/// A retry policy that determines the delay before the next attempt. Use one instance for each retried operation,
+/// because instances are not thread-safe.
 /// </summary>
-/// <remarks>Has no clock and no randomness of its own, so that it also serves the pure cores.</remarks>
+/// <remarks>
+/// The caller supplies the time and the randomness, so that the policy can be used in deterministic code.
+/// </remarks>
 public interface IBackoff
 {
-    /// <summary>The delay before the next attempt.</summary>
-    /// <param name="now">Monotonic time.</param>
+    /// <summary>Returns the delay before the next attempt.</summary>
+    /// <param name="now">The current time of a monotonic clock.</param>
     /// <param name="random">The source of the jitter.</param>
-    /// <returns>The delay, or null when it is time to give up.</returns>
+    /// <returns>The delay, or null to stop retrying.</returns>
     TimeSpan? NextDelay(TimeSpan now, RandomSource random);
 
-    /// <summary>Starts over: the last attempt led to a healthy period.</summary>
+    /// <summary>Resets the policy to its initial delay after a successful attempt.</summary>
     void Reset();
 }

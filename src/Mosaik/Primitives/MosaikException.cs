@@ -1,26 +1,27 @@
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// The base of the exceptions that are particular to Mosaik. Derived ones carry what is needed to decide and to retry. A closed
-/// stream throws <see cref="System.Threading.Channels.ChannelClosedException"/>, a type that cannot be sent
-/// <see cref="NotSupportedException"/>, and a mistake in a call what .NET throws for it.
+/// The base class of Mosaik's exceptions. Derived exceptions carry the information needed to decide whether to retry.
+/// Mosaik also throws standard exceptions: <see cref="System.Threading.Channels.ChannelClosedException"/> for a closed
+/// stream, <see cref="NotSupportedException"/> for a type that cannot be serialized, and the usual .NET exceptions for
+/// invalid arguments.
 /// </summary>
 public abstract class MosaikException : Exception
 {
     /// <summary>Creates the exception.</summary>
-    /// <param name="message">What happened.</param>
+    /// <param name="message">The error message.</param>
     /// <param name="innerException">The cause, if any.</param>
     protected MosaikException(string message, Exception? innerException = null)
         : base(message, innerException)
     {
     }
 
-    /// <summary>Whether the same call can succeed later without a change by the caller.</summary>
+    /// <summary>Whether the failure is temporary, so that the same call may succeed later.</summary>
     public virtual bool IsTransient => false;
 
     /// <summary>
-    /// Whether the same call can be repeated later and does nothing twice: what a retry helper should ask. False where it is
-    /// not known what became of the call.
+    /// Whether the call can be retried without the risk that it takes effect twice. Use this property in retry
+    /// policies. It is false if the outcome of the call is unknown.
     /// </summary>
     public virtual bool IsSafeToRepeat => IsTransient;
 }

@@ -6,13 +6,17 @@ using Mosaik.Protocols.Driver;
 
 namespace Mosaik.Protocols;
 
-/// <summary>Messages to and from one peer, complete and in order, on an encrypted connection of their own.</summary>
+/// <summary>
+/// A typed point-to-point link to one peer. It delivers messages reliably and in order over a dedicated encrypted
+/// connection.
+/// </summary>
 /// <remarks>
-/// Any number of tasks may send while one receives. Who does not receive holds up the sender. Cancelling a message that is under
-/// way, or the wait for one, closes the link with <see cref="CloseCode.Cancelled"/>: its ends would be out of step.
+/// Any number of tasks can send concurrently, but only one can receive at a time. Links apply backpressure: if the peer
+/// stops reading, sends wait. Cancelling a partly sent message or a pending receive closes the link with
+/// <see cref="CloseCode.Cancelled"/>, because the two sides would be out of sync.
 /// </remarks>
-/// <typeparam name="TSend">What this end sends.</typeparam>
-/// <typeparam name="TReceive">What the peer sends.</typeparam>
+/// <typeparam name="TSend">The type of the messages that this node sends.</typeparam>
+/// <typeparam name="TReceive">The type of the messages that the peer sends.</typeparam>
 public sealed class Link<TSend, TReceive> : IAsyncDisposable
 {
     private const ulong FirstOwnCode = 200, LastCode = (1UL << 62) - 1;
@@ -24,34 +28,46 @@ public sealed class Link<TSend, TReceive> : IAsyncDisposable
     internal Link(OpenLink link, MessageCodec<TSend> outgoing, MessageCodec<TReceive> incoming) =>
         (_link, _outgoing, _incoming) = (link, outgoing, incoming);
 
-    /// <summary>The peer, which has proved that it is this one. Its tags are in the catalog.</summary>
+    /// <summary>The authenticated id of the peer. Use it to look up the peer's tags in the catalog.</summary>
     public PeerId PeerId => _link.Connection.RemoteId;
 
     /// <summary>The smoothed round-trip time; null if unknown.</summary>
     public TimeSpan? Rtt => _link.Connection.Rtt;
 
-    /// <summary>Completes when the link has ended, and tells who has closed it, with which code and reason. Never fails.</summary>
+    /// <summary>
+    /// A task that completes when the link is closed, with the side that closed it, the code and the reason. The task
+    /// never fails.
+    /// </summary>
     public Task<TransportCloseInfo> Closed => _link.Connection.WaitClosedAsync().AsTask();
 
-    /// <summary>Sends a message; waits while too much is under way.</summary>
+    /// <summary>Sends a message. Waits while too much data is in flight (backpressure).</summary>
     /// <param name="message">The message.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>A task that completes when the message is taken over, not when it has arrived.</returns>
-    /// <exception cref="LinkException">The link has ended; or the message is too large or has no encoding, and the link stays.</exception>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A task that completes when the message is queued for sending, not when the peer has received it.</returns>
+    /// <exception cref="LinkException">
+    /// The link is closed, or the message is too large or cannot be encoded. A rejected message leaves the link open.
+    /// </exception>
     public ValueTask SendAsync(TSend message, CancellationToken cancellationToken = default) =>
         _link.SendAsync(message, _outgoing, cancellationToken);
 
-    /// <summary>The next message. What had arrived before the link ended is received first.</summary>
-    /// <param name="cancellationToken">Ends the wait, and the link.</param>
+    /// <summary>Receives the next message. Messages that arrived before the link was closed are still delivered.</summary>
+    /// <param name="cancellationToken">A token that cancels the wait and closes the link.</param>
     /// <returns>The message.</returns>
-    /// <exception cref="LinkException">The link has ended; <see cref="LinkException.RemoteCode"/> is the peer's code.</exception>
+    /// <exception cref="LinkException">
+    /// The link is closed. <see cref="LinkException.RemoteCode"/> has the peer's close code.
+    /// </exception>
     /// <exception cref="InvalidOperationException">Another task is receiving.</exception>
     public ValueTask<TReceive> ReceiveAsync(CancellationToken cancellationToken = default) =>
         _link.ReceiveAsync(_incoming, cancellationToken);
 
-    /// <summary>All messages, until the peer closes with <see cref="CloseCode.Success"/>, or this end is closed in order.</summary>
-    /// <param name="cancellationToken">Ends the enumeration, and the link.</param>
-    /// <returns>The messages. The enumeration throws <see cref="LinkException"/> at any other end.</returns>
+    /// <summary>
+    /// Receives messages until the peer closes the link with <see cref="CloseCode.Success"/>, or this node closes it
+    /// gracefully.
+    /// </summary>
+    /// <param name="cancellationToken">A token that cancels the enumeration and closes the link.</param>
+    /// <returns>
+    /// The messages. The enumeration throws <see cref="LinkException"/> if the link is closed in any other way.
+    /// </returns>
     public async IAsyncEnumerable<TReceive> ReadAllAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         while (true)
@@ -70,13 +86,15 @@ public sealed class Link<TSend, TReceive> : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits until the peer has all that was sent, and closes. A link that has ended stays as it is.</summary>
-    /// <param name="code"><see cref="CloseCode.Success"/>, or a code of the application: from 200 on.</param>
-    /// <param name="reason">For people at the other end; cut off after 256 bytes.</param>
+    /// <summary>
+    /// Waits until the peer has received all sent messages, and then closes the link. Has no effect on a closed link.
+    /// </summary>
+    /// <param name="code"><see cref="CloseCode.Success"/>, or an application-defined code of 200 or above.</param>
+    /// <param name="reason">A human-readable reason for the peer. It is truncated to 256 bytes.</param>
     /// <returns>
-    /// Whether the peer's node has all that was sent. If it has not within
-    /// <see cref="ProtocolDefinition{TRequest, TResponse}.DrainTimeout"/>, a success is closed as <see cref="CloseCode.Cancelled"/>.
-    /// False too if the link had ended before.
+    /// True if the peer's node has received all sent messages. False if the link was already closed, or if the messages
+    /// were not received within <see cref="ProtocolDefinition{TRequest, TResponse}.DrainTimeout"/>. After a timeout,
+    /// <see cref="CloseCode.Cancelled"/> is sent instead of <see cref="CloseCode.Success"/>.
     /// </returns>
     public ValueTask<bool> CloseAsync(CloseCode code, string reason = "")
     {
@@ -86,7 +104,7 @@ public sealed class Link<TSend, TReceive> : IAsyncDisposable
         return _link.CloseAsync(code, reason);
     }
 
-    /// <summary>Closes with <see cref="CloseCode.Success"/>, unless the link has ended. Never throws.</summary>
-    /// <returns>A task for that.</returns>
+    /// <summary>Closes the link with <see cref="CloseCode.Success"/>, unless it is already closed. Never throws.</summary>
+    /// <returns>A task that completes when the link is closed.</returns>
     public ValueTask DisposeAsync() => _link.DisposeAsync();
 }

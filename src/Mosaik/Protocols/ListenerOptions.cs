@@ -3,24 +3,33 @@ using Mosaik.Networking;
 
 namespace Mosaik.Protocols;
 
-/// <summary>Who may dial a protocol of this node, and how many may at once.</summary>
+/// <summary>Access rules and connection limits for a listener of a custom protocol.</summary>
 public sealed record ListenerOptions
 {
     /// <summary>
-    /// Judges a peer when it dials, and again when its entry changes; by default all nodes of the network may. One that throws says no.
+    /// An access rule that returns true if a peer may connect. It is evaluated when the peer connects, and again when
+    /// its entry changes. If it throws, the peer is rejected. Null (the default) accepts all nodes of the network.
     /// </summary>
     public Func<PeerInfo, bool>? AcceptIf { get; init; }
 
-    /// <summary>Tickets that a peer must have as long as its link lasts, one for each validator; by default none.</summary>
+    /// <summary>
+    /// Ticket validators. A peer must have a valid ticket for each validator for as long as its link is open. The
+    /// default is empty.
+    /// </summary>
     public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
 
-    /// <summary>Links of all peers together; default 1024. Further ones are closed with <see cref="CloseCode.NoCapacity"/>.</summary>
+    /// <summary>
+    /// The maximum number of concurrent links from all peers. Further links are closed with
+    /// <see cref="CloseCode.NoCapacity"/>. The default is 1024.
+    /// </summary>
     public int MaxLinks { get; init; } = 1024;
 
-    /// <summary>Links of one peer; default 16.</summary>
+    /// <summary>The maximum number of concurrent links from one peer. The default is 16.</summary>
     public int MaxLinksPerPeer { get; init; } = 16;
 
-    /// <summary>How long a peer that has dialled may take to begin its first message; default 30 s.</summary>
+    /// <summary>
+    /// How long the listener waits for a connected peer to start sending its first message. The default is 30 seconds.
+    /// </summary>
     public TimeSpan FirstMessageTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     internal void Validate()

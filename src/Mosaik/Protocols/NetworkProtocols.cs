@@ -7,7 +7,8 @@ using Mosaik.Protocols.Driver;
 namespace Mosaik.Protocols;
 
 /// <summary>
-/// Protocols of the application's own, on the node's port, identity and relays: <c>network.Protocols</c>. A cheap, thread-safe handle.
+/// Provides custom point-to-point protocols, such as request/reply, that share the node's port, identity and relays
+/// (<c>network.Protocols</c>). This class is a lightweight, thread-safe handle.
 /// </summary>
 public sealed class NetworkProtocols
 {
@@ -17,19 +18,22 @@ public sealed class NetworkProtocols
 
     internal NetworkProtocols(ProtocolsSubsystem room) => _room = room;
 
-    /// <summary>Serves a protocol from now on.</summary>
-    /// <typeparam name="TRequest">What peers send.</typeparam>
-    /// <typeparam name="TResponse">What this node sends.</typeparam>
+    /// <summary>Starts accepting links for a protocol.</summary>
+    /// <typeparam name="TRequest">The type of the messages that peers send.</typeparam>
+    /// <typeparam name="TResponse">The type of the messages that this node sends.</typeparam>
     /// <param name="protocol">The protocol.</param>
     /// <param name="serve">
-    /// Called for each link, in a task of its own, when its first bytes arrive. When it returns the link is closed with
-    /// <see cref="CloseCode.Success"/>; when it throws, with <see cref="CloseCode.Cancelled"/>, and the exception is logged. Its token is
-    /// cancelled when the listener has ended and waits no longer.
+    /// The handler, which runs in a separate task for each link once the link's first bytes arrive. When it returns,
+    /// the link is closed with <see cref="CloseCode.Success"/>. If it throws, the exception is logged and the link is
+    /// closed with <see cref="CloseCode.Cancelled"/>. Its token is cancelled when the listener has stopped and no
+    /// longer waits for handlers.
     /// </param>
-    /// <param name="options">Who may dial; null = all nodes of the network.</param>
-    /// <returns>What ends it.</returns>
-    /// <exception cref="MosaikConfigurationException">A setting cannot work, or the node serves this name already.</exception>
-    /// <exception cref="NotSupportedException">A type cannot be sent.</exception>
+    /// <param name="options">Access rules and limits, or null to accept all nodes of the network.</param>
+    /// <returns>The listener. Dispose it to stop accepting links.</returns>
+    /// <exception cref="MosaikConfigurationException">
+    /// An option is invalid, or the node already has a listener for this protocol name.
+    /// </exception>
+    /// <exception cref="NotSupportedException">A message type cannot be serialized.</exception>
     /// <exception cref="NetworkClosedException">The node is stopping.</exception>
     public ProtocolListener Listen<TRequest, TResponse>(
         ProtocolDefinition<TRequest, TResponse> protocol,
@@ -57,18 +61,23 @@ public sealed class NetworkProtocols
         return new ProtocolListener(acceptor);
     }
 
-    /// <summary>Opens a link to a node that serves a protocol. This end sends the first message.</summary>
-    /// <remarks>The peer judges this node meanwhile: its refusal is thrown by the first call that waits for it.</remarks>
-    /// <typeparam name="TRequest">What this node sends.</typeparam>
-    /// <typeparam name="TResponse">What the peer sends.</typeparam>
+    /// <summary>Opens a link to a node that listens for a protocol. The caller must send the first message.</summary>
+    /// <remarks>
+    /// The peer may still be authorizing this node when the method returns. If the peer rejects the link, the first
+    /// call that waits for the peer throws.
+    /// </remarks>
+    /// <typeparam name="TRequest">The type of the messages that this node sends.</typeparam>
+    /// <typeparam name="TResponse">The type of the messages that the peer sends.</typeparam>
     /// <param name="protocol">The protocol.</param>
-    /// <param name="peer">The node; a bare <see cref="PeerId"/> will do for one in the catalog.</param>
-    /// <param name="options">What the peer must be; null = any node of the network.</param>
-    /// <param name="cancellationToken">Abandons the attempt.</param>
-    /// <returns>The link, to be disposed.</returns>
+    /// <param name="peer">The peer's address. A <see cref="PeerId"/> is sufficient if the peer is in the catalog.</param>
+    /// <param name="options">The requirements that the peer must meet, or null to allow any node of the network.</param>
+    /// <param name="cancellationToken">A token that cancels the connection attempt.</param>
+    /// <returns>The link, which the caller must dispose.</returns>
     /// <exception cref="LinkException">The peer cannot be reached, does not serve the protocol, or does not meet the options.</exception>
-    /// <exception cref="DiscoveryException">The peer was not known, and is no node of this network or cannot be reached.</exception>
-    /// <exception cref="MosaikTimeoutException">It does not answer.</exception>
+    /// <exception cref="DiscoveryException">
+    /// The peer is not in the catalog, and it belongs to another network or cannot be reached.
+    /// </exception>
+    /// <exception cref="MosaikTimeoutException">The peer did not respond in time.</exception>
     /// <exception cref="NetworkClosedException">The node is stopping.</exception>
     public async ValueTask<Link<TRequest, TResponse>> DialAsync<TRequest, TResponse>(
         ProtocolDefinition<TRequest, TResponse> protocol,

@@ -4,29 +4,44 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Protocols;
 
-/// <summary>What both ends of a protocol have to agree on: its name and the messages of each direction.</summary>
+/// <summary>
+/// Defines a custom protocol by its name and the message type of each direction. The client and the server must use the
+/// same definition.
+/// </summary>
 /// <remarks>
-/// Messages need not alternate: behind the first one, which is the dialler's, each end sends what and when it likes. Several kinds
-/// of message in one direction are one type with cases.
+/// Requests and responses do not have to alternate. The client sends the first message, and after that either side can
+/// send at any time. To send several kinds of message in one direction, use a base type with derived types.
 /// </remarks>
-/// <typeparam name="TRequest">What the end that dials sends.</typeparam>
-/// <typeparam name="TResponse">What the end that listens sends.</typeparam>
-/// <param name="Name">Up to 255 bytes, with a version in it, such as <c>/shop/prices/1</c>. It travels as the ALPN of TLS.</param>
+/// <typeparam name="TRequest">The type of the messages that the client sends.</typeparam>
+/// <typeparam name="TResponse">The type of the messages that the server sends.</typeparam>
+/// <param name="Name">
+/// The protocol name, at most 255 bytes, which is sent as the TLS ALPN. Include a version, as in <c>/shop/prices/1</c>.
+/// </param>
 public sealed record ProtocolDefinition<TRequest, TResponse>(string Name)
 {
     private const int MiB = 1024 * 1024;
 
-    /// <summary>The largest encoded message of either direction; default 1 MiB, at most 256 MiB.</summary>
+    /// <summary>
+    /// The maximum size of an encoded message in either direction, in bytes. The default is 1 MiB, and the maximum is
+    /// 256 MiB.
+    /// </summary>
     public int MaxMessageBytes { get; init; } = MiB;
 
-    /// <summary>How requests become bytes; default: as the type says, else postcard.</summary>
+    /// <summary>
+    /// The codec for requests. Null (the default) uses the type's <see cref="IDatum{TSelf}"/> implementation if it has
+    /// one, and postcard otherwise.
+    /// </summary>
     public IDatumCodec<TRequest>? RequestCodec { get; init; }
 
-    /// <summary>How responses become bytes; default: as the type says, else postcard.</summary>
+    /// <summary>
+    /// The codec for responses. Null (the default) uses the type's <see cref="IDatum{TSelf}"/> implementation if it has
+    /// one, and postcard otherwise.
+    /// </summary>
     public IDatumCodec<TResponse>? ResponseCodec { get; init; }
 
     /// <summary>
-    /// How long closing waits until the peer has all that was sent, and a listener that ends for its handlers; default 3 s.
+    /// How long a closing link waits for the peer to receive all sent messages, and how long a stopping listener waits
+    /// for its handlers. The default is 3 seconds.
     /// </summary>
     public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromSeconds(3);
 

@@ -3,91 +3,127 @@ using Mosaik.Networking;
 namespace Mosaik.Discovery.Gossip;
 
 /// <summary>
-/// How announcements spread: HyParView membership and PlumTree broadcast. Validated when the network starts.
-/// <see cref="MaxMessageSize"/> must be equal on all nodes of a network; the others should be.
+/// Options for the gossip protocol that propagates announcements, which uses HyParView for membership and PlumTree for
+/// broadcast. They are validated when the node starts. <see cref="MaxMessageSize"/> must be the same on all nodes of a
+/// network, and the other options should be.
 /// </summary>
 public sealed record GossipOptions
 {
-    /// <summary>The smallest <see cref="MaxMessageSize"/>.</summary>
+    /// <summary>The smallest allowed value of <see cref="MaxMessageSize"/>.</summary>
     public const int MinMaxMessageSize = 512;
 
     private const int LargestMaxMessageSize = 1024 * 1024;
 
-    /// <summary>Direct neighbors of this node, at most.</summary>
+    /// <summary>
+    /// The maximum number of directly connected gossip neighbors (HyParView's active view). The default is 5.
+    /// </summary>
     public int ActiveViewCapacity { get; init; } = 5;
 
-    /// <summary>Peers kept in reserve, at most.</summary>
+    /// <summary>
+    /// The maximum number of peers kept as replacements for failed neighbors (HyParView's passive view). The default is
+    /// 30.
+    /// </summary>
     public int PassiveViewCapacity { get; init; } = 30;
 
-    /// <summary>Hops that the news of a newcomer travels.</summary>
+    /// <summary>The number of hops for which a node's join request is forwarded. The default is 6.</summary>
     public int ActiveRandomWalkLength { get; init; } = 6;
 
-    /// <summary>At how many hops before its end that news puts the newcomer in reserve.</summary>
+    /// <summary>
+    /// The number of remaining hops at which a forwarded join request adds the joining node to the passive view. The
+    /// default is 3.
+    /// </summary>
     public int PassiveRandomWalkLength { get; init; } = 3;
 
-    /// <summary>Hops that a shuffle travels.</summary>
+    /// <summary>
+    /// The number of hops for which a shuffle request is forwarded. Shuffles refresh the passive views. The default is
+    /// 6.
+    /// </summary>
     public int ShuffleRandomWalkLength { get; init; } = 6;
 
-    /// <summary>Neighbors told in a shuffle.</summary>
+    /// <summary>The number of peers from the active view that a shuffle request includes. The default is 3.</summary>
     public int ShuffleActiveCount { get; init; } = 3;
 
-    /// <summary>Peers in reserve told in a shuffle.</summary>
+    /// <summary>The number of peers from the passive view that a shuffle request includes. The default is 4.</summary>
     public int ShufflePassiveCount { get; init; } = 4;
 
-    /// <summary>Time between two shuffles.</summary>
+    /// <summary>The interval between shuffles. The default is 60 seconds.</summary>
     public TimeSpan ShuffleInterval { get; init; } = TimeSpan.FromSeconds(60);
 
-    /// <summary>How long a peer in reserve may take to become a neighbor, dialling included; three round trips are added.</summary>
+    /// <summary>
+    /// How long to wait for a peer from the passive view to accept a neighbor request, including the time to connect.
+    /// Three round-trip times are added. The default is 500 ms.
+    /// </summary>
     public TimeSpan NeighborRequestTimeout { get; init; } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>How long to wait for a payload after its first announcement; four times the longest round trip to a neighbor is added.</summary>
+    /// <summary>
+    /// How long to wait for a payload after a neighbor first advertises it (IHave) before requesting it (Graft). Four
+    /// times the longest round-trip time to a neighbor is added. The default is 80 ms.
+    /// </summary>
     public TimeSpan GraftTimeout1 { get; init; } = TimeSpan.FromMilliseconds(80);
 
-    /// <summary>How long to wait for a payload after asking for it; a good round trip to who was asked is added.</summary>
+    /// <summary>
+    /// How long to wait for a requested payload before asking another neighbor. Slightly more than one round-trip time
+    /// to the requested neighbor is added. The default is 40 ms.
+    /// </summary>
     public TimeSpan GraftTimeout2 { get; init; } = TimeSpan.FromMilliseconds(40);
 
-    /// <summary>How long announcements of payloads are gathered, if none left for <see cref="DispatchInterval"/>.</summary>
+    /// <summary>
+    /// How long payload advertisements (IHave) are batched if none were sent during the last
+    /// <see cref="DispatchInterval"/>. The default is 5 ms.
+    /// </summary>
     public TimeSpan DispatchTimeout { get; init; } = TimeSpan.FromMilliseconds(5);
 
     /// <summary>
-    /// Least time between two dispatches of announcements: where payloads come more often, each dispatch has many of them.
+    /// The minimum interval between batches of payload advertisements (IHave). Higher message rates produce larger
+    /// batches. The default is 100 ms.
     /// </summary>
     public TimeSpan DispatchInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// How long payloads and announcements for one neighbor are gathered after some have left, so that many of them
-    /// share packets. What comes after a pause leaves at once, and membership always does.
+    /// How long payloads and advertisements for one neighbor are batched after a send, so that they share packets. The
+    /// first message after an idle period and all membership messages are sent immediately. The default is 10 ms.
     /// </summary>
     public TimeSpan SendInterval { get; init; } = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>By how many rounds a path must be shorter to replace another one.</summary>
+    /// <summary>
+    /// The number of hops by which a path must be shorter to replace the current path in the broadcast tree. The
+    /// default is 7.
+    /// </summary>
     public int OptimizationThreshold { get; init; } = 7;
 
-    /// <summary>How long payloads are kept for peers that miss them.</summary>
+    /// <summary>How long payloads are cached for peers that request them. The default is 30 seconds.</summary>
     public TimeSpan MessageCacheRetention { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long payloads are recognized as repetitions.</summary>
+    /// <summary>How long message ids are retained to detect duplicates. The default is 90 seconds.</summary>
     public TimeSpan MessageIdRetention { get; init; } = TimeSpan.FromSeconds(90);
 
-    /// <summary>Time between two looks at what has expired.</summary>
+    /// <summary>The interval at which expired payloads and message ids are removed. The default is 1 second.</summary>
     public TimeSpan CacheSweepInterval { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The frame limit in bytes: payloads are smaller when sent, and up to this size when received. It must be equal on
-    /// all nodes of a network; 512 to 1 MiB.
+    /// The size limit of a gossip message in bytes, from 512 to 1 MiB. Sent messages must be smaller than the limit,
+    /// and received messages may equal it. It must be the same on all nodes of a network. The default is 4096.
     /// </summary>
     public int MaxMessageSize { get; init; } = 4096;
 
-    /// <summary>Messages that wait for one connection.</summary>
+    /// <summary>The maximum number of messages queued for sending on one connection. The default is 64.</summary>
     public int SendQueueCapacity { get; init; } = 64;
 
-    /// <summary>Calls that wait for the loop; further ones wait for room.</summary>
+    /// <summary>
+    /// The maximum number of calls queued for the gossip event loop. Further calls wait. The default is 64.
+    /// </summary>
     public int CommandQueueCapacity { get; init; } = 64;
 
-    /// <summary>Received messages that wait for the loop; connections are not read further meanwhile.</summary>
+    /// <summary>
+    /// The maximum number of received messages queued for the gossip event loop. Reading from connections pauses while
+    /// the queue is full. The default is 1024.
+    /// </summary>
     public int InboundQueueCapacity { get; init; } = 1024;
 
-    /// <summary>Events that wait for one subscriber; beyond, the oldest are lost and it is told how many.</summary>
+    /// <summary>
+    /// The maximum number of events queued for one subscriber. If the queue is full, the oldest events are dropped and
+    /// the subscriber is notified of their number. The default is 2048.
+    /// </summary>
     public int SubscriberQueueCapacity { get; init; } = 2048;
 
     private const string Record = nameof(GossipOptions) + ".";

@@ -4,58 +4,64 @@ using Mosaik.Primitives;
 namespace Mosaik.Networking.Transport;
 
 /// <summary>
-/// What a node needs from the world below: authenticated connections to peers by id. QUIC implements it, and networks
-/// in memory for tests.
+/// Provides a node with authenticated connections to peers, which are identified by id. It is implemented by the QUIC
+/// transport and by in-memory networks for tests.
 /// </summary>
 /// <remarks>
-/// Thread-safe. Both ends of every connection have proved their ids when it is handed out. Continuations run on the
-/// scheduler of <see cref="TransportOptions"/>. Disposal closes all connections with code 0 and an empty reason.
+/// Implementations are thread-safe, and return a connection only after mutual authentication. Continuations run on the
+/// scheduler in <see cref="TransportOptions"/>. Disposal closes all connections with code 0 and an empty reason.
 /// </remarks>
 public interface ITransport : IAsyncDisposable
 {
-    /// <summary>The id that this end proves.</summary>
+    /// <summary>The id with which this transport authenticates to peers.</summary>
     PeerId LocalId { get; }
 
-    /// <summary>The addresses the transport is bound to; with wildcards as they are.</summary>
+    /// <summary>The addresses that the transport is bound to, which may include wildcard addresses.</summary>
     IReadOnlyList<IPEndPoint> LocalEndPoints { get; }
 
     /// <summary>
-    /// Addresses at which peers may reach this node now: the bound ones, wildcards replaced by those of the interfaces.
+    /// The addresses at which peers can currently reach this node. These are the bound addresses, with wildcards
+    /// replaced by the addresses of the network interfaces.
     /// </summary>
     IReadOnlyList<IPEndPoint> LocalAddresses { get; }
 
-    /// <summary>The relay at which peers find this node now; null if there is none.</summary>
+    /// <summary>The relay through which peers can currently reach this node, or null if there is none.</summary>
     TransportAddress.Relay? HomeRelay => null;
 
     /// <summary>
-    /// Raised after <see cref="LocalAddresses"/> or <see cref="HomeRelay"/> may have changed. Handlers are quick and do not throw.
+    /// Raised when <see cref="LocalAddresses"/> or <see cref="HomeRelay"/> may have changed. Handlers must return
+    /// quickly and must not throw.
     /// </summary>
     event EventHandler? LocalAddressesChanged;
 
-    /// <summary>Replaces the protocols accepted from peers whose handshake begins from now on.</summary>
-    /// <param name="protocols">ALPN names in order of preference; empty refuses everybody.</param>
+    /// <summary>
+    /// Sets the protocols that the transport accepts. The list applies to handshakes that start after this call.
+    /// </summary>
+    /// <param name="protocols">The ALPN names in order of preference. An empty list rejects all connections.</param>
     void SetAcceptedAlpn(IReadOnlyList<string> protocols);
 
-    /// <summary>Connects to a peer over the first address that works.</summary>
-    /// <param name="peer">The id that the other end must prove.</param>
-    /// <param name="addresses">Where it may be, in order of preference. Kinds the transport does not know are left
-    /// out.</param>
-    /// <param name="alpn">The protocol.</param>
-    /// <param name="cancellationToken">Abandons the attempt.</param>
+    /// <summary>Connects to a peer, using the first address that works.</summary>
+    /// <param name="peer">The id with which the peer must authenticate.</param>
+    /// <param name="addresses">
+    /// The peer's addresses in order of preference. Unsupported kinds of address are ignored.
+    /// </param>
+    /// <param name="alpn">The protocol name (ALPN).</param>
+    /// <param name="cancellationToken">A token that cancels the connection attempt.</param>
     /// <returns>A connection whose handshake is complete.</returns>
-    /// <exception cref="TransportException">No address worked.</exception>
+    /// <exception cref="TransportException">The peer could not be reached at any address.</exception>
     ValueTask<ITransportConnection> ConnectAsync(
         PeerId peer, IReadOnlyList<TransportAddress> addresses, string alpn, CancellationToken cancellationToken = default);
 
     /// <summary>
-    /// Connects for one of several protocols, of which the peer chooses. A transport that cannot offer several takes the last one.
+    /// Connects to a peer and lets it choose among several protocols. A transport that cannot offer several protocols
+    /// uses the last one.
     /// </summary>
-    /// <param name="peer">The id that the other end must prove.</param>
-    /// <param name="addresses">Where it may be, in order of preference.</param>
-    /// <param name="protocols">ALPN names, the one that all peers know last.</param>
-    /// <param name="cancellationToken">Abandons the attempt.</param>
+    /// <param name="peer">The id with which the peer must authenticate.</param>
+    /// <param name="addresses">The peer's addresses in order of preference.</param>
+    /// <param name="protocols">The ALPN names. The last one must be a protocol that all peers support.</param>
+    /// <param name="cancellationToken">A token that cancels the connection attempt.</param>
     /// <returns>A connection whose handshake is complete.</returns>
-    /// <exception cref="TransportException">No address worked.</exception>
+    /// <exception cref="TransportException">The peer could not be reached at any address.</exception>
     ValueTask<ITransportConnection> ConnectAnyAsync(
         PeerId peer, IReadOnlyList<TransportAddress> addresses, IReadOnlyList<string> protocols, CancellationToken cancellationToken = default)
     {
@@ -63,22 +69,27 @@ public interface ITransport : IAsyncDisposable
         return ConnectAsync(peer, addresses, protocols[^1], cancellationToken);
     }
 
-    /// <summary>Finds out who listens at an address, by a connection that is closed at once. A transport need not be able to.</summary>
-    /// <param name="at">Where somebody may listen.</param>
-    /// <param name="alpn">A protocol that it accepts.</param>
-    /// <param name="cancellationToken">Abandons the attempt.</param>
-    /// <returns>The id that the other end has proved.</returns>
-    /// <exception cref="TransportException">Nobody has answered.</exception>
+    /// <summary>
+    /// Determines the id of the node that listens at an address, by opening a connection and closing it immediately.
+    /// Implementing this method is optional.
+    /// </summary>
+    /// <param name="at">The address to probe.</param>
+    /// <param name="alpn">A protocol name (ALPN) that the node accepts.</param>
+    /// <param name="cancellationToken">A token that cancels the connection attempt.</param>
+    /// <returns>The authenticated id of the node.</returns>
+    /// <exception cref="TransportException">
+    /// No node responded, or the transport does not support this operation.
+    /// </exception>
     ValueTask<PeerId> IdentifyAsync(IPEndPoint at, string alpn, CancellationToken cancellationToken = default) =>
         ValueTask.FromException<PeerId>(new TransportException(TransportErrorKind.ConnectFailed,
             "This transport can connect to a peer only if its id is known. Configure the peer as ID@HOST:PORT."));
 
-    /// <summary>The next incoming connection whose handshake is complete.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <summary>Waits for the next incoming connection whose handshake is complete.</summary>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
     /// <returns>The connection; the caller owns it.</returns>
     /// <exception cref="TransportException">The transport is closed.</exception>
     ValueTask<ITransportConnection> AcceptAsync(CancellationToken cancellationToken = default);
 
-    /// <summary>Ends everything at once, without a word to anybody: what peers see is silence.</summary>
+    /// <summary>Stops the transport immediately without notifying peers, as if the process had crashed.</summary>
     void Abort();
 }

@@ -1,48 +1,60 @@
 namespace Mosaik.Networking.Transport;
 
-/// <summary>Ordered bytes in one or both directions. One reader and one writer at a time.</summary>
+/// <summary>
+/// An ordered stream of bytes in one or both directions. It supports one reader and one writer at a time.
+/// </summary>
 public interface ITransportStream
 {
     /// <summary>The number of the stream within its connection.</summary>
     long Id { get; }
 
-    /// <summary>Who sends.</summary>
+    /// <summary>Whether the stream is bidirectional or unidirectional.</summary>
     TransportStreamDirection Direction { get; }
 
-    /// <summary>How many of the bytes written the peer has acknowledged; null if the transport does not know. Any thread may ask.</summary>
+    /// <summary>
+    /// The number of written bytes that the peer has acknowledged, or null if the transport does not track it. This
+    /// property is thread-safe.
+    /// </summary>
     long? AcknowledgedBytes => null;
 
-    /// <summary>Reads what has arrived, waiting for at least one byte.</summary>
-    /// <param name="destination">Where to; not empty.</param>
-    /// <param name="cancellationToken">Withdraws the read; nothing is lost.</param>
-    /// <returns>The number of bytes; 0 if the peer has finished.</returns>
-    /// <exception cref="TransportException">The stream was reset or the connection has ended.</exception>
+    /// <summary>Reads the available bytes, waiting until there is at least one.</summary>
+    /// <param name="destination">The buffer to read into. It must not be empty.</param>
+    /// <param name="cancellationToken">A token that cancels the read. No data is lost.</param>
+    /// <returns>The number of bytes read, or 0 if the peer has finished the stream.</returns>
+    /// <exception cref="TransportException">The stream was reset, or the connection is closed.</exception>
     ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken = default);
 
-    /// <summary>Hands over all bytes; waits while more than 256 KiB have not left yet.</summary>
-    /// <param name="data">The bytes; copied, or used until the task completes.</param>
-    /// <param name="completeWrites">True to finish with these bytes (FIN).</param>
-    /// <param name="cancellationToken">Withdraws the write; a first part may have been taken.</param>
-    /// <returns>A task that completes when the bytes are taken over, not when they have arrived.</returns>
-    /// <exception cref="TransportException">The stream was stopped, reset or finished, or the connection has
-    /// ended.</exception>
+    /// <summary>Writes all the given bytes. Waits while more than 256 KiB are buffered for sending.</summary>
+    /// <param name="data">The bytes to write. They must not be modified until the task completes.</param>
+    /// <param name="completeWrites">True to finish the stream (FIN) after these bytes.</param>
+    /// <param name="cancellationToken">
+    /// A token that cancels the write. Part of the data may already have been written.
+    /// </param>
+    /// <returns>
+    /// A task that completes when the transport has accepted the bytes, not when the peer has received them.
+    /// </returns>
+    /// <exception cref="TransportException">
+    /// The stream was stopped, reset or finished, or the connection is closed.
+    /// </exception>
     ValueTask WriteAsync(
         ReadOnlyMemory<byte> data, bool completeWrites = false, CancellationToken cancellationToken = default);
 
-    /// <summary>Finishes our direction after what was written (FIN).</summary>
+    /// <summary>Finishes the sending side of the stream (FIN) after the data that has been written.</summary>
     void CompleteWrites();
 
-    /// <summary>Abandons our direction; what has not arrived may be lost.</summary>
-    /// <param name="code">Told to the peer.</param>
+    /// <summary>Aborts the sending side of the stream. Data that the peer has not received yet may be lost.</summary>
+    /// <param name="code">The code to send to the peer.</param>
     void Reset(CloseCode code);
 
-    /// <summary>Tells the peer that nobody reads any more.</summary>
-    /// <param name="code">Told to the peer.</param>
+    /// <summary>Asks the peer to stop sending, because the stream will no longer be read.</summary>
+    /// <param name="code">The code to send to the peer.</param>
     void StopSending(CloseCode code);
 
-    /// <summary>Waits until the peer has acknowledged everything written so far. Needs no FIN.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>A task for the acknowledgement.</returns>
-    /// <exception cref="TransportException">The stream or the connection ended before.</exception>
+    /// <summary>
+    /// Waits until the peer has acknowledged all data written so far. The stream does not have to be finished.
+    /// </summary>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A task that completes when all data is acknowledged.</returns>
+    /// <exception cref="TransportException">The stream or the connection was closed first.</exception>
     ValueTask WaitAllAcknowledgedAsync(CancellationToken cancellationToken = default);
 }

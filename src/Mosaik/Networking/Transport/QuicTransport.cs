@@ -8,7 +8,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Networking.Transport;
 
-/// <summary>The transport of the product: QUIC over UDP, identities as raw public keys.</summary>
+/// <summary>The default transport: QUIC over UDP, with mutual authentication by raw public keys.</summary>
 public sealed partial class QuicTransport : ITransport
 {
     private const int MaxAttempts = 32;
@@ -73,8 +73,11 @@ public sealed partial class QuicTransport : ITransport
         }
     }
 
-    /// <summary>Opens the sockets. Nothing is accepted before <see cref="SetAcceptedAlpn"/>.</summary>
-    /// <param name="options">Of the node.</param>
+    /// <summary>
+    /// Creates a transport and binds its sockets. It accepts no connections until <see cref="SetAcceptedAlpn"/> is
+    /// called.
+    /// </summary>
+    /// <param name="options">The transport options.</param>
     /// <returns>The transport.</returns>
     /// <exception cref="NetworkBindException">An address cannot be bound.</exception>
     public static QuicTransport Bind(TransportOptions options)

@@ -1,20 +1,21 @@
 namespace Mosaik.Networking.Transport;
 
-/// <summary>Why and by whom a connection was ended.</summary>
-/// <param name="Kind">How it came to its end.</param>
-/// <param name="IsRemote">True if the peer ended it.</param>
+/// <summary>Describes why a connection was closed, and by which side.</summary>
+/// <param name="Kind">How the connection was closed.</param>
+/// <param name="IsRemote">True if the peer closed the connection.</param>
 /// <param name="Code">The application code, or the transport's own code for
 /// <see cref="TransportCloseKind.Protocol"/>.</param>
-/// <param name="Reason">Text for people; may be empty.</param>
+/// <param name="Reason">A human-readable reason, which may be empty.</param>
 public sealed record TransportCloseInfo(TransportCloseKind Kind, bool IsRemote, CloseCode Code, string Reason)
 {
     /// <summary>
-    /// The application code the peer closed with; null if it was not the peer or not an application code.
+    /// The application code with which the peer closed the connection. Null if the connection was closed locally or
+    /// without an application code.
     /// </summary>
     public CloseCode? RemoteCode => IsRemote && Kind == TransportCloseKind.Application ? Code : null;
 
-    /// <summary>One line for logs and messages.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns a one-line description for logs and error messages.</summary>
+    /// <returns>The string.</returns>
     public override string ToString()
     {
         var by = IsRemote ? "by the peer" : "locally";

@@ -1,18 +1,18 @@
 namespace Mosaik.Networking.Transport;
 
-/// <summary>How a connection came to its end.</summary>
+/// <summary>Specifies how a connection was closed.</summary>
 public enum TransportCloseKind
 {
-    /// <summary>One end closed it with an application code.</summary>
+    /// <summary>One side closed the connection with an application code.</summary>
     Application,
 
-    /// <summary>One end found a violation of the transport protocol, or refused the handshake.</summary>
+    /// <summary>One side detected a violation of the transport protocol, or rejected the handshake.</summary>
     Protocol,
 
-    /// <summary>Nothing was heard from the peer for too long.</summary>
+    /// <summary>The connection timed out because nothing was received from the peer.</summary>
     TimedOut,
 
-    /// <summary>The peer has forgotten the connection.</summary>
+    /// <summary>The peer reset the connection because it no longer has state for it.</summary>
     Reset,
 
     /// <summary>The local transport was closed or aborted.</summary>

@@ -1,21 +1,21 @@
 namespace Mosaik.Networking.Transport;
 
-/// <summary>What a <see cref="TransportException"/> tells.</summary>
+/// <summary>The cause of a <see cref="TransportException"/>.</summary>
 public enum TransportErrorKind
 {
-    /// <summary>The connection has ended.</summary>
+    /// <summary>The connection was closed or lost.</summary>
     ConnectionClosed,
 
-    /// <summary>The connection could not be made.</summary>
+    /// <summary>The connection could not be established.</summary>
     ConnectFailed,
 
-    /// <summary>The peer abandoned its direction of the stream.</summary>
+    /// <summary>The peer aborted its sending side of the stream.</summary>
     StreamReset,
 
     /// <summary>The peer no longer reads the stream.</summary>
     StreamStopped,
 
-    /// <summary>This end has finished or abandoned its direction of the stream.</summary>
+    /// <summary>This node has already finished or aborted its sending side of the stream.</summary>
     StreamEnded,
 
     /// <summary>The transport is closed.</summary>

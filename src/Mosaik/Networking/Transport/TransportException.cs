@@ -6,9 +6,9 @@ namespace Mosaik.Networking.Transport;
 public sealed class TransportException : MosaikException
 {
     /// <summary>Creates the exception.</summary>
-    /// <param name="kind">What happened.</param>
-    /// <param name="message">The same in words.</param>
-    /// <param name="closeInfo">How the connection ended, if it did.</param>
+    /// <param name="kind">The cause of the failure.</param>
+    /// <param name="message">The error message.</param>
+    /// <param name="closeInfo">How the connection was closed, or null if it was not.</param>
     /// <param name="innerException">The cause, if any.</param>
     public TransportException(
         TransportErrorKind kind,
@@ -21,13 +21,13 @@ public sealed class TransportException : MosaikException
         CloseInfo = closeInfo;
     }
 
-    /// <summary>What happened.</summary>
+    /// <summary>The cause of the failure.</summary>
     public TransportErrorKind Kind { get; }
 
-    /// <summary>How the connection ended, if it did.</summary>
+    /// <summary>How the connection was closed, or null if it was not.</summary>
     public TransportCloseInfo? CloseInfo { get; }
 
-    /// <summary>The code of a reset or stopped stream.</summary>
+    /// <summary>The code with which the stream was reset or stopped.</summary>
     public CloseCode StreamCode { get; init; }
 
     /// <inheritdoc/>

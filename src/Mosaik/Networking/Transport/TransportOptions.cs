@@ -6,52 +6,65 @@ using Mosaik.Quic;
 
 namespace Mosaik.Networking.Transport;
 
-/// <summary>What a node tells the transport it creates.</summary>
+/// <summary>The options that a node passes to its transport. Most are copied from <see cref="NetworkOptions"/>.</summary>
 public sealed record TransportOptions
 {
-    /// <summary>The identity to prove.</summary>
+    /// <summary>The identity key with which the transport authenticates to peers.</summary>
     public required SecretKey SecretKey { get; init; }
 
-    /// <summary>Addresses to bind; empty = all interfaces, a port chosen by the system.</summary>
+    /// <summary>
+    /// The local addresses to bind. Empty (the default) means all interfaces, on a port that the operating system
+    /// chooses.
+    /// </summary>
     public IReadOnlyList<IPEndPoint> BindAddresses { get; init; } = [];
 
     /// <summary>The node's clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
-    /// <summary>Where continuations run.</summary>
+    /// <summary>The scheduler on which continuations run.</summary>
     public TaskScheduler Scheduler { get; init; } = TaskScheduler.Default;
 
     /// <summary>The node's source of randomness.</summary>
     public RandomSource Random { get; init; } = RandomSource.Cryptographic;
 
-    /// <summary>Where to log; null = nowhere.</summary>
+    /// <summary>The factory for the transport's loggers. Null (the default) disables logging.</summary>
     public ILoggerFactory? LoggerFactory { get; init; }
 
-    /// <summary>Whether <c>SSLKEYLOGFILE</c> is honoured.</summary>
+    /// <summary>
+    /// Whether TLS secrets are written to the file that <c>SSLKEYLOGFILE</c> names. The default is false.
+    /// </summary>
     public bool AllowKeyLogFromEnvironment { get; init; }
 
-    /// <summary>How long to look for the next datagram before sleeping.</summary>
+    /// <summary>
+    /// How long to spin while waiting for the next datagram before sleeping. Zero (the default) disables busy polling.
+    /// </summary>
     public TimeSpan BusyPolling { get; init; }
 
-    /// <summary>Bytes of the largest datagram.</summary>
+    /// <summary>The maximum size of a sent datagram in bytes. The default is 1452.</summary>
     public int MaxDatagramSize { get; init; } = 1452;
 
-    /// <summary>How fast the node sends.</summary>
+    /// <summary>The congestion control algorithm. The default is CUBIC.</summary>
     public CongestionControl CongestionControl { get; init; }
 
-    /// <summary>Relays for peers that cannot be reached directly.</summary>
+    /// <summary>
+    /// The relays to use when there is no direct path to a peer. The default is <see cref="RelayMode.Disabled"/>.
+    /// </summary>
     public RelayMode Relay { get; init; } = RelayMode.Disabled;
 
-    /// <summary>What private relays of <see cref="Relay"/> want to see; null = nothing.</summary>
+    /// <summary>
+    /// The access token for the private relays in <see cref="Relay"/>. Null (the default) sends no token.
+    /// </summary>
     public string? RelayToken { get; init; }
 
-    /// <summary>Whether relays are the only way, and no UDP socket is opened.</summary>
+    /// <summary>Whether all traffic goes through relays, so that no UDP socket is opened. The default is false.</summary>
     public bool RelayOnly { get; init; }
 
-    /// <summary>Whether a router in front of a node with relays is asked to forward a port.</summary>
+    /// <summary>Whether a node that uses relays asks its NAT router to forward a port. The default is true.</summary>
     public bool PortMapping { get; init; } = true;
 
-    /// <summary>Whether a node with relays and its peers guess ports, where a router gives each destination another one.</summary>
+    /// <summary>
+    /// Whether a node that uses relays tries to traverse a symmetric NAT by guessing ports. The default is true.
+    /// </summary>
     public bool PortGuessing { get; init; } = true;
 
     /// <summary>How relays are reached; null = as the product does.</summary>
@@ -60,10 +73,12 @@ public sealed record TransportOptions
     /// <summary>Watches the network of this machine, until that is disposed.</summary>
     internal Func<Action, IDisposable> WatchNetwork { get; init; } = static changed => new NetworkWatch(changed);
 
-    /// <summary>Opens datagram sockets; null = UDP of the operating system.</summary>
+    /// <summary>
+    /// A function that opens datagram sockets. Null (the default) uses the operating system's UDP sockets.
+    /// </summary>
     public Func<IPEndPoint, IDatagramSocket>? SocketFactory { get; init; }
 
-    /// <summary>Whose transport it is, and no secret.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns a string with the node's id. It contains no secrets.</summary>
+    /// <returns>The string.</returns>
     public override string ToString() => $"{nameof(TransportOptions)} {{ {SecretKey.PeerId} }}";
 }

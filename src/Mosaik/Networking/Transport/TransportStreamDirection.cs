@@ -1,11 +1,11 @@
 namespace Mosaik.Networking.Transport;
 
-/// <summary>Who sends on a stream.</summary>
+/// <summary>Specifies which sides can send on a transport stream.</summary>
 public enum TransportStreamDirection
 {
-    /// <summary>Both ends.</summary>
+    /// <summary>Both sides can send.</summary>
     Bidirectional,
 
-    /// <summary>Only the end that opened it.</summary>
+    /// <summary>Only the side that opened the stream can send.</summary>
     Unidirectional,
 }

@@ -7,7 +7,7 @@ namespace Mosaik.Primitives;
 // Postcard form: id (32 raw) ‖ varint count ‖ addresses ascending.
 public sealed partial class EndpointAddress
 {
-    /// <summary>The postcard image.</summary>
+    /// <summary>Encodes the address in the postcard binary format.</summary>
     /// <returns>A new array.</returns>
     public byte[] Encode()
     {
@@ -23,10 +23,12 @@ public sealed partial class EndpointAddress
         }
     }
 
-    /// <summary>Decodes a postcard image; bytes after it are ignored.</summary>
-    /// <param name="bytes">The image, possibly from a stranger.</param>
+    /// <summary>Decodes an address from the postcard binary format. Trailing bytes are ignored.</summary>
+    /// <param name="bytes">The encoded address, which may be untrusted input.</param>
     /// <param name="address">The address.</param>
-    /// <returns>False when the bytes are malformed, the id is no key or a relay is no URL.</returns>
+    /// <returns>
+    /// False if the bytes are malformed, the id is not a valid public key, or a relay URL is invalid; otherwise true.
+    /// </returns>
     public static bool TryDecode(ReadOnlySpan<byte> bytes, [NotNullWhen(true)] out EndpointAddress? address)
     {
         var reader = new PostcardReader(bytes);

@@ -10,14 +10,15 @@ namespace Mosaik.Primitives;
 public sealed partial class EndpointAddress
 {
     /// <summary>
-    /// Reads <c>ID@HOST:PORT</c> and looks names of hosts up: <c>3b6a…da29@bootstrap.example.org:4433</c>. IP addresses
-    /// are taken as they are. <c>NetworkOptions.Peers</c> takes the same texts, and looks their names up for as long as the node runs.
+    /// Parses an address of the form <c>ID@HOST:PORT</c>, such as <c>3b6a…da29@bootstrap.example.org:4433</c>, and
+    /// resolves its host names. IP addresses are used as they are. <c>NetworkOptions.Peers</c> accepts the same format,
+    /// and keeps resolving the names while the node runs.
     /// </summary>
-    /// <param name="text">The id, and the hosts separated by commas.</param>
-    /// <param name="cancellationToken">Ends the lookup.</param>
-    /// <returns>The peer with all addresses that its hosts have now.</returns>
-    /// <exception cref="FormatException">The text has another form; the message names the part that is wrong.</exception>
-    /// <exception cref="HostNotFoundException">A name has no address.</exception>
+    /// <param name="text">The peer id and one or more comma-separated hosts.</param>
+    /// <param name="cancellationToken">A token that cancels the name resolution.</param>
+    /// <returns>The peer with all the IP addresses that its hosts currently resolve to.</returns>
+    /// <exception cref="FormatException">The string is malformed. The message names the invalid part.</exception>
+    /// <exception cref="HostNotFoundException">A host name does not resolve.</exception>
     public static async ValueTask<EndpointAddress> ResolveAsync(string text, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(text);
@@ -41,11 +42,12 @@ public sealed partial class EndpointAddress
     }
 
     /// <summary>
-    /// Whether <see cref="ResolveAsync"/> can read the text. Looks nothing up: for settings that are checked before use.
+    /// Checks whether a string has a format that <see cref="ResolveAsync"/> accepts, without resolving any names. Use
+    /// it to validate configuration.
     /// </summary>
-    /// <param name="text">The text.</param>
-    /// <param name="problem">What is wrong, in words for people.</param>
-    /// <returns>False when the text has another form.</returns>
+    /// <param name="text">The string.</param>
+    /// <param name="problem">A human-readable description of the error, or null if the format is valid.</param>
+    /// <returns>True if the format is valid.</returns>
     public static bool IsResolvable(string text, [NotNullWhen(false)] out string? problem)
     {
         ArgumentNullException.ThrowIfNull(text);

@@ -7,30 +7,31 @@ namespace Mosaik.Primitives;
 public sealed partial class EndpointAddress
 {
     /// <summary>
-    /// The id in 64 hexadecimal digits, then, if there are addresses, <c>@</c> and the addresses separated by commas.
-    /// <see cref="Parse"/> reads it back, except for custom addresses.
+    /// Returns the id as 64 hexadecimal digits, followed by <c>@</c> and the comma-separated addresses if there are
+    /// any. <see cref="Parse"/> accepts the result unless it contains custom addresses.
     /// </summary>
     public override string ToString() => Addresses.IsEmpty ? Id.ToString() : $"{Id}@{string.Join(',', Addresses)}";
 
     /// <summary>
-    /// Reads the text form. White space around its parts, a comma at the end and capitals in the id do not matter; a relay may be written
-    /// without its last slash.
+    /// Parses an address of the form <c>ID@IP:PORT,IP:PORT</c>, or an id alone. White space around the parts, a
+    /// trailing comma and the case of the id are ignored. The trailing slash of a relay URL is optional.
     /// </summary>
     /// <param name="text">For example <c>3b6a…da29@192.168.1.10:4433</c>.</param>
     /// <returns>The address.</returns>
-    /// <exception cref="FormatException">The message names the part that is wrong and what is expected
-    /// there.</exception>
+    /// <exception cref="FormatException">
+    /// The string is malformed. The message names the invalid part and the expected format.
+    /// </exception>
     public static EndpointAddress Parse(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
         return TryParse(text, out var address, out var problem) ? address : throw new FormatException(problem);
     }
 
-    /// <summary>Reads the text form without an exception.</summary>
-    /// <param name="text">The text.</param>
+    /// <summary>Tries to parse an address in the format that <see cref="Parse"/> accepts.</summary>
+    /// <param name="text">The string.</param>
     /// <param name="address">The address.</param>
-    /// <param name="problem">What is wrong, in words for people.</param>
-    /// <returns>False when the text has another form.</returns>
+    /// <param name="problem">A human-readable description of the error, or null on success.</param>
+    /// <returns>True if the string was parsed.</returns>
     public static bool TryParse(
         string text, [NotNullWhen(true)] out EndpointAddress? address, [NotNullWhen(false)] out string? problem)
     {

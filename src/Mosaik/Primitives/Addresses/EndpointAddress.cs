@@ -4,20 +4,19 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Primitives;
 
-/// <summary>
-/// A node and the known ways to reach it: its id and an ordered set of addresses.
-/// </summary>
+/// <summary>A node's id, together with an ordered set of addresses at which the node can be reached.</summary>
 /// <remarks>
-/// Immutable. A bare <see cref="PeerId"/> converts to it with an empty set; the addresses then come from the address
-/// book and the configured lookups. What an address claims is never trusted: the handshake proves the id.
+/// This class is immutable. A <see cref="PeerId"/> converts implicitly to an instance without addresses, in which case
+/// the addresses come from the node's address book and the configured lookups. Addresses are never trusted: the
+/// connection handshake authenticates the id.
 /// </remarks>
 [JsonConverter(typeof(EndpointAddressJsonConverter))]
 [PostcardConverter(typeof(EndpointAddressPostcardConverter))]
 public sealed partial class EndpointAddress : IEquatable<EndpointAddress>
 {
-    /// <summary>Creates the address; the set is sorted and freed of duplicates.</summary>
-    /// <param name="id">The node.</param>
-    /// <param name="addresses">Ways to reach it, in any order.</param>
+    /// <summary>Creates an endpoint address. The addresses are sorted, and duplicates are removed.</summary>
+    /// <param name="id">The node's id.</param>
+    /// <param name="addresses">The node's addresses, in any order.</param>
     public EndpointAddress(PeerId id, params IEnumerable<TransportAddress> addresses)
         : this(id, Normalize(addresses))
     {
@@ -29,10 +28,10 @@ public sealed partial class EndpointAddress : IEquatable<EndpointAddress>
         Addresses = sorted;
     }
 
-    /// <summary>The node.</summary>
+    /// <summary>The node's id.</summary>
     public PeerId Id { get; }
 
-    /// <summary>The ways to reach it, ascending, without duplicates.</summary>
+    /// <summary>The node's addresses, sorted and without duplicates.</summary>
     public ImmutableArray<TransportAddress> Addresses { get; }
 
     /// <summary>The relay URLs among the addresses.</summary>
@@ -42,8 +41,8 @@ public sealed partial class EndpointAddress : IEquatable<EndpointAddress>
     public IEnumerable<System.Net.IPEndPoint> EndPoints =>
         Addresses.OfType<TransportAddress.Ip>().Select(static a => a.ToEndPoint());
 
-    /// <summary>A node without known addresses.</summary>
-    /// <param name="id">The node.</param>
+    /// <summary>Converts a peer id to an endpoint address that has no known addresses.</summary>
+    /// <param name="id">The node's id.</param>
     public static implicit operator EndpointAddress(PeerId id) => new(id, ImmutableArray<TransportAddress>.Empty);
 
     /// <inheritdoc/>

@@ -6,10 +6,12 @@ using System.Net.Sockets;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// One way to reach a node: through a relay, directly over UDP, or over a transport of another implementation.
+/// One address of a node: a relay, a UDP address, or an address of a transport that only another implementation
+/// supports.
 /// </summary>
 /// <remarks>
-/// Ordered relay &lt; ip &lt; custom; relays by URL text; V4 before V6, then by address and port.
+/// Relays sort before IP addresses, and IP addresses before custom addresses. Relays are ordered by URL. IP addresses
+/// are ordered by family (IPv4 first), address and port.
 /// </remarks>
 public abstract record TransportAddress
 {
@@ -27,17 +29,17 @@ public abstract record TransportAddress
     private protected abstract int CompareToSameKind(TransportAddress other);
 
     /// <summary>Parses <c>https://…/</c> and <c>http://…/</c> as relays and <c>ip:port</c> as UDP addresses.</summary>
-    /// <param name="text">The text.</param>
+    /// <param name="text">The string.</param>
     /// <returns>The address.</returns>
-    /// <exception cref="FormatException">Neither of them.</exception>
+    /// <exception cref="FormatException">The string is neither a relay URL nor an IP address with a port.</exception>
     public static TransportAddress Parse(string text) => TryParse(text, out var address)
         ? address
         : throw new FormatException($"\"{text}\" is neither a canonical relay URL nor an address with a port.");
 
-    /// <summary>The same without an exception.</summary>
-    /// <param name="text">The text.</param>
+    /// <summary>Tries to parse a relay URL or an IP address with a port.</summary>
+    /// <param name="text">The string.</param>
     /// <param name="address">The address.</param>
-    /// <returns>False when it is neither of them.</returns>
+    /// <returns>True if the string was parsed.</returns>
     public static bool TryParse(string text, [NotNullWhen(true)] out TransportAddress? address)
     {
         ArgumentNullException.ThrowIfNull(text);
@@ -49,9 +51,10 @@ public abstract record TransportAddress
         return address is not null;
     }
 
-    /// <summary>A relay server.</summary>
-    /// <param name="Url">The URL as text, compared as it is. Only canonical ones are
-    /// published.</param>
+    /// <summary>The address of a relay server.</summary>
+    /// <param name="Url">
+    /// The relay's URL, which is compared as an exact string. Only URLs in canonical form are published.
+    /// </param>
     public sealed record Relay(string Url) : TransportAddress
     {
         internal override int Kind => 0;
@@ -64,12 +67,13 @@ public abstract record TransportAddress
     }
 
     /// <summary>A UDP address.</summary>
-    /// <param name="Address">The address. The scope of an IPv6 address serves for dialling only and is not on the
-    /// wire.</param>
+    /// <param name="Address">
+    /// The IP address. The scope id of an IPv6 address is used locally for connecting, and is not sent to peers.
+    /// </param>
     /// <param name="Port">The port, 0–65535.</param>
     public sealed record Ip(IPAddress Address, int Port) : TransportAddress
     {
-        /// <summary>The UDP address of an end point.</summary>
+        /// <summary>Creates a UDP address from an <see cref="IPEndPoint"/>.</summary>
         /// <param name="endPoint">The end point, which is copied.</param>
         public Ip(IPEndPoint endPoint)
             : this(
@@ -80,7 +84,7 @@ public abstract record TransportAddress
 
         internal override int Kind => 1;
 
-        /// <summary>The address as an end point.</summary>
+        /// <summary>Converts the address to an <see cref="IPEndPoint"/>.</summary>
         /// <returns>A new end point.</returns>
         public IPEndPoint ToEndPoint() => new(Address, Port);
 
@@ -105,7 +109,8 @@ public abstract record TransportAddress
     }
 
     /// <summary>
-    /// An address of a transport that only other implementations have: kept and passed on, never used or published.
+    /// An address of a transport that only other implementations support. This node stores and forwards such addresses,
+    /// but never connects to them or publishes one of its own.
     /// </summary>
     public sealed record Custom : TransportAddress
     {

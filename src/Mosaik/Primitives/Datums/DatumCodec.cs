@@ -5,22 +5,22 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Primitives;
 
-/// <summary>Codecs to name where the one that is found by itself does not do.</summary>
+/// <summary>Creates codecs for cases in which the automatically selected codec is not suitable.</summary>
 public static class DatumCodec
 {
-    /// <summary>The codec of a type that encodes itself.</summary>
-    /// <typeparam name="T">The datum.</typeparam>
+    /// <summary>Returns the codec for a type that implements <see cref="IDatum{TSelf}"/>.</summary>
+    /// <typeparam name="T">The message type.</typeparam>
     public static IDatumCodec<T> Of<T>()
         where T : IDatum<T> => new SelfCodec<T>();
 
     /// <summary>
-    /// Postcard with converters of one's own, for members of types that it has no form for, such as
-    /// <see cref="Half"/>. All sides must use the same.
+    /// Creates a postcard codec with custom converters, for types that postcard does not support by default, such as
+    /// <see cref="Half"/>. All nodes must use the same converters.
     /// </summary>
-    /// <param name="converters">Used for their types wherever these occur in the datum.</param>
-    /// <typeparam name="T">The datum.</typeparam>
-    /// <returns>The codec; keep it, for it is built anew at every call.</returns>
-    /// <exception cref="NotSupportedException">The type cannot be mapped.</exception>
+    /// <param name="converters">The converters, which apply wherever their types occur in a message.</param>
+    /// <typeparam name="T">The message type.</typeparam>
+    /// <returns>A new codec. Reuse it, because every call builds another one.</returns>
+    /// <exception cref="NotSupportedException">The type cannot be serialized.</exception>
     public static IDatumCodec<T> Postcard<T>(params IEnumerable<PostcardConverter> converters) =>
         new PostcardDatumCodec<T>(new PostcardSerializer(converters));
 

@@ -1,13 +1,14 @@
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// A datum, command or query cannot be encoded; nothing of it was sent. Thrown at the call that supplied it.
+/// A message, command or query could not be serialized, so it was not sent. The call that supplied the value throws
+/// this exception.
 /// </summary>
 public sealed class DatumEncodingException : MosaikException
 {
     internal DatumEncodingException(object? datum, Exception cause)
         : base($"A value of type {datum?.GetType().Name ?? "null"} cannot be encoded: {cause.Message}", cause) => Datum = datum;
 
-    /// <summary>The value.</summary>
+    /// <summary>The value that could not be serialized.</summary>
     public object? Datum { get; }
 }

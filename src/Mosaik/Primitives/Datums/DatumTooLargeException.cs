@@ -1,6 +1,6 @@
 namespace Mosaik.Primitives;
 
-/// <summary>An encoded datum or command is larger than its limit; nothing of it was sent.</summary>
+/// <summary>A serialized message or command exceeds its size limit, so it was not sent.</summary>
 public sealed class DatumTooLargeException : MosaikException
 {
     /// <param name="size">Encoded size.</param>
@@ -15,9 +15,9 @@ public sealed class DatumTooLargeException : MosaikException
         Limit = limit;
     }
 
-    /// <summary>Encoded size in bytes.</summary>
+    /// <summary>The size of the serialized value in bytes.</summary>
     public int Size { get; }
 
-    /// <summary>Largest size allowed in bytes.</summary>
+    /// <summary>The maximum allowed size in bytes.</summary>
     public int Limit { get; }
 }

@@ -4,8 +4,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// A datum that knows its own bytes, in place of postcard. Used without further ado where
-/// dynamic code is available; in natively compiled programs name it: <c>Codec = DatumCodec.Of&lt;MyDatum&gt;()</c>.
+/// A message type that implements its own serialization instead of using postcard. The implementation is detected
+/// automatically, except under Native AOT, where you must set <c>Codec = DatumCodec.Of&lt;MyDatum&gt;()</c>.
 /// </summary>
 /// <typeparam name="TSelf">The type that implements it.</typeparam>
 public interface IDatum<TSelf>

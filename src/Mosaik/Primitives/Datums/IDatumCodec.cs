@@ -4,20 +4,20 @@ using System.Diagnostics.CodeAnalysis;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// How a datum, command or query becomes bytes and back, in place of postcard. All sides must agree; nothing is
-/// negotiated and nothing is added to the bytes.
+/// A custom serializer for messages, commands or queries that replaces postcard. All nodes must use the same codec,
+/// because the format is not negotiated and the bytes carry no format marker.
 /// </summary>
-/// <remarks>Implementations are thread-safe and hold no state that differs between nodes.</remarks>
-/// <typeparam name="T">The datum.</typeparam>
+/// <remarks>Implementations must be thread-safe, and must not hold state that differs between nodes.</remarks>
+/// <typeparam name="T">The type to serialize.</typeparam>
 public interface IDatumCodec<T>
 {
-    /// <summary>Writes the datum. An exception refuses the datum at the call that supplied it.</summary>
+    /// <summary>Serializes a value. If this method throws, the call that supplied the value fails.</summary>
     /// <param name="datum">The value.</param>
     /// <param name="writer">Receives the bytes.</param>
     void Encode(T datum, IBufferWriter<byte> writer);
 
-    /// <summary>Reads a datum from hostile bytes. False refuses it; throw nothing.</summary>
-    /// <param name="payload">The bytes of one datum, valid during the call only.</param>
-    /// <param name="datum">The value.</param>
+    /// <summary>Deserializes a value from untrusted bytes. Return false for invalid input instead of throwing.</summary>
+    /// <param name="payload">The bytes of one value. They are valid only during the call.</param>
+    /// <param name="datum">The deserialized value.</param>
     bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum);
 }

@@ -1,10 +1,10 @@
 namespace Mosaik.Primitives;
 
-/// <summary>Received or stored bytes are not what they should be.</summary>
+/// <summary>Received or stored bytes could not be decoded.</summary>
 public sealed class MosaikDecodeException : MosaikException
 {
     /// <summary>Creates the exception.</summary>
-    /// <param name="reason">What is wrong, in one short phrase.</param>
+    /// <param name="reason">A short phrase that describes the error.</param>
     /// <param name="offset">Offset of the first offending byte.</param>
     /// <param name="innerException">The cause, if any.</param>
     public MosaikDecodeException(string reason, long offset, Exception? innerException = null)
@@ -14,7 +14,7 @@ public sealed class MosaikDecodeException : MosaikException
         Offset = offset;
     }
 
-    /// <summary>What is wrong.</summary>
+    /// <summary>A short description of the error.</summary>
     public string Reason { get; }
 
     /// <summary>Offset of the first offending byte.</summary>

@@ -1,15 +1,17 @@
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// The name under which a type is known on the wire, written the Rust way: <c>my_crate::PriceUpdate</c>. Default stream
-/// ids are derived from it. Recommended for every type that is shared between programs: without it, renaming or moving
-/// the type changes the ids derived from it.
+/// Gives a type a stable name on the wire, in Rust notation such as <c>my_crate::PriceUpdate</c>. Default stream ids
+/// are derived from this name. Apply it to every type that programs share: without it, renaming or moving the type
+/// changes the derived ids.
 /// </summary>
-/// <param name="name">The name; for a generic type without the arguments, which are appended in angle brackets.</param>
+/// <param name="name">
+/// The wire name. For a generic type, omit the type arguments, which are appended in angle brackets.
+/// </param>
 [AttributeUsage(
     AttributeTargets.Class | AttributeTargets.Struct | AttributeTargets.Enum | AttributeTargets.Interface, Inherited = false)]
 public sealed class WireNameAttribute(string name) : Attribute
 {
-    /// <summary>The name.</summary>
+    /// <summary>The wire name of the type.</summary>
     public string Name { get; } = name;
 }

@@ -12,11 +12,12 @@ using Mosaik.Postcard;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Names of types written the Rust way, from which default stream ids are derived. The first rule
-/// wins: <see cref="WireNameAttribute"/>; the table of built-in types; <c>Namespace::Type&lt;Args&gt;</c>.
+/// Computes the wire names of types, in Rust notation, from which default stream ids are derived. A type's name comes
+/// from its <see cref="WireNameAttribute"/>, or else from the table of built-in types, or else is
+/// <c>Namespace::Type&lt;Args&gt;</c>.
 /// </summary>
 /// <remarks>
-/// Never the assembly name, never annotations of nullable references. Pure: the same type always has the same name.
+/// Names never include the assembly name or nullable reference annotations. The same type always has the same name.
 /// </remarks>
 public static class WireNames
 {
@@ -101,18 +102,20 @@ public static class WireNames
         [typeof(IDictionary<,>)] = "std::collections::hash::map::HashMap",
     }.ToFrozenDictionary();
 
-    /// <summary>The wire name of a type.</summary>
+    /// <summary>Returns the wire name of a type.</summary>
     /// <typeparam name="T">The type.</typeparam>
     /// <returns>The name.</returns>
-    /// <exception cref="NotSupportedException">The type (or an argument of it) cannot have one, such as
-    /// an array of several dimensions.</exception>
+    /// <exception cref="NotSupportedException">
+    /// The type or one of its type arguments has no wire name, for example because it is a multidimensional array.
+    /// </exception>
     public static string Of<T>() => Of(typeof(T));
 
-    /// <summary>The wire name of a type.</summary>
-    /// <param name="type">The type; not an open generic one.</param>
+    /// <summary>Returns the wire name of a type.</summary>
+    /// <param name="type">The type, which must not be an open generic type.</param>
     /// <returns>The name.</returns>
-    /// <exception cref="NotSupportedException">The type (or an argument of it) cannot have one, such as
-    /// an array of several dimensions.</exception>
+    /// <exception cref="NotSupportedException">
+    /// The type or one of its type arguments has no wire name, for example because it is a multidimensional array.
+    /// </exception>
     public static string Of(Type type) => Of(type, default(Naming));
 
     /// <summary>

@@ -4,10 +4,12 @@ using Org.BouncyCastle.Crypto.Digests;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// A running BLAKE3 computation with 32 bytes of output, default hashing mode (no key, no context):
-/// from which identifiers are made. Parts are neither separated nor prefixed with a length.
+/// Computes a 32-byte BLAKE3 hash incrementally, in the default hashing mode (no key or context). Identifiers are
+/// derived from such hashes. Inputs are concatenated without separators or length prefixes.
 /// </summary>
-/// <remarks>Not thread-safe. One-shot hashing is <see cref="UniqueId.Hash(ReadOnlySpan{byte})"/>.</remarks>
+/// <remarks>
+/// This class is not thread-safe. To hash a single input, use <see cref="UniqueId.Hash(ReadOnlySpan{byte})"/>.
+/// </remarks>
 public sealed class Blake3Hasher
 {
     [ThreadStatic]
@@ -24,8 +26,11 @@ public sealed class Blake3Hasher
         return this;
     }
 
-    /// <summary>Adds the UTF-8 of a text, without the hexadecimal special case.</summary>
-    /// <param name="text">The text.</param>
+    /// <summary>
+    /// Adds the UTF-8 bytes of a string. Unlike <see cref="UniqueId.From(string)"/>, it does not decode hexadecimal
+    /// strings.
+    /// </summary>
+    /// <param name="text">The string.</param>
     /// <returns>This hasher.</returns>
     public Blake3Hasher Append(string text)
     {
@@ -33,7 +38,7 @@ public sealed class Blake3Hasher
         return Append(Encoding.UTF8.GetBytes(text));
     }
 
-    /// <summary>Ends the computation. The hasher starts afresh afterwards.</summary>
+    /// <summary>Writes the hash and resets the hasher for reuse.</summary>
     /// <param name="destination">Receives 32 bytes.</param>
     public void Finish(Span<byte> destination) => Finish(_digest, destination);
 

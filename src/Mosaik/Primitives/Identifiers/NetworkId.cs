@@ -2,15 +2,15 @@ using Mosaik.Quic;
 
 namespace Mosaik.Primitives;
 
-/// <summary>Names a network: nodes of different networks never meet.</summary>
+/// <summary>Identifies a network (a cluster). Nodes with different network ids reject each other.</summary>
 /// <remarks>
-/// A <see cref="UniqueId"/> of its own type: it converts implicitly from text (the from-string rule) and to
-/// <see cref="UniqueId"/>, and explicitly back.
+/// This is a strongly typed <see cref="UniqueId"/>. It converts implicitly from a string (see
+/// <see cref="UniqueId.From(string)"/>) and to <see cref="UniqueId"/>, and explicitly from <see cref="UniqueId"/>.
 /// </remarks>
 public readonly partial record struct NetworkId
 {
-    /// <summary>A network that nobody else has: 32 bytes of the operating system's randomness.</summary>
-    /// <returns>The id; others join with its text.</returns>
+    /// <summary>Creates a unique network id from 32 cryptographically random bytes.</summary>
+    /// <returns>The new id. Other nodes can join the network by using its string form.</returns>
     public static NetworkId Random() => new(UniqueId.Random(RandomSource.Cryptographic));
 
     static partial void OnNamed(UniqueId id, string text) => RecentNames.Note(id, text);

@@ -7,11 +7,12 @@ using Mosaik.Quic.Crypto;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// A node: its Ed25519 public key, 32 raw bytes on the wire. The handshake of every connection proves it.
+/// Identifies a node by its 32-byte Ed25519 public key. The handshake of every connection authenticates this id.
 /// </summary>
 /// <remarks>
-/// Not a hash, so there is no conversion from arbitrary text: every way in checks that the bytes are a
-/// point of the curve. A key of small order passes that check, but no signature ever verifies under it.
+/// Unlike other ids, a peer id is not a hash, so it cannot be created from an arbitrary string. Every conversion checks
+/// that the bytes are a point on the curve. A key of small order passes that check, but no signature is ever valid for
+/// it.
 /// </remarks>
 [JsonConverter(typeof(IdentifierJsonConverter<PeerId>))]
 [PostcardConverter(typeof(IdentifierPostcardConverter<PeerId>))]
@@ -26,20 +27,20 @@ public readonly record struct PeerId : IComparable<PeerId>, ISpanFormattable, IU
     private PeerId(ReadOnlySpan<byte> bytes) => _bytes = new Bytes32(bytes);
 
     /// <summary>
-    /// The key with exactly these 32 bytes. Costs the decompression of a point (tens of microseconds), unless the key
-    /// was seen lately.
+    /// Creates a peer id from a raw public key. Validating the key takes tens of microseconds, unless it was used
+    /// recently.
     /// </summary>
     /// <param name="bytes">32 bytes.</param>
     /// <returns>The peer id.</returns>
-    /// <exception cref="ArgumentException">Not 32 bytes, or not a point of the curve.</exception>
+    /// <exception cref="ArgumentException">The bytes are not a valid Ed25519 public key of 32 bytes.</exception>
     public static PeerId FromRaw(ReadOnlySpan<byte> bytes) => TryFromRaw(bytes, out var id)
         ? id
         : throw new ArgumentException("A peer id must be a valid Ed25519 public key of 32 bytes.", nameof(bytes));
 
-    /// <summary>The key with exactly these 32 bytes; false when they are not a point of the curve.</summary>
+    /// <summary>Tries to create a peer id from a raw public key.</summary>
     /// <param name="bytes">The bytes.</param>
     /// <param name="id">The peer id.</param>
-    /// <returns>Whether the bytes are a key.</returns>
+    /// <returns>True if the bytes are a valid Ed25519 public key of 32 bytes.</returns>
     public static bool TryFromRaw(ReadOnlySpan<byte> bytes, out PeerId id)
     {
         id = default;
@@ -66,7 +67,7 @@ public readonly record struct PeerId : IComparable<PeerId>, ISpanFormattable, IU
     [UnscopedRef]
     public ReadOnlySpan<byte> AsSpan() => _bytes.AsSpan();
 
-    /// <summary>The 32 bytes, copied.</summary>
+    /// <summary>Returns a copy of the id's 32 bytes.</summary>
     /// <returns>A new array.</returns>
     public byte[] ToByteArray() => _bytes.AsSpan().ToArray();
 
@@ -74,30 +75,32 @@ public readonly record struct PeerId : IComparable<PeerId>, ISpanFormattable, IU
     /// <param name="destination">At least 32 bytes.</param>
     public void CopyTo(Span<byte> destination) => _bytes.AsSpan().CopyTo(destination);
 
-    /// <summary>Unsigned lexicographic order of the bytes.</summary>
+    /// <summary>Compares two ids lexicographically by their unsigned bytes.</summary>
     /// <param name="other">The other id.</param>
     /// <returns>Negative, zero or positive.</returns>
     public int CompareTo(PeerId other) => _bytes.Order(other._bytes);
 
-    /// <summary>64 lower-case hexadecimal characters.</summary>
-    /// <returns>The full text form.</returns>
+    /// <summary>Returns the id as 64 lowercase hexadecimal characters.</summary>
+    /// <returns>The full id.</returns>
     public override string ToString() => IdText.ToString(_bytes.AsSpan(), null);
 
     /// <summary>
-    /// Format <c>null</c>, <c>""</c> or <c>"G"</c>: 64 hexadecimal characters; <c>"S"</c>: the first 10; <c>"N"</c>: those behind the
-    /// node's name, where this process knows it: <c>orders-1 (5f0c3a91ab)</c>.
+    /// Formats the id. <c>null</c>, <c>""</c> and <c>"G"</c> give all 64 hexadecimal characters, and <c>"S"</c> gives
+    /// the first 10. <c>"N"</c> gives the first 10 after the node's name if this process knows it, as in
+    /// <c>orders-1 (5f0c3a91ab)</c>.
     /// </summary>
     /// <param name="format">The format.</param>
     /// <param name="formatProvider">Ignored.</param>
-    /// <returns>The text.</returns>
+    /// <returns>The string.</returns>
     public string ToString(string? format, IFormatProvider? formatProvider) => ToString(format);
 
     /// <summary>
-    /// Format <c>null</c>, <c>""</c> or <c>"G"</c>: 64 hexadecimal characters; <c>"S"</c>: the first 10; <c>"N"</c>: those behind the
-    /// node's name, where this process knows it: <c>orders-1 (5f0c3a91ab)</c>.
+    /// Formats the id. <c>null</c>, <c>""</c> and <c>"G"</c> give all 64 hexadecimal characters, and <c>"S"</c> gives
+    /// the first 10. <c>"N"</c> gives the first 10 after the node's name if this process knows it, as in
+    /// <c>orders-1 (5f0c3a91ab)</c>.
     /// </summary>
     /// <param name="format">The format.</param>
-    /// <returns>The text.</returns>
+    /// <returns>The string.</returns>
     public string ToString(string? format) =>
         format == RecentNames.Format ? RecentNames.Describe(UniqueId.FromRaw(AsSpan())) : IdText.ToString(_bytes.AsSpan(), format);
 
@@ -124,11 +127,11 @@ public readonly record struct PeerId : IComparable<PeerId>, ISpanFormattable, IU
     /// <inheritdoc cref="Parse(string, IFormatProvider)"/>
     public static PeerId Parse(string s) => Parse(s, null);
 
-    /// <summary>64 lower-case hexadecimal characters, or 52 characters of base32 in any case.</summary>
-    /// <param name="s">The text.</param>
+    /// <summary>Parses a peer id from 64 lowercase hexadecimal characters, or 52 base32 characters in any case.</summary>
+    /// <param name="s">The string.</param>
     /// <param name="provider">Ignored.</param>
     /// <returns>The peer id.</returns>
-    /// <exception cref="FormatException">The text has another form or is not a point of the curve.</exception>
+    /// <exception cref="FormatException">The string has another format, or is not a valid Ed25519 public key.</exception>
     public static PeerId Parse(string s, IFormatProvider? provider)
     {
         ArgumentNullException.ThrowIfNull(s);
@@ -148,11 +151,13 @@ public readonly record struct PeerId : IComparable<PeerId>, ISpanFormattable, IU
     public static bool TryParse([NotNullWhen(true)] string? s, IFormatProvider? provider, out PeerId result) =>
         TryParse(s.AsSpan(), provider, out result);
 
-    /// <summary>64 lower-case hexadecimal characters, or 52 characters of base32 in any case.</summary>
-    /// <param name="s">The text.</param>
+    /// <summary>
+    /// Tries to parse a peer id from 64 lowercase hexadecimal characters, or 52 base32 characters in any case.
+    /// </summary>
+    /// <param name="s">The string.</param>
     /// <param name="provider">Ignored.</param>
     /// <param name="result">The peer id.</param>
-    /// <returns>Whether the text has one of the forms and is a point of the curve.</returns>
+    /// <returns>True if the string is a valid Ed25519 public key in one of these formats.</returns>
     public static bool TryParse(ReadOnlySpan<char> s, IFormatProvider? provider, out PeerId result)
     {
         Span<byte> raw = stackalloc byte[Length];
@@ -163,31 +168,31 @@ public readonly record struct PeerId : IComparable<PeerId>, ISpanFormattable, IU
         return false;
     }
 
-    /// <summary>The key with exactly these 32 bytes, see <see cref="FromRaw"/>.</summary>
+    /// <summary>Converts a raw public key to a peer id. See <see cref="FromRaw"/>.</summary>
     /// <param name="bytes">32 bytes.</param>
     public static explicit operator PeerId(ReadOnlySpan<byte> bytes) => FromRaw(bytes);
 
-    /// <summary>The 32 bytes.</summary>
+    /// <summary>Converts a peer id to a copy of its 32 bytes.</summary>
     /// <param name="id">The peer id.</param>
     public static explicit operator byte[](PeerId id) => id.ToByteArray();
 
-    /// <summary>Lexicographic order.</summary>
-    /// <param name="left">One id.</param>
-    /// <param name="right">Another id.</param>
+    /// <summary>Returns whether <paramref name="left"/> sorts before <paramref name="right"/>.</summary>
+    /// <param name="left">The first id.</param>
+    /// <param name="right">The second id.</param>
     public static bool operator <(PeerId left, PeerId right) => left.CompareTo(right) < 0;
 
-    /// <summary>Lexicographic order.</summary>
-    /// <param name="left">One id.</param>
-    /// <param name="right">Another id.</param>
+    /// <summary>Returns whether <paramref name="left"/> sorts after <paramref name="right"/>.</summary>
+    /// <param name="left">The first id.</param>
+    /// <param name="right">The second id.</param>
     public static bool operator >(PeerId left, PeerId right) => left.CompareTo(right) > 0;
 
-    /// <summary>Lexicographic order.</summary>
-    /// <param name="left">One id.</param>
-    /// <param name="right">Another id.</param>
+    /// <summary>Returns whether <paramref name="left"/> sorts before or equals <paramref name="right"/>.</summary>
+    /// <param name="left">The first id.</param>
+    /// <param name="right">The second id.</param>
     public static bool operator <=(PeerId left, PeerId right) => left.CompareTo(right) <= 0;
 
-    /// <summary>Lexicographic order.</summary>
-    /// <param name="left">One id.</param>
-    /// <param name="right">Another id.</param>
+    /// <summary>Returns whether <paramref name="left"/> sorts after or equals <paramref name="right"/>.</summary>
+    /// <param name="left">The first id.</param>
+    /// <param name="right">The second id.</param>
     public static bool operator >=(PeerId left, PeerId right) => left.CompareTo(right) >= 0;
 }

@@ -6,11 +6,12 @@ using Mosaik.Quic.Crypto;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// The identity of a node: a 32-byte Ed25519 seed (RFC 8032). Its public half is the node's <see cref="PeerId"/>.
+/// A node's private identity key, which is a 32-byte Ed25519 seed (RFC 8032). Its public key is the node's
+/// <see cref="PeerId"/>.
 /// </summary>
 /// <remarks>
-/// Never printed and never part of a message. There is deliberately no public operation that signs: all signed
-/// structures share one key without domain separation.
+/// The key is never logged or sent. This class deliberately has no public signing method, because all signed structures
+/// share one key without domain separation.
 /// </remarks>
 public sealed class SecretKey : IEquatable<SecretKey>
 {
@@ -27,13 +28,13 @@ public sealed class SecretKey : IEquatable<SecretKey>
         PeerId = PeerId.FromRawUnchecked(key); // derived from a seed, hence a point
     }
 
-    /// <summary>The public half.</summary>
+    /// <summary>The public key, which is the node's id.</summary>
     public PeerId PeerId { get; }
 
     /// <summary>The seed itself, for the transport, which proves the identity in its handshakes.</summary>
     internal ReadOnlyMemory<byte> Seed => _seed;
 
-    /// <summary>The key whose seed is exactly these 32 bytes.</summary>
+    /// <summary>Creates a key from a 32-byte seed.</summary>
     /// <param name="seed">32 secret bytes.</param>
     /// <returns>The key.</returns>
     /// <exception cref="ArgumentException">The length is not 32.</exception>
@@ -41,38 +42,42 @@ public sealed class SecretKey : IEquatable<SecretKey>
         ? new SecretKey(seed)
         : throw new ArgumentException($"The seed must be {Length} bytes long, not {seed.Length}.", nameof(seed));
 
-    /// <summary>The key whose seed is the bytes of an identifier.</summary>
-    /// <param name="id">The identifier, which then is a secret.</param>
+    /// <summary>Creates a key that uses the bytes of an identifier as its seed.</summary>
+    /// <param name="id">The identifier, which must then be kept secret.</param>
     /// <returns>The key.</returns>
     public static SecretKey FromId(UniqueId id) => new(id.AsSpan());
 
     /// <summary>
-    /// The from-string rule: 64 hexadecimal digits are the seed, every other text is hashed into it. White space around the text,
-    /// such as the line end of a file, is no part of it.
+    /// Derives a key from a string. A string of 64 hexadecimal digits is decoded as the seed, and any other string is
+    /// hashed. Surrounding white space, such as a trailing newline, is ignored.
     /// </summary>
-    /// <param name="text">The text; what others can guess gives them this identity.</param>
+    /// <param name="text">The secret string. Anyone who can guess it can impersonate the node.</param>
     /// <returns>The key.</returns>
-    /// <exception cref="ArgumentException">The text is empty, as that of a setting is that was forgotten.</exception>
-    /// <exception cref="FormatException">The text is nearly a key, or stands in quotation marks: see
-    /// <see cref="SettingText.Read"/>.</exception>
+    /// <exception cref="ArgumentException">The string is empty, which usually means that a setting is missing.</exception>
+    /// <exception cref="FormatException">
+    /// The string looks like a mistyped key, or is enclosed in quotation marks. See <see cref="SettingText.Read"/>.
+    /// </exception>
     public static SecretKey FromText(string text)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(text);
         return FromId(UniqueId.From(SettingText.Read(text)));
     }
 
-    /// <summary>The same as <see cref="FromText"/>, under the name that keys of groups have for it.</summary>
+    /// <summary>
+    /// Derives a key from a string. This is an alias of <see cref="FromText"/> that matches the method name on group
+    /// keys.
+    /// </summary>
     /// <inheritdoc cref="FromText" path="/exception"/>
-    /// <param name="secret">The text; what others can guess gives them this identity.</param>
+    /// <param name="secret">The secret string. Anyone who can guess it can impersonate the node.</param>
     /// <returns>The key.</returns>
     public static SecretKey FromSecret(string secret) => FromText(secret);
 
-    /// <summary>A fresh key from the operating system's randomness.</summary>
+    /// <summary>Generates a new key with the operating system's cryptographic random number generator.</summary>
     /// <returns>The key.</returns>
     public static SecretKey Generate() => Random(RandomSource.Cryptographic);
 
-    /// <summary>A fresh key.</summary>
-    /// <param name="source">The source of randomness; must be a cryptographic one outside of tests.</param>
+    /// <summary>Generates a new key from the given source of randomness.</summary>
+    /// <param name="source">The source of randomness, which must be cryptographically secure outside of tests.</param>
     /// <returns>The key.</returns>
     public static SecretKey Random(RandomSource source)
     {
@@ -84,10 +89,12 @@ public sealed class SecretKey : IEquatable<SecretKey>
         return key;
     }
 
-    /// <summary>Reads 64 hexadecimal digits or 52 base32 characters; white space around them is ignored.</summary>
-    /// <param name="text">The text.</param>
+    /// <summary>
+    /// Parses a key from 64 hexadecimal digits or 52 base32 characters. Surrounding white space is ignored.
+    /// </summary>
+    /// <param name="text">The string.</param>
     /// <returns>The key.</returns>
-    /// <exception cref="FormatException">The text has another form.</exception>
+    /// <exception cref="FormatException">The string has another format.</exception>
     public static SecretKey Parse(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
@@ -96,10 +103,12 @@ public sealed class SecretKey : IEquatable<SecretKey>
             : throw new FormatException("A secret key must be 64 hexadecimal or 52 base32 characters.");
     }
 
-    /// <summary>64 hexadecimal digits or 52 base32 characters; white space around them is ignored.</summary>
-    /// <param name="text">The text.</param>
+    /// <summary>
+    /// Tries to parse a key from 64 hexadecimal digits or 52 base32 characters. Surrounding white space is ignored.
+    /// </summary>
+    /// <param name="text">The string.</param>
     /// <param name="key">The key.</param>
-    /// <returns>Whether the text has one of the two forms.</returns>
+    /// <returns>True if the string was parsed.</returns>
     public static bool TryParse([NotNullWhen(true)] string? text, [NotNullWhen(true)] out SecretKey? key)
     {
         Span<byte> seed = stackalloc byte[Length];
@@ -111,13 +120,16 @@ public sealed class SecretKey : IEquatable<SecretKey>
     }
 
     /// <summary>
-    /// The whole key as text, for a configuration or a secret store, and for <see cref="Parse"/> and <see cref="FromText"/>. It must stay
-    /// secret: who has it is this node.
+    /// Exports the key as a string that <see cref="Parse"/> and <see cref="FromText"/> accept, for example for a secret
+    /// store. Keep it secret: anyone who has it can impersonate the node.
     /// </summary>
     /// <returns>64 hexadecimal digits.</returns>
     public string ToSecretText() => Convert.ToHexStringLower(_seed);
 
-    /// <summary>The seed, for keeping a stable identity in a secret store. Handle with care.</summary>
+    /// <summary>
+    /// Exports the key's seed, for example to keep a stable identity in a secret store. Anyone who has it can
+    /// impersonate the node.
+    /// </summary>
     /// <returns>32 secret bytes.</returns>
     public byte[] ExportSeed() => _seed.AsSpan().ToArray();
 
@@ -132,7 +144,7 @@ public sealed class SecretKey : IEquatable<SecretKey>
     /// <inheritdoc/>
     public override int GetHashCode() => PeerId.GetHashCode();
 
-    /// <summary>Never the key.</summary>
+    /// <summary>Returns a placeholder that does not reveal the key.</summary>
     /// <returns><c>&lt;redacted&gt;</c>.</returns>
     public override string ToString() => "<redacted>";
 

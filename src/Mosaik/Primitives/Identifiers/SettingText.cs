@@ -5,12 +5,13 @@ using System.Text;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Texts that come from outside the program: settings, environment variables, command lines and files, which add line ends, spaces and
-/// quotation marks that nobody means.
+/// Cleans up strings from configuration, environment variables, command lines and files, which often contain unintended
+/// line breaks, spaces or quotation marks.
 /// </summary>
 /// <remarks>
-/// Names and secrets become ids by hashing, so one stray character makes another network, tag or identity. A program that reads such a
-/// text itself passes it through <see cref="Read"/> first; <see cref="SecretKey.FromText"/> does so already.
+/// Names and secrets are hashed into ids, so one stray character produces a different network, tag or identity. If your
+/// program reads such a value itself, pass it through <see cref="Read"/> first. <see cref="SecretKey.FromText"/>
+/// already does this.
 /// </remarks>
 public static class SettingText
 {
@@ -25,13 +26,14 @@ public static class SettingText
     private static readonly SearchValues<char> Hex = SearchValues.Create("0123456789abcdefABCDEF");
 
     /// <summary>
-    /// The text that is meant: without white space, line ends, byte order marks and other invisible characters around it.
+    /// Validates a name or secret, and removes surrounding white space, line breaks, byte order marks and other
+    /// invisible characters.
     /// </summary>
-    /// <param name="text">As it was found.</param>
-    /// <returns>The text; never empty. Inside nothing is changed: composed and decomposed letters remain two texts.</returns>
+    /// <param name="text">The raw value.</param>
+    /// <returns>The trimmed value, which is never empty. Its Unicode form is not normalized.</returns>
     /// <exception cref="FormatException">
-    /// Nothing is left, quotation marks enclose it, or it is nearly 64 hexadecimal digits. The message says which, and never shows the
-    /// text, which may be a secret.
+    /// The value is empty, is enclosed in quotation marks, or looks like a mistyped string of 64 hexadecimal digits.
+    /// The message never includes the value, which may be a secret.
     /// </exception>
     public static string Read(string text)
     {
@@ -57,11 +59,11 @@ public static class SettingText
     }
 
     /// <summary>
-    /// The text without white space, line ends, byte order marks and other invisible characters around it, for what is no name or
-    /// secret: numbers, addresses, items of a list.
+    /// Removes surrounding white space, line breaks, byte order marks and other invisible characters. Use it for values
+    /// other than names and secrets, such as numbers, addresses and list items.
     /// </summary>
-    /// <param name="text">As it was found.</param>
-    /// <returns>The text; it may be empty.</returns>
+    /// <param name="text">The raw value.</param>
+    /// <returns>The trimmed value, which may be empty.</returns>
     public static string Trim(string text)
     {
         ArgumentNullException.ThrowIfNull(text);

@@ -4,7 +4,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Primitives;
 
-/// <summary>An Ed25519 signature: 64 raw bytes, without a prefix on the wire.</summary>
+/// <summary>An Ed25519 signature. It is serialized as 64 raw bytes without a length prefix.</summary>
 [PostcardConverter(typeof(SignaturePostcardConverter))]
 [StructLayout(LayoutKind.Sequential, Size = Length)]
 public readonly struct Signature : IEquatable<Signature>
@@ -21,9 +21,9 @@ public readonly struct Signature : IEquatable<Signature>
         _s = new Bytes32(bytes[Bytes32.Length..]);
     }
 
-    /// <summary>Exactly these 64 bytes.</summary>
+    /// <summary>Creates a signature from its 64 raw bytes.</summary>
     /// <param name="bytes">64 bytes.</param>
-    /// <returns>The signature, which is not checked against anything.</returns>
+    /// <returns>The signature, which has not been verified.</returns>
     /// <exception cref="ArgumentException">The length is not 64.</exception>
     public static Signature FromRaw(ReadOnlySpan<byte> bytes) => bytes.Length == Length
         ? new Signature(bytes)
@@ -37,7 +37,7 @@ public readonly struct Signature : IEquatable<Signature>
         _s.AsSpan().CopyTo(destination[Bytes32.Length..]);
     }
 
-    /// <summary>The 64 bytes, copied.</summary>
+    /// <summary>Returns a copy of the signature's 64 bytes.</summary>
     /// <returns>A new array.</returns>
     public byte[] ToByteArray()
     {
@@ -55,17 +55,17 @@ public readonly struct Signature : IEquatable<Signature>
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(_r, _s);
 
-    /// <summary>128 lower-case hexadecimal characters.</summary>
-    /// <returns>The text.</returns>
+    /// <summary>Returns the signature as 128 lowercase hexadecimal characters.</summary>
+    /// <returns>The string.</returns>
     public override string ToString() => Convert.ToHexStringLower(ToByteArray());
 
-    /// <summary>Equality of the bytes.</summary>
-    /// <param name="left">One signature.</param>
-    /// <param name="right">Another signature.</param>
+    /// <summary>Returns whether two signatures have the same bytes.</summary>
+    /// <param name="left">The first signature.</param>
+    /// <param name="right">The second signature.</param>
     public static bool operator ==(Signature left, Signature right) => left.Equals(right);
 
-    /// <summary>Inequality of the bytes.</summary>
-    /// <param name="left">One signature.</param>
-    /// <param name="right">Another signature.</param>
+    /// <summary>Returns whether two signatures have different bytes.</summary>
+    /// <param name="left">The first signature.</param>
+    /// <param name="right">The second signature.</param>
     public static bool operator !=(Signature left, Signature right) => !left.Equals(right);
 }

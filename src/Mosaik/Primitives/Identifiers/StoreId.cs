@@ -1,9 +1,9 @@
 namespace Mosaik.Primitives;
 
-/// <summary>Names an instance of a replicated collection.</summary>
+/// <summary>Identifies a replicated collection.</summary>
 /// <remarks>
-/// A <see cref="UniqueId"/> of its own type: it converts implicitly from text (the from-string rule) and to
-/// <see cref="UniqueId"/>, and explicitly back.
+/// This is a strongly typed <see cref="UniqueId"/>. It converts implicitly from a string (see
+/// <see cref="UniqueId.From(string)"/>) and to <see cref="UniqueId"/>, and explicitly from <see cref="UniqueId"/>.
 /// </remarks>
 public readonly partial record struct StoreId
 {

@@ -1,15 +1,16 @@
 namespace Mosaik.Primitives;
 
-/// <summary>Names a stream of data.</summary>
+/// <summary>Identifies a stream (a publish/subscribe topic).</summary>
 /// <remarks>
-/// A <see cref="UniqueId"/> of its own type: it converts implicitly from text (the from-string rule) and to
-/// <see cref="UniqueId"/>, and explicitly back.
+/// This is a strongly typed <see cref="UniqueId"/>. It converts implicitly from a string (see
+/// <see cref="UniqueId.From(string)"/>) and to <see cref="UniqueId"/>, and explicitly from <see cref="UniqueId"/>.
 /// </remarks>
 public readonly partial record struct StreamId
 {
-    /// <summary>The default id of a stream of this type: the from-string rule applied to its wire name.</summary>
-    /// <typeparam name="T">The type of the data. Without a <see cref="WireNameAttribute"/> its id changes with its
-    /// name.</typeparam>
+    /// <summary>Returns the default stream id for a message type, which is derived from the type's wire name.</summary>
+    /// <typeparam name="T">
+    /// The message type. Without a <see cref="WireNameAttribute"/>, renaming the type changes the id.
+    /// </typeparam>
     /// <returns>The id.</returns>
     public static StreamId Of<T>() => From(WireNames.Of<T>());
 

@@ -1,9 +1,9 @@
 namespace Mosaik.Primitives;
 
-/// <summary>A role label that a node puts on itself.</summary>
+/// <summary>A label that a node publishes about itself, which other nodes use to select peers.</summary>
 /// <remarks>
-/// A <see cref="UniqueId"/> of its own type: it converts implicitly from text (the from-string rule) and to
-/// <see cref="UniqueId"/>, and explicitly back.
+/// This is a strongly typed <see cref="UniqueId"/>. It converts implicitly from a string (see
+/// <see cref="UniqueId.From(string)"/>) and to <see cref="UniqueId"/>, and explicitly from <see cref="UniqueId"/>.
 /// </remarks>
 public readonly partial record struct Tag
 {

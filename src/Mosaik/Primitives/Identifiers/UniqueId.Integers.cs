@@ -6,12 +6,12 @@ namespace Mosaik.Primitives;
 // Nothing that crosses the wire uses them.
 public readonly partial struct UniqueId
 {
-    /// <summary>The integer in the last byte, not hashed.</summary>
+    /// <summary>Creates an id whose last byte is the value. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId FromByte(byte value) => FromLittleEndian([value]);
 
-    /// <summary>The little-endian integer in the last 2 bytes, not hashed.</summary>
+    /// <summary>Creates an id whose last 2 bytes are the value in little-endian order. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId FromUInt16(ushort value)
@@ -21,7 +21,7 @@ public readonly partial struct UniqueId
         return FromLittleEndian(image);
     }
 
-    /// <summary>The little-endian integer in the last 4 bytes, not hashed.</summary>
+    /// <summary>Creates an id whose last 4 bytes are the value in little-endian order. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId FromUInt32(uint value)
@@ -31,7 +31,7 @@ public readonly partial struct UniqueId
         return FromLittleEndian(image);
     }
 
-    /// <summary>The little-endian integer in the last 8 bytes, not hashed.</summary>
+    /// <summary>Creates an id whose last 8 bytes are the value in little-endian order. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId FromUInt64(ulong value)
@@ -41,7 +41,7 @@ public readonly partial struct UniqueId
         return FromLittleEndian(image);
     }
 
-    /// <summary>The little-endian integer in the last 16 bytes, not hashed.</summary>
+    /// <summary>Creates an id whose last 16 bytes are the value in little-endian order. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId FromUInt128(UInt128 value)
@@ -51,37 +51,37 @@ public readonly partial struct UniqueId
         return FromLittleEndian(image);
     }
 
-    /// <summary>The integer in the last 8 bytes on every machine, not hashed.</summary>
+    /// <summary>Creates an id like <see cref="FromUInt64"/>, using 8 bytes on every platform.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId FromUIntPtr(nuint value) => FromUInt64(value);
 
-    /// <summary>The two's complement in the last byte, not hashed.</summary>
+    /// <summary>Creates an id whose last byte is the value in two's complement. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId FromSByte(sbyte value) => FromByte(unchecked((byte)value));
 
-    /// <summary>The little-endian two's complement in the last 2 bytes, not hashed.</summary>
+    /// <summary>Creates an id whose last 2 bytes are the value in little-endian order. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId FromInt16(short value) => FromUInt16(unchecked((ushort)value));
 
-    /// <summary>The little-endian two's complement in the last 4 bytes, not hashed.</summary>
+    /// <summary>Creates an id whose last 4 bytes are the value in little-endian order. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId FromInt32(int value) => FromUInt32(unchecked((uint)value));
 
-    /// <summary>The little-endian two's complement in the last 8 bytes, not hashed.</summary>
+    /// <summary>Creates an id whose last 8 bytes are the value in little-endian order. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId FromInt64(long value) => FromUInt64(unchecked((ulong)value));
 
-    /// <summary>The little-endian two's complement in the last 16 bytes, not hashed.</summary>
+    /// <summary>Creates an id whose last 16 bytes are the value in little-endian order. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId FromInt128(Int128 value) => FromUInt128(unchecked((UInt128)value));
 
-    /// <summary>The two's complement in the last 8 bytes on every machine, not hashed.</summary>
+    /// <summary>Creates an id like <see cref="FromInt64"/>, using 8 bytes on every platform.</summary>
     /// <param name="value">The integer.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId FromIntPtr(nint value) => FromInt64(value);

@@ -8,12 +8,12 @@ using Mosaik.Quic;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// 32 opaque bytes that name something; the representation under every other identifier (<i>Digest</i> in Rust).
-/// Usually the BLAKE3 hash of a text.
+/// An opaque 32-byte identifier, usually the BLAKE3 hash of a string. The typed ids, such as <see cref="StreamId"/>,
+/// are based on it. Rust mosaik calls it <i>Digest</i>.
 /// </summary>
 /// <remarks>
-/// Order is unsigned lexicographic over the bytes. On the wire: 32 raw bytes without a length.
-/// JSON: 64 hexadecimal characters, read strictly (no hash fallback).
+/// Ids are ordered lexicographically by their unsigned bytes. The wire format is 32 raw bytes without a length prefix.
+/// The JSON format is exactly 64 hexadecimal characters; other JSON strings are rejected, not hashed.
 /// </remarks>
 [JsonConverter(typeof(IdentifierJsonConverter<UniqueId>))]
 [PostcardConverter(typeof(IdentifierPostcardConverter<UniqueId>))]
@@ -27,14 +27,14 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
 
     private UniqueId(ReadOnlySpan<byte> bytes) => _bytes = new Bytes32(bytes);
 
-    /// <summary>32 zero bytes; equal to <c>default</c>.</summary>
+    /// <summary>The id whose 32 bytes are all zero. It equals <c>default</c>.</summary>
     public static UniqueId Zero => default;
 
     /// <summary>
-    /// The from-string rule: exactly 64 hexadecimal digits (any case) are decoded, every other text is hashed as UTF-8.
-    /// Never fails; nothing is trimmed or normalised.
+    /// Creates an id from a string. A string of exactly 64 hexadecimal digits (in any case) is decoded, and any other
+    /// string is hashed as UTF-8. The string is not trimmed or normalized.
     /// </summary>
-    /// <param name="text">Any text, also the empty one.</param>
+    /// <param name="text">Any string, including the empty string.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId From(string text)
     {
@@ -59,8 +59,9 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
     }
 
     /// <summary>
-    /// The from-string rule on bytes taken as text: 64 ASCII hexadecimal digits are decoded, everything else is hashed.
-    /// A raw 32-byte span is therefore <b>hashed</b>; use <see cref="FromRaw"/> to take bytes as they are.
+    /// Creates an id from bytes that represent a string. Exactly 64 ASCII hexadecimal digits are decoded, and any other
+    /// input is hashed. A raw 32-byte value is therefore <b>hashed</b>; use <see cref="FromRaw"/> to use the bytes
+    /// unchanged.
     /// </summary>
     /// <param name="bytes">The bytes.</param>
     /// <returns>The identifier.</returns>
@@ -70,7 +71,7 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
         return IdText.TryParseHex(bytes, raw) ? new UniqueId(raw) : Hash(bytes);
     }
 
-    /// <summary>Exactly these 32 bytes.</summary>
+    /// <summary>Creates an id from its 32 raw bytes, without hashing them.</summary>
     /// <param name="bytes">32 bytes.</param>
     /// <returns>The identifier.</returns>
     /// <exception cref="ArgumentException">The length is not 32.</exception>
@@ -78,23 +79,27 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
         ? id
         : throw new ArgumentException($"An identifier must be {Length} bytes long, not {bytes.Length}.", nameof(bytes));
 
-    /// <summary>Exactly these 32 bytes; false for any other length.</summary>
+    /// <summary>Tries to create an id from its 32 raw bytes, without hashing them.</summary>
     /// <param name="bytes">The bytes.</param>
     /// <param name="id">The identifier.</param>
-    /// <returns>Whether there were exactly 32 bytes.</returns>
+    /// <returns>True if the input is exactly 32 bytes long.</returns>
     public static bool TryFromRaw(ReadOnlySpan<byte> bytes, out UniqueId id)
     {
         id = bytes.Length == Length ? new UniqueId(bytes) : default;
         return bytes.Length == Length;
     }
 
-    /// <summary>BLAKE3 of the bytes, without the hexadecimal special case.</summary>
+    /// <summary>
+    /// Computes the BLAKE3 hash of the bytes. Unlike <see cref="From(ReadOnlySpan{byte})"/>, it never decodes
+    /// hexadecimal input.
+    /// </summary>
     /// <param name="bytes">The bytes.</param>
     /// <returns>The hash.</returns>
     public static UniqueId Hash(ReadOnlySpan<byte> bytes) => Hash(bytes, default);
 
     /// <summary>
-    /// BLAKE3 of the concatenated UTF-8 of the parts. Parts are not separated: ("ab", "c") equals ("a", "bc").
+    /// Computes the BLAKE3 hash of the concatenated UTF-8 strings. No separator is added, so ("ab", "c") and ("a",
+    /// "bc") give the same id.
     /// </summary>
     /// <param name="parts">The parts.</param>
     /// <returns>The hash.</returns>
@@ -106,7 +111,7 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
         return FromHasher(hasher);
     }
 
-    /// <summary>BLAKE3 of the concatenated parts, which are not separated.</summary>
+    /// <summary>Computes the BLAKE3 hash of the concatenated parts. No separator is added.</summary>
     /// <param name="parts">The parts.</param>
     /// <returns>The hash.</returns>
     public static UniqueId FromParts(params ReadOnlySpan<ReadOnlyMemory<byte>> parts)
@@ -117,8 +122,8 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
         return FromHasher(hasher);
     }
 
-    /// <summary>32 bytes from a source of randomness.</summary>
-    /// <param name="source">The source.</param>
+    /// <summary>Creates an id from 32 random bytes.</summary>
+    /// <param name="source">The source of randomness.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId Random(RandomSource source)
     {
@@ -128,8 +133,8 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
         return new UniqueId(raw);
     }
 
-    /// <summary>Ends a running computation.</summary>
-    /// <param name="hasher">The computation; it starts afresh afterwards.</param>
+    /// <summary>Creates an id from the result of an incremental hash computation.</summary>
+    /// <param name="hasher">The hasher, which is reset for reuse.</param>
     /// <returns>The hash.</returns>
     public static UniqueId FromHasher(Blake3Hasher hasher)
     {
@@ -139,15 +144,19 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
         return new UniqueId(raw);
     }
 
-    /// <summary>BLAKE3 of this id followed by <paramref name="info"/>. Not BLAKE3's derive-key mode.</summary>
-    /// <param name="info">Raw bytes: a text's UTF-8, another id, a little-endian integer …</param>
+    /// <summary>
+    /// Derives an id by computing the BLAKE3 hash of this id followed by <paramref name="info"/>. This is not BLAKE3's
+    /// key derivation mode.
+    /// </summary>
+    /// <param name="info">Arbitrary bytes, such as a UTF-8 string, another id or a little-endian integer.</param>
     /// <returns>The derived identifier.</returns>
     public UniqueId Derive(ReadOnlySpan<byte> info) => Hash(_bytes.AsSpan(), info);
 
     /// <summary>
-    /// BLAKE3 of this id followed by the UTF-8 of <paramref name="info"/> (no hexadecimal special case).
+    /// Derives an id by computing the BLAKE3 hash of this id followed by the UTF-8 bytes of <paramref name="info"/>.
+    /// Hexadecimal strings are not decoded.
     /// </summary>
-    /// <param name="info">The text.</param>
+    /// <param name="info">The string.</param>
     /// <returns>The derived identifier.</returns>
     public UniqueId Derive(string info)
     {
@@ -155,21 +164,21 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
         return Derive(Encoding.UTF8.GetBytes(info));
     }
 
-    /// <summary>BLAKE3 of this id followed by another id.</summary>
+    /// <summary>Derives an id by computing the BLAKE3 hash of this id followed by another id.</summary>
     /// <param name="info">The other id.</param>
     /// <returns>The derived identifier.</returns>
     public UniqueId Derive(UniqueId info) => Derive(info.AsSpan());
 
-    /// <summary>BLAKE3 of the 32 bytes of this id.</summary>
+    /// <summary>Computes the BLAKE3 hash of this id's 32 bytes.</summary>
     /// <returns>The hash.</returns>
     public UniqueId Hashed() => Hash(_bytes.AsSpan());
 
-    /// <summary>The 32 bytes, as a view of this value.</summary>
+    /// <summary>Returns the id's 32 bytes without copying them.</summary>
     /// <returns>A span over this value.</returns>
     [UnscopedRef]
     public ReadOnlySpan<byte> AsSpan() => _bytes.AsSpan();
 
-    /// <summary>The 32 bytes, copied.</summary>
+    /// <summary>Returns a copy of the id's 32 bytes.</summary>
     /// <returns>A new array.</returns>
     public byte[] ToByteArray() => _bytes.AsSpan().ToArray();
 
@@ -186,33 +195,37 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
     /// <inheritdoc/>
     public override int GetHashCode() => _bytes.GetHashCode();
 
-    /// <summary>Unsigned lexicographic order of the bytes.</summary>
+    /// <summary>Compares two ids lexicographically by their unsigned bytes.</summary>
     /// <param name="other">The other id.</param>
     /// <returns>Negative, zero or positive.</returns>
     public int CompareTo(UniqueId other) => _bytes.Order(other._bytes);
 
-    /// <summary>64 lower-case hexadecimal characters.</summary>
-    /// <returns>The full text form.</returns>
+    /// <summary>Returns the id as 64 lowercase hexadecimal characters.</summary>
+    /// <returns>The full id.</returns>
     public override string ToString() => ToString(null, null);
 
     /// <summary>
-    /// Format <c>null</c>, <c>""</c> or <c>"G"</c>: 64 hexadecimal characters; <c>"S"</c>: the first 10.
+    /// Formats the id. <c>null</c>, <c>""</c> and <c>"G"</c> give all 64 hexadecimal characters, and <c>"S"</c> gives
+    /// the first 10.
     /// </summary>
     /// <param name="format">The format.</param>
     /// <param name="formatProvider">Ignored.</param>
-    /// <returns>The text.</returns>
+    /// <returns>The string.</returns>
     public string ToString(string? format, IFormatProvider? formatProvider) => IdText.ToString(_bytes.AsSpan(), format);
 
     /// <summary>
-    /// Format <c>null</c>, <c>""</c> or <c>"G"</c>: 64 hexadecimal characters; <c>"S"</c>: the first 10.
+    /// Formats the id. <c>null</c>, <c>""</c> and <c>"G"</c> give all 64 hexadecimal characters, and <c>"S"</c> gives
+    /// the first 10.
     /// </summary>
     /// <param name="format">The format.</param>
-    /// <returns>The text.</returns>
+    /// <returns>The string.</returns>
     public string ToString(string? format) => IdText.ToString(_bytes.AsSpan(), format);
 
-    /// <summary>Hexadecimal with the middle left out: the first and last ⌊n/2⌋ bytes, or all when n ≥ 32.</summary>
-    /// <param name="length">How many bytes to show.</param>
-    /// <returns>The text, such as <c>e039..d811</c>.</returns>
+    /// <summary>Returns the first and last bytes of the id in hexadecimal, with the middle omitted.</summary>
+    /// <param name="length">
+    /// The number of bytes to show, half (rounded down) from each end. With 32 or more, the whole id is shown.
+    /// </param>
+    /// <returns>The abbreviated id, such as <c>e039..d811</c>.</returns>
     public string ToAbbreviatedString(int length) => IdText.Abbreviate(_bytes.AsSpan(), length);
 
     /// <inheritdoc/>
@@ -225,36 +238,36 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
         Span<byte> utf8Destination, out int bytesWritten, ReadOnlySpan<char> format, IFormatProvider? provider) =>
         IdText.TryFormat(_bytes.AsSpan(), utf8Destination, out bytesWritten, format);
 
-    /// <summary>The from-string rule, see <see cref="From(string)"/>.</summary>
-    /// <param name="s">The text.</param>
+    /// <summary>Creates an id from a string. This is equivalent to <see cref="From(string)"/>.</summary>
+    /// <param name="s">The string.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId Parse(string s) => From(s);
 
-    /// <summary>The from-string rule, see <see cref="From(string)"/>.</summary>
-    /// <param name="s">The text.</param>
+    /// <summary>Creates an id from a string. This is equivalent to <see cref="From(string)"/>.</summary>
+    /// <param name="s">The string.</param>
     /// <param name="provider">Ignored.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId Parse(string s, IFormatProvider? provider) => From(s);
 
-    /// <summary>The from-string rule, see <see cref="From(string)"/>.</summary>
-    /// <param name="s">The text.</param>
+    /// <summary>Creates an id from a string. This is equivalent to <see cref="From(string)"/>.</summary>
+    /// <param name="s">The string.</param>
     /// <param name="provider">Ignored.</param>
     /// <returns>The identifier.</returns>
     public static UniqueId Parse(ReadOnlySpan<char> s, IFormatProvider? provider) => From(s);
 
-    /// <summary>The from-string rule; false only for <c>null</c>.</summary>
-    /// <param name="s">The text.</param>
+    /// <summary>Creates an id from a string like <see cref="From(string)"/>. It fails only for <c>null</c>.</summary>
+    /// <param name="s">The string.</param>
     /// <param name="provider">Ignored.</param>
     /// <param name="result">The identifier.</param>
-    /// <returns>Whether a text was given.</returns>
+    /// <returns>True unless <paramref name="s"/> is null.</returns>
     public static bool TryParse([NotNullWhen(true)] string? s, IFormatProvider? provider, out UniqueId result)
     {
         result = s is null ? default : From(s);
         return s is not null;
     }
 
-    /// <summary>The from-string rule; always true.</summary>
-    /// <param name="s">The text.</param>
+    /// <summary>Creates an id from a string like <see cref="From(string)"/>. It always succeeds.</summary>
+    /// <param name="s">The string.</param>
     /// <param name="provider">Ignored.</param>
     /// <param name="result">The identifier.</param>
     /// <returns>True.</returns>
@@ -264,34 +277,34 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
         return true;
     }
 
-    /// <summary>Equality of the bytes.</summary>
-    /// <param name="left">One id.</param>
-    /// <param name="right">Another id.</param>
+    /// <summary>Returns whether two ids have the same bytes.</summary>
+    /// <param name="left">The first id.</param>
+    /// <param name="right">The second id.</param>
     public static bool operator ==(UniqueId left, UniqueId right) => left.Equals(right);
 
-    /// <summary>Inequality of the bytes.</summary>
-    /// <param name="left">One id.</param>
-    /// <param name="right">Another id.</param>
+    /// <summary>Returns whether two ids have different bytes.</summary>
+    /// <param name="left">The first id.</param>
+    /// <param name="right">The second id.</param>
     public static bool operator !=(UniqueId left, UniqueId right) => !left.Equals(right);
 
-    /// <summary>Lexicographic order.</summary>
-    /// <param name="left">One id.</param>
-    /// <param name="right">Another id.</param>
+    /// <summary>Returns whether <paramref name="left"/> sorts before <paramref name="right"/>.</summary>
+    /// <param name="left">The first id.</param>
+    /// <param name="right">The second id.</param>
     public static bool operator <(UniqueId left, UniqueId right) => left.CompareTo(right) < 0;
 
-    /// <summary>Lexicographic order.</summary>
-    /// <param name="left">One id.</param>
-    /// <param name="right">Another id.</param>
+    /// <summary>Returns whether <paramref name="left"/> sorts after <paramref name="right"/>.</summary>
+    /// <param name="left">The first id.</param>
+    /// <param name="right">The second id.</param>
     public static bool operator >(UniqueId left, UniqueId right) => left.CompareTo(right) > 0;
 
-    /// <summary>Lexicographic order.</summary>
-    /// <param name="left">One id.</param>
-    /// <param name="right">Another id.</param>
+    /// <summary>Returns whether <paramref name="left"/> sorts before or equals <paramref name="right"/>.</summary>
+    /// <param name="left">The first id.</param>
+    /// <param name="right">The second id.</param>
     public static bool operator <=(UniqueId left, UniqueId right) => left.CompareTo(right) <= 0;
 
-    /// <summary>Lexicographic order.</summary>
-    /// <param name="left">One id.</param>
-    /// <param name="right">Another id.</param>
+    /// <summary>Returns whether <paramref name="left"/> sorts after or equals <paramref name="right"/>.</summary>
+    /// <param name="left">The first id.</param>
+    /// <param name="right">The second id.</param>
     public static bool operator >=(UniqueId left, UniqueId right) => left.CompareTo(right) >= 0;
 
     private static UniqueId Hash(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
