@@ -16,27 +16,34 @@ using Mosaik.Streams;
 
 namespace Mosaik;
 
-/// <summary>
-/// Settings of one <see cref="Network"/>. Immutable; every property has its default here.
-/// </summary>
+/// <summary>Options for a node (<see cref="Network"/>). The record is immutable, and every option has a default.</summary>
 public sealed record NetworkOptions
 {
     /// <summary>
-    /// What people call this node, in up to 64 characters; null = as its host is called. It proves nothing, and need not be unique. A node that is
-    /// given one asks those that it works with for theirs, and has them in its log.
+    /// A display name for this node, at most 64 characters. It is not authenticated and does not have to be unique. A
+    /// node with an explicit name also requests the names of the peers that it works with, and uses them in its log.
+    /// Null (the default) uses the host name.
     /// </summary>
     public string? Name { get; init; }
 
-    /// <summary>The node's identity; null = that in <see cref="DataDirectory"/>, or a fresh one. Long-lived nodes keep theirs.</summary>
+    /// <summary>
+    /// The private key of the node's identity. Null (the default) uses the key stored in <see cref="DataDirectory"/>,
+    /// or generates a new one. Long-lived nodes should keep the same identity across restarts.
+    /// </summary>
     public SecretKey? SecretKey { get; init; }
 
     /// <summary>
-    /// The password of the network, the same on all its nodes: at least 16 characters that nobody can guess. Both ends of every connection
-    /// prove it before anything else is said. Null (the default): whoever knows the name and an address is let in, as Rust nodes need it.
+    /// The network key: a pre-shared secret of at least 16 characters that must be hard to guess and the same on all
+    /// nodes. Both sides of every connection prove that they have it before any other data is exchanged. With null (the
+    /// default), anyone who knows the network's name and a node's address can join. Rust nodes can join only networks
+    /// without a key.
     /// </summary>
     public string? Key { get; init; }
 
-    /// <summary>While <see cref="Key"/> is being changed node by node: the one before, which counts as well.</summary>
+    /// <summary>
+    /// The previous network key, which is accepted in addition to <see cref="Key"/> during a rolling key rotation. The
+    /// default is null.
+    /// </summary>
     public string? PreviousKey { get; init; }
 
     /// <summary>
@@ -52,163 +59,194 @@ public sealed record NetworkOptions
     public string? Zone { get; init; }
 
     /// <summary>
-    /// How the application's collections, caches, streams, broadcasts and groups serialize their values if their options name no format.
-    /// The default is <see cref="DatumFormat.Postcard"/>. It must be the same on all nodes, and it does not affect what the library and its
-    /// integration packages store or send for their own purposes.
+    /// The serialization format for the application's collections, caches, streams, broadcasts and groups, unless their
+    /// own options specify one. The default is <see cref="DatumFormat.Postcard"/>. It must be the same on all nodes,
+    /// and it does not affect the internal data of the library and its integration packages.
     /// </summary>
     public DatumFormat Format { get; init; } = DatumFormat.Postcard;
 
     /// <summary>
-    /// Where the node keeps its identity, its groups and its collections; null (the default) = in memory. A directory on a local file
-    /// system, for this node alone; it is made if it is missing.
+    /// The directory in which the node persists its identity, groups and collections. It must be on a local file system
+    /// and must not be shared with another node. It is created if it does not exist. Null (the default) keeps all state
+    /// in memory.
     /// </summary>
     public string? DataDirectory { get; init; }
 
     /// <summary>
-    /// Relays through which nodes reach each other where no direct way exists, as between two routers. A relay sees which nodes talk
-    /// to each other, and when, but nothing of what they say. <see cref="RelayMode.Disabled"/> by default: no relay is contacted.
+    /// The relay servers through which nodes connect when there is no direct path, for example when both are behind
+    /// NAT. A relay can see which nodes communicate and when, but cannot read their traffic. The default is
+    /// <see cref="RelayMode.Disabled"/>, which contacts no relay.
     /// </summary>
     public RelayMode Relay { get; init; } = RelayMode.Disabled;
 
-    /// <summary>What private relays of <see cref="Relay"/> want to see; null = nothing. Relays of peers never get it.</summary>
+    /// <summary>
+    /// The access token for the private relays in <see cref="Relay"/>. It is never sent to relays that only peers use.
+    /// Null (the default) sends no token.
+    /// </summary>
     public string? RelayToken { get; init; }
 
     /// <summary>
-    /// Whether everything goes through relays: the node opens no UDP port for its peers, shows them no address of its own and uses
-    /// none of theirs. Needs <see cref="Relay"/>, and peers that use relays, too.
+    /// Whether all traffic goes through relays. If true, the node opens no UDP port for peers, publishes no IP address,
+    /// and does not use the IP addresses of peers. This requires <see cref="Relay"/> on this node and on its peers. The
+    /// default is false.
     /// </summary>
     public bool RelayOnly { get; init; }
 
     /// <summary>
-    /// Whether the node asks its router to forward a port to it, by PCP, NAT-PMP or UPnP. Only a node with <see cref="Relay"/> does, and only
-    /// once others have seen it at an address that is not its own. The port is given back at the end.
+    /// Whether the node asks its NAT router to forward a port, using PCP, NAT-PMP or UPnP. It does so only if
+    /// <see cref="Relay"/> is set and it has detected that it is behind NAT. The mapping is released at shutdown. The
+    /// default is true.
     /// </summary>
     public bool PortMapping { get; init; } = true;
 
     /// <summary>
-    /// Whether the node and a relayed peer guess a port, if the router of one gives each destination another one. That takes up to 2,048
-    /// small datagrams to the peer's router, which a firewall may report as a scan.
+    /// Whether the node and a relayed peer try to traverse a symmetric NAT by guessing its port. This sends up to 2,048
+    /// small datagrams to the peer's router, which a firewall may report as a port scan. The default is true.
     /// </summary>
     public bool PortGuessing { get; init; } = true;
 
-    /// <summary>Addresses to bind, each of them; empty = all interfaces and a port chosen by the system.</summary>
+    /// <summary>
+    /// The local UDP addresses to listen on. All of them are bound. Empty (the default) means all interfaces, on a port
+    /// that the operating system chooses.
+    /// </summary>
     public IReadOnlyList<IPEndPoint> BindAddresses { get; init; } = [];
 
     /// <summary>
-    /// Members for the first contact as settings name them, <c>ID@HOST:PORT</c> each; they count as <see cref="DiscoveryOptions.BootstrapPeers"/>.
-    /// The start never waits for the name of a host, and a name is looked up again as long as the node runs: its host may come
-    /// later, or move. The node itself may be among them, so that all replicas can have the same list. <c>dns:HOST:PORT</c> names whoever
-    /// listens at the addresses of a host, whatever their ids: without a <see cref="Key"/>, who controls the name decides whom the node meets.
+    /// The seed nodes through which this node joins the network, in addition to
+    /// <see cref="DiscoveryOptions.BootstrapPeers"/>. Each is either <c>ID@HOST:PORT</c> for a specific node, or
+    /// <c>dns:HOST:PORT</c> for any nodes at the addresses of that name. Without a <see cref="Key"/>, whoever controls
+    /// a <c>dns:</c> name controls which nodes this node joins. Startup does not wait for DNS, and names are resolved
+    /// repeatedly, so a host can start later or change its address. The list can include this node, so that all
+    /// replicas share one list. The default is empty.
     /// </summary>
     public IReadOnlyList<string> Peers { get; init; } = [];
 
-    /// <summary>How the node finds its peers.</summary>
+    /// <summary>Options for peer discovery.</summary>
     public DiscoveryOptions Discovery { get; init; } = new();
 
     /// <summary>
-    /// Whether nodes of this network find each other on the local network by its name alone, over multicast DNS. Off by default:
-    /// everybody on the local network then sees this node's id and addresses.
+    /// Whether nodes on the local network discover each other through multicast DNS (mDNS), using only the network's
+    /// name. The default is false, because mDNS reveals this node's id and addresses to everyone on the local network.
     /// </summary>
     public bool Mdns { get; init; }
 
     /// <summary>
-    /// Names of the network interfaces on which <see cref="Mdns"/> asks and answers; empty = all but loopback.
+    /// The names of the network interfaces that <see cref="Mdns"/> uses. Empty (the default) means all interfaces
+    /// except loopback.
     /// </summary>
     public IReadOnlyList<string> MdnsInterfaces { get; init; } = [];
 
     /// <summary>
-    /// Nodes of the Mainline DHT, <c>host:port</c> each, through which nodes of this network find a first peer on the internet by
-    /// its name alone. Empty (the default): the DHT is not used. Everybody who knows the name of the network then sees the
-    /// addresses of up to 12 of its nodes. <see cref="PublicDhtNodes"/> has some that anybody may use.
+    /// The bootstrap nodes of the Mainline DHT, each as <c>host:port</c>. Through the DHT, nodes discover each other on
+    /// the internet using only the network's name, and anyone who knows the name can see the addresses of up to 12
+    /// nodes. <see cref="PublicDhtNodes"/> lists public bootstrap nodes. Empty (the default) disables DHT discovery.
     /// </summary>
     public IReadOnlyList<string> DhtNodes { get; init; } = [];
 
-    /// <summary>What the nodes of this network keep in the DHT; the same for all of them.</summary>
+    /// <summary>
+    /// The layout of the network's records in the DHT. It must be the same on all nodes. The default is
+    /// <see cref="DhtScheme.SharedRecord"/>.
+    /// </summary>
     public DhtScheme DhtScheme { get; init; }
 
-    /// <summary>Well-known nodes of the public DHT, for <see cref="DhtNodes"/>. Nothing uses them unless they are set there.</summary>
+    /// <summary>
+    /// Well-known bootstrap nodes of the public DHT. They are used only if you assign them to <see cref="DhtNodes"/>.
+    /// </summary>
     public static IReadOnlyList<string> PublicDhtNodes { get; } =
         ["router.bittorrent.com:6881", "dht.transmissionbt.com:6881", "dht.libtorrent.org:25401", "relay.pkarr.org:6881"];
 
     /// <summary>
-    /// How long <see cref="Network.StartAsync(NetworkId, NetworkOptions?, CancellationToken)"/> waits to be online. Zero: it
-    /// waits for nobody, and peers are told of a relay when one has answered.
+    /// How long <see cref="Network.StartAsync(NetworkId, NetworkOptions?, CancellationToken)"/> waits for the node to
+    /// come online. With zero, it does not wait, and the node publishes its relay once a relay has responded. The
+    /// default is 5 seconds.
     /// </summary>
     public TimeSpan OnlineTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long leaving may take; what is left then is aborted.</summary>
+    /// <summary>
+    /// The time allowed for a graceful shutdown. Work that is still running afterwards is aborted. The default is 5
+    /// seconds.
+    /// </summary>
     public TimeSpan ShutdownTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>The only clock the node reads.</summary>
+    /// <summary>The clock for all of the node's timestamps and timers. The default is the system clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
     /// <summary>
-    /// Where everything of the node runs. With a one-thread scheduler, a virtual clock and a network in memory the
-    /// whole node is deterministic (<c>Mosaik.Testing</c>).
+    /// The scheduler on which all of the node's work runs. The default is the thread pool. With a single-threaded
+    /// scheduler, a virtual clock and an in-memory network, the node is deterministic (see <c>Mosaik.Testing</c>).
     /// </summary>
     public TaskScheduler Scheduler { get; init; } = TaskScheduler.Default;
 
-    /// <summary>The only source of randomness; must be a cryptographic one outside of tests.</summary>
+    /// <summary>
+    /// The source of all of the node's randomness. It must be cryptographically secure outside of tests, as the default
+    /// is.
+    /// </summary>
     public RandomSource Random { get; init; } = RandomSource.Cryptographic;
 
-    /// <summary>Where to log; null = nowhere.</summary>
+    /// <summary>The factory for the node's loggers. Null (the default) disables logging.</summary>
     public ILoggerFactory? LoggerFactory { get; init; }
 
-    /// <summary>Where the meter comes from; null = the process-wide meter <c>Mosaik</c>.</summary>
+    /// <summary>The factory for the node's meter. Null (the default) uses the process-wide meter <c>Mosaik</c>.</summary>
     public IMeterFactory? MeterFactory { get; init; }
 
     /// <summary>
-    /// Where this node offers its metrics over HTTP in the text format of Prometheus, for programs without OpenTelemetry; null = nowhere.
-    /// Everybody who reaches the address can read them. Several networks of a process may name one address. With port 0 the system
-    /// chooses one: <see cref="Network.PrometheusEndpoint"/>.
+    /// The address at which the node serves its metrics over HTTP in the Prometheus text format, for applications that
+    /// do not use OpenTelemetry. The endpoint has no authentication. Several nodes in one process can share an address.
+    /// With port 0, the operating system chooses a port, which <see cref="Network.PrometheusEndpoint"/> returns. Null
+    /// (the default) disables the endpoint.
     /// </summary>
     public IPEndPoint? PrometheusEndpoint { get; init; }
 
     /// <summary>
-    /// Whether the node starts although another process has the port of <see cref="PrometheusEndpoint"/>, such as the one that it replaces:
-    /// it warns, and takes the port as soon as it is free. By default the start fails.
+    /// Whether the node starts even if another process, such as the instance that it replaces, is using the port of
+    /// <see cref="PrometheusEndpoint"/>. If true, the node logs a warning and binds the port as soon as it is free. If
+    /// false (the default), startup fails.
     /// </summary>
     public bool WaitForPrometheusEndpoint { get; init; }
 
     /// <summary>
-    /// Whether other nodes of the network may ask this one for figures about its streams, groups and collections, as <c>mosaik top</c>
-    /// does: rates, positions, sizes, names and events, never content. False: they see what discovery tells.
+    /// Whether other nodes may request this node's status report, as <c>mosaik top</c> does. The report has the rates,
+    /// log positions, sizes, names and events of streams, groups and collections, but never their content. If false,
+    /// other nodes see only this node's peer entry. The default is true.
     /// </summary>
     public bool SharesFigures { get; init; } = true;
 
     /// <summary>
-    /// Whether the environment variable <c>SSLKEYLOGFILE</c> names a file for TLS secrets, with which tools like
-    /// Wireshark decrypt a capture. Off by default: that file is enough to read the traffic. While the variable is
-    /// set, each dialled connection (of the first 256) has a separate UDP port, so that the tools tell connections
-    /// apart, and datagrams are sent one by one, which costs throughput: see <see cref="Quic.QuicOptions.KeyLog"/>.
+    /// Whether TLS secrets are written to the file that the environment variable <c>SSLKEYLOGFILE</c> names, so that
+    /// tools such as Wireshark can decrypt a capture. The default is false, because anyone with that file can read the
+    /// traffic. While key logging is active, the first 256 outgoing connections each use a separate UDP port and
+    /// datagrams are not batched, which reduces throughput. See <see cref="Quic.QuicOptions.KeyLog"/>.
     /// </summary>
     public bool AllowKeyLogFromEnvironment { get; init; }
 
     /// <summary>
-    /// For those to whom microseconds are worth a core: how long the node keeps looking for the next datagram before it
-    /// sleeps. A little more than the usual time between two datums is best; see <see cref="QuicOptions.BusyPolling"/>.
+    /// How long the node spins while waiting for the next datagram before it sleeps. Busy polling saves microseconds of
+    /// latency at the cost of up to one CPU core. Choose a value slightly above the typical interval between messages.
+    /// Zero (the default) disables it. See <see cref="QuicOptions.BusyPolling"/>.
     /// </summary>
     public TimeSpan BusyPolling { get; init; }
 
     /// <summary>
-    /// Bytes of the largest datagram that is sent where the path carries it. The default fits Ethernet; for jumbo frames and
-    /// for nodes of one host see <see cref="QuicOptions.MaxDatagramSize"/>.
+    /// The maximum size of a sent UDP datagram in bytes, if the path supports it. The default, 1452, fits Ethernet. For
+    /// jumbo frames and for nodes on the same host, see <see cref="QuicOptions.MaxDatagramSize"/>.
     /// </summary>
     public int MaxDatagramSize { get; init; } = 1452;
 
     /// <summary>
-    /// How the node finds out how fast it may send. <see cref="CongestionControl.Bbr"/> keeps the rate on long ways that lose
-    /// packets; peers need not have the same.
+    /// The congestion control algorithm. The default is CUBIC. <see cref="CongestionControl.Bbr"/> sustains throughput
+    /// better on high-latency links with packet loss. Peers can use different algorithms.
     /// </summary>
     public CongestionControl CongestionControl { get; init; }
 
-    /// <summary>Settings of streams.</summary>
+    /// <summary>Options that apply to all streams of the node.</summary>
     public StreamsOptions Streams { get; init; } = new();
 
-    /// <summary>Settings of groups.</summary>
+    /// <summary>Options that apply to all groups of the node.</summary>
     public GroupsOptions Groups { get; init; } = new();
 
-    /// <summary>Opens datagram sockets; null = UDP of the operating system.</summary>
+    /// <summary>
+    /// A function that opens datagram sockets. Null (the default) uses the operating system's UDP sockets.
+    /// </summary>
     public Func<IPEndPoint, IDatagramSocket>? SocketFactory { get; init; }
 
     /// <summary>How relays are reached; null = over WebSockets. Tests have relays in memory.</summary>
@@ -226,13 +264,19 @@ public sealed record NetworkOptions
     /// <summary>Tests have disks in memory, and small limits.</summary>
     internal DiskSetup Disk { get; init; } = new();
 
-    /// <summary>Makes the transport; null = QUIC (<see cref="QuicTransport"/>).</summary>
+    /// <summary>
+    /// A function that creates the node's transport. Null (the default) uses QUIC (<see cref="QuicTransport"/>).
+    /// </summary>
     public Func<TransportOptions, ITransport>? TransportFactory { get; init; }
 
-    /// <summary>Reads one of <see cref="BindAddresses"/> from a setting: <c>0.0.0.0:7001</c>, <c>[::]:7001</c>.</summary>
-    /// <param name="text">An IP address with a port; without one the system chooses it.</param>
+    /// <summary>
+    /// Parses a configuration value for <see cref="BindAddresses"/>, such as <c>0.0.0.0:7001</c> or <c>[::]:7001</c>.
+    /// </summary>
+    /// <param name="text">An IP address with an optional port. Without a port, the operating system chooses one.</param>
     /// <returns>The address.</returns>
-    /// <exception cref="FormatException">It is something else; the message says what to write.</exception>
+    /// <exception cref="FormatException">
+    /// The string is not an IP address. The message shows the expected format.
+    /// </exception>
     public static IPEndPoint ParseBindAddress(string text)
     {
         text = SettingText.Trim(text);
@@ -242,16 +286,18 @@ public sealed record NetworkOptions
             throw new FormatException($"\"{text}\" is a port without an address; write 0.0.0.0:{text}, or [::]:{text} for IPv6 too");
         return IPEndPoint.TryParse(text, out var endPoint)
             ? endPoint
-            : throw new FormatException($"\"{text}\" is no IP address with a port, such as 0.0.0.0:7001");
+            : throw new FormatException($"\"{text}\" is not an IP address with a port, such as 0.0.0.0:7001");
     }
 
-    /// <summary>Checks every value.</summary>
-    /// <exception cref="MosaikConfigurationException">A value cannot work; <c>Property</c> names it.</exception>
+    /// <summary>Validates all options.</summary>
+    /// <exception cref="MosaikConfigurationException">
+    /// An option is invalid. The exception's <c>Property</c> names it.
+    /// </exception>
     public void Validate()
     {
         OptionCheck.Name(Name, $"{nameof(NetworkOptions)}.{nameof(Name)}");
         if (DataDirectory is { } path && (string.IsNullOrWhiteSpace(path) || path.Contains('\0', StringComparison.Ordinal)))
-            throw Invalid(nameof(DataDirectory), "is no path; leave it null to keep everything in memory");
+            throw Invalid(nameof(DataDirectory), "must be a valid path, or null to keep all state in memory");
         NotNull(Relay, nameof(Relay));
         NotNull(BindAddresses, nameof(BindAddresses));
         NotNull(Discovery, nameof(Discovery));
@@ -260,9 +306,10 @@ public sealed record NetworkOptions
         {
             NotNull(peer, nameof(Peers));
             if (PeerSetting.ProblemOf(peer) is { } problem)
-                throw Invalid(nameof(Peers), $"takes ID@HOST:PORT or dns:HOST:PORT: {problem}");
+                throw Invalid(nameof(Peers), $"must contain only ID@HOST:PORT or dns:HOST:PORT: {problem}");
             if (RelayOnly && PeerSetting.HostOf(peer) is not null)
-                throw Invalid(nameof(RelayOnly), $"is set, but {nameof(Peers)} has one without an id, which no relay can find");
+                throw Invalid(nameof(RelayOnly),
+                    $"is set, but {nameof(Peers)} contains a dns: entry; a relay can find a peer only by its id");
         }
 
         CheckKey(Key, nameof(Key));
@@ -273,7 +320,7 @@ public sealed record NetworkOptions
         if (Replicas < 1)
             throw Invalid(nameof(Replicas), "must be at least 1");
         if (Zone is not null && !RecentNames.IsName(Zone))
-            throw Invalid(nameof(Zone), $"must have 1 to {RecentNames.MaxLength} characters, and no invisible ones");
+            throw Invalid(nameof(Zone), $"must have 1 to {RecentNames.MaxLength} characters, none of them invisible");
 
         NotNull(MdnsInterfaces, nameof(MdnsInterfaces));
         foreach (var name in MdnsInterfaces)
@@ -286,7 +333,7 @@ public sealed record NetworkOptions
         }
 
         if (!Enum.IsDefined(DhtScheme))
-            throw Invalid(nameof(DhtScheme), $"has no value {DhtScheme:D}");
+            throw Invalid(nameof(DhtScheme), $"must be a defined enum value, but is {DhtScheme:D}");
         NotNull(TimeProvider, nameof(TimeProvider));
         NotNull(Scheduler, nameof(Scheduler));
         NotNull(Random, nameof(Random));
@@ -297,23 +344,23 @@ public sealed record NetworkOptions
         if (Relay is RelayMode.CustomRelays { Urls: var urls })
         {
             if (urls is null or { Count: 0 })
-                throw Invalid(nameof(Relay), "names no relay");
+                throw Invalid(nameof(Relay), "must contain at least one relay URL");
             foreach (var url in urls)
             {
                 if (url is null || !RelayUrl.IsCanonical(url))
                 {
                     throw Invalid(
-                        nameof(Relay), $"contains \"{url}\", which is no URL of a relay, such as https://relay.example.org or http://10.0.0.1:3340");
+                        nameof(Relay), $"contains \"{url}\", which is not a relay URL such as https://relay.example.org or http://10.0.0.1:3340");
                 }
             }
         }
 
         if (RelayToken?.Trim().All(static c => c is >= ' ' and < '\x7f') == false)
-            throw Invalid(nameof(RelayToken), "has characters that no header of HTTP can carry: use letters without accents, digits and signs");
+            throw Invalid(nameof(RelayToken), "must contain only printable ASCII characters, because it is sent in an HTTP header");
         if (RelayOnly && Relay.Urls.Count == 0)
-            throw Invalid(nameof(RelayOnly), $"is set, but {nameof(Relay)} names no relay");
+            throw Invalid(nameof(RelayOnly), $"is set, but {nameof(Relay)} has no relays");
         if (RelayOnly && BindAddresses.Count > 0)
-            throw Invalid(nameof(RelayOnly), $"is set, so no UDP port is opened, but {nameof(BindAddresses)} names some");
+            throw Invalid(nameof(RelayOnly), $"is set, so no UDP port is opened and {nameof(BindAddresses)} must be empty");
 
         for (var i = 0; i < BindAddresses.Count; i++)
         {
@@ -325,22 +372,22 @@ public sealed record NetworkOptions
 
         Discovery.Validate();
         if (OnlineTimeout < TimeSpan.Zero)
-            throw Invalid(nameof(OnlineTimeout), "is negative");
+            throw Invalid(nameof(OnlineTimeout), "must not be negative");
         if (ShutdownTimeout <= TimeSpan.Zero)
-            throw Invalid(nameof(ShutdownTimeout), "is not positive");
+            throw Invalid(nameof(ShutdownTimeout), "must be longer than zero");
         if (BusyPolling < TimeSpan.Zero || BusyPolling > QuicOptions.LongestBusyPolling)
-            throw Invalid(nameof(BusyPolling), $"is not between zero and {QuicOptions.LongestBusyPolling.TotalSeconds} s");
+            throw Invalid(nameof(BusyPolling), $"must be between zero and {QuicOptions.LongestBusyPolling.TotalSeconds} s");
         if (!Enum.IsDefined(CongestionControl))
-            throw Invalid(nameof(CongestionControl), $"is {CongestionControl}; write Cubic or Bbr");
+            throw Invalid(nameof(CongestionControl), $"must be Cubic or Bbr, but is {CongestionControl}");
         if (MaxDatagramSize is < QuicOptions.SmallestMaxDatagramSize or > QuicOptions.LargestMaxDatagramSize)
         {
             throw Invalid(
                 nameof(MaxDatagramSize),
-                $"is not between {QuicOptions.SmallestMaxDatagramSize} and {QuicOptions.LargestMaxDatagramSize}");
+                $"must be between {QuicOptions.SmallestMaxDatagramSize} and {QuicOptions.LargestMaxDatagramSize}");
         }
     }
 
-    /// <summary>What tells nodes apart in a log, and no secret.</summary>
+    /// <summary>Returns the bind addresses and relays, for use in logs. The result contains no secrets.</summary>
     /// <returns>The text.</returns>
     public override string ToString() =>
         $"{nameof(NetworkOptions)} {{ {nameof(BindAddresses)} = {string.Join(", ", BindAddresses ?? [])}, {nameof(Relay)} = {string.Join(", ", Relay?.Urls ?? [])} }}";
@@ -364,6 +411,6 @@ public sealed record NetworkOptions
     private static void NotNull(object? value, string property)
     {
         if (value is null)
-            throw Invalid(property, "is or contains null");
+            throw Invalid(property, "must not be null or contain null");
     }
 }

@@ -6,13 +6,18 @@ using Mosaik.Streams.Driver.Broadcasting;
 
 namespace Mosaik.Streams;
 
-/// <summary>One node's part in a conversation of all: it sends to the others, and hears them. It does not hear itself.</summary>
+/// <summary>
+/// A channel on which every participating node sends messages to all the others. A node does not receive its own
+/// messages.
+/// </summary>
 /// <remarks>
-/// <para>Each node's datums arrive in the order in which it sent them, and once; those of two nodes may arrive in different orders at
-/// two others. What is said while a node is out of reach arrives late, or a <see cref="BroadcastMessage{T}.IsGap">gap</see> does.</para>
-/// <para>One reader at a time; everything else is thread-safe. The fastest listener sets the pace.</para>
+/// <para>Each sender's messages arrive in order and without duplicates. Messages from different senders can interleave
+/// differently on each receiver. If a node is temporarily unreachable, it either receives the missed messages later or
+/// receives a <see cref="BroadcastMessage{T}.IsGap">gap</see> marker.</para> <para>Only one reader may enumerate at a
+/// time, and all other members are thread-safe. Senders wait (backpressure) only when even the fastest listener is
+/// behind.</para>
 /// </remarks>
-/// <typeparam name="T">The datum.</typeparam>
+/// <typeparam name="T">The message type.</typeparam>
 public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsyncDisposable
 {
     private readonly Speaker<T> _speaker;
@@ -39,10 +44,13 @@ public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsync
         context.Discovery.Driver.Readiness.Add(_readiness);
     }
 
-    /// <summary>The name of the conversation.</summary>
+    /// <summary>The name of the broadcast.</summary>
     public string Name { get; }
 
-    /// <summary>The nodes that hear this one now. One that was killed stays among them until its connection has timed out.</summary>
+    /// <summary>
+    /// The nodes that currently receive this node's messages. A crashed node stays in the list until its connection
+    /// times out.
+    /// </summary>
     public IReadOnlyList<PeerId> Listeners => [.. _speaker.Producer.Consumers.Select(static channel => channel.ConsumerId).Distinct()];
 
     /// <summary>What the nodes that take part list in their entries.</summary>
@@ -52,22 +60,25 @@ public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsync
     internal bool IsJoining => _context.Discovery.Catalog.PeersOf(StreamId).Select(static peer => peer.Id)
         .Except(Listeners.Intersect(_listener.Speakers)).Any(peer => peer != _context.LocalId);
 
-    /// <summary>Waits until so many other nodes hear this one.</summary>
-    /// <param name="count">How many.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="ChannelClosedException">The conversation or the network was closed.</exception>
+    /// <summary>Waits until at least the given number of other nodes receive this node's messages.</summary>
+    /// <param name="count">The minimum number of listeners.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <exception cref="ChannelClosedException">The broadcast or the network was closed.</exception>
     public ValueTask WaitForListenersAsync(int count, CancellationToken cancellationToken = default) =>
         _speaker.Producer.When.Subscribed().AtLeast(count).WaitAsync(cancellationToken);
 
     /// <summary>
-    /// Sends a datum to all others. Completes at once, also where nobody listens, unless all listeners are behind by
-    /// <see cref="BroadcastOptions.BufferSize"/>; if they take nothing, after <see cref="BroadcastOptions.StallTimeout"/>.
+    /// Sends a message to all other nodes. The call completes immediately, even without listeners, unless all listeners
+    /// are <see cref="BroadcastOptions.BufferSize"/> messages behind. It then waits for them, or for
+    /// <see cref="BroadcastOptions.StallTimeout"/> if they make no progress.
     /// </summary>
-    /// <param name="datum">The value; encoded, and put in its order, during the call.</param>
-    /// <param name="cancellationToken">Ends the waiting, not the sending.</param>
-    /// <exception cref="ChannelClosedException">The conversation or the network was closed.</exception>
-    /// <exception cref="DatumEncodingException">The codec failed.</exception>
-    /// <exception cref="DatumTooLargeException">The encoded datum is above <see cref="StreamsOptions.MaxDatumBytes"/>.</exception>
+    /// <param name="datum">The message. It is serialized and assigned its position in the order during the call.</param>
+    /// <param name="cancellationToken">A token that cancels the wait. The message is still sent.</param>
+    /// <exception cref="ChannelClosedException">The broadcast or the network was closed.</exception>
+    /// <exception cref="DatumEncodingException">The message could not be serialized.</exception>
+    /// <exception cref="DatumTooLargeException">
+    /// The serialized message exceeds <see cref="StreamsOptions.MaxDatumBytes"/>.
+    /// </exception>
     public ValueTask SendAsync(T datum, CancellationToken cancellationToken = default)
     {
         if (cancellationToken.IsCancellationRequested)
@@ -77,11 +88,11 @@ public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsync
     }
 
     /// <summary>
-    /// Yields what the others have said since this node opened the conversation, until that or the network is closed. A later loop goes
-    /// on where an earlier one has ended.
+    /// Yields the messages that other nodes have sent since this node joined the broadcast, until the broadcast or the
+    /// network is closed. A later enumeration resumes where the previous one stopped.
     /// </summary>
-    /// <param name="cancellationToken">Ends the enumeration with an exception.</param>
-    /// <exception cref="ChannelClosedException">The node has failed, and everything was read.</exception>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
+    /// <exception cref="ChannelClosedException">The node has failed, and no messages remain.</exception>
     public async IAsyncEnumerator<BroadcastMessage<T>> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
         do
@@ -92,7 +103,10 @@ public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsync
         while (await _listener.WaitToReadAsync(cancellationToken).ConfigureAwait(false));
     }
 
-    /// <summary>Sends what was accepted, within <see cref="StreamsOptions.DrainTimeout"/>, and discards what was not read.</summary>
+    /// <summary>
+    /// Leaves the broadcast. Waits up to <see cref="StreamsOptions.DrainTimeout"/> for queued messages to be sent, and
+    /// discards unread messages.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         _context.Discovery.Driver.Readiness.Remove(_readiness);

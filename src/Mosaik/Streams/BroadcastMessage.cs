@@ -3,22 +3,25 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Streams;
 
-/// <summary>What another node has said in a <see cref="Broadcast{T}"/>, or the news that something it said may have been lost.</summary>
-/// <typeparam name="T">The datum.</typeparam>
+/// <summary>
+/// A message that another node sent in a <see cref="Broadcast{T}"/>, or a gap marker that reports that some of its
+/// messages may have been lost.
+/// </summary>
+/// <typeparam name="T">The message type.</typeparam>
 [SuppressMessage("Performance", "CA1815", Justification = "two messages that say the same are two messages")]
 public readonly struct BroadcastMessage<T>
 {
     internal BroadcastMessage(PeerId from, T datum, bool isGap) => (From, Datum, IsGap) = (from, datum, isGap);
 
-    /// <summary>The node that has said it, as its connection has proved.</summary>
+    /// <summary>The authenticated id of the sender.</summary>
     public PeerId From { get; }
 
-    /// <summary>What it has said; the default of the type for a gap.</summary>
+    /// <summary>The message, or the default value of the type if <see cref="IsGap"/> is true.</summary>
     public T Datum { get; }
 
     /// <summary>
-    /// True: there is no datum, and something that <see cref="From"/> has said may have been lost. It comes behind the datums that were
-    /// said before the loss, and before the next one of that node.
+    /// Whether this is a gap marker instead of a message, meaning that messages from <see cref="From"/> may have been
+    /// lost. The marker arrives after the messages sent before the loss, and before that node's next message.
     /// </summary>
     public bool IsGap { get; }
 

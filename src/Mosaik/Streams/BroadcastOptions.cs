@@ -4,39 +4,56 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Streams;
 
-/// <summary>Settings of one node's part in a <see cref="Broadcast{T}"/>. They may differ from node to node.</summary>
+/// <summary>
+/// Options for one node's participation in a <see cref="Broadcast{T}"/>. Apart from <see cref="Format"/>, they can
+/// differ between nodes.
+/// </summary>
 public sealed record BroadcastOptions
 {
     /// <summary>
-    /// How many datums the fastest listener may be behind before senders wait; default 16,384. A listener that is behind by twice as many
-    /// gets a gap.
+    /// The number of messages by which the fastest listener can lag before senders wait (backpressure). A listener that
+    /// lags by twice this number receives a gap. The default is 16,384.
     /// </summary>
     public int BufferSize { get; init; } = 16_384;
 
-    /// <summary>The same in bytes; default 32 MiB.</summary>
+    /// <summary>The equivalent of <see cref="BufferSize"/> in bytes. The default is 32 MiB.</summary>
     public long MaxBufferedBytes { get; init; } = 32L * 1024 * 1024;
 
-    /// <summary>How long senders wait while the buffer is full and no listener takes anything; default 5 s. Those listeners get a gap.</summary>
+    /// <summary>
+    /// How long senders wait while the buffer is full and no listener makes progress. The stalled listeners then
+    /// receive a gap. The default is 5 seconds.
+    /// </summary>
     public TimeSpan StallTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Which nodes may hear this one, and are heard by it; by default all. Fast and without blocking; one that throws says no.</summary>
+    /// <summary>
+    /// An access rule that returns true for the peers with which this node exchanges messages. It must be fast and must
+    /// not block. If it throws, the peer is rejected. Null (the default) accepts all nodes.
+    /// </summary>
     public Func<PeerInfo, bool>? AcceptIf { get; init; }
 
-    /// <summary>Tickets that they must have for that, one for each validator; by default none.</summary>
+    /// <summary>
+    /// Ticket validators. A peer must have a valid ticket for each validator to exchange messages with this node. The
+    /// default is empty.
+    /// </summary>
     public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
 
     /// <summary>
-    /// Whether the broadcast counts for <see cref="Network.CheckReadiness()"/> and the health checks of a host. The default is true.
+    /// Whether the broadcast affects <see cref="Network.CheckReadiness()"/> and the .NET host's health checks. The
+    /// default is true.
     /// </summary>
     public bool AffectsReadiness { get; init; } = true;
 
     /// <summary>
-    /// How datums are serialized; null (the default) = <see cref="NetworkOptions.Format"/>. Nodes receive each other's datums only if their
-    /// formats have the same name. It must not be set together with a codec.
+    /// The serialization format of the messages. Null (the default) uses <see cref="NetworkOptions.Format"/>. Nodes
+    /// receive each other's messages only if their formats have the same name. It must not be set together with a
+    /// codec.
     /// </summary>
     public DatumFormat? Format { get; init; }
 
-    /// <summary>Throws <see cref="MosaikConfigurationException"/>, naming the property, when a value makes no sense.</summary>
+    /// <summary>
+    /// Validates the options. Throws a <see cref="MosaikConfigurationException"/> that names the option if a value is
+    /// invalid.
+    /// </summary>
     public void Validate()
     {
         OptionCheck.AtLeast(BufferSize, 1);

@@ -9,16 +9,17 @@ using Mosaik.Streams.Protocol;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// A condition on the channels of a producer or consumer: await it, or ask <see cref="IsMet"/>.
+/// An awaitable condition on the channels (subscriptions) of a producer or consumer. Await it, or check
+/// <see cref="IsMet"/>.
 /// </summary>
 /// <remarks>
-/// <para>Immutable description plus a private memory of waits. Met means: at least the wanted number of channels are
-/// connected whose peer has all the tags and passes all the predicates; <see cref="Not"/> inverts that.</para>
-/// <para>The first wait completes at once if the condition is met, else at the next change from not met to met. Each
-/// later wait on the same object completes once per further such change, also if it happened before the call. Methods
-/// that describe return a new condition with a fresh memory. When the stream is closed a wait that has no change left
-/// to deliver fails with <see cref="ChannelClosedException"/>. Nothing polls.</para>
-/// <para>Thread-safe.</para>
+/// <para>The condition is met when at least the required number of channels are connected to peers that have all the
+/// required tags and satisfy all the predicates. <see cref="Not"/> inverts it.</para> <para>The first wait completes
+/// immediately if the condition is met, and otherwise at the next transition from not met to met. Each later wait on
+/// the same object completes once per further transition, even if the transition happened before the call. Methods that
+/// refine the condition return a new object with no history of earlier waits. After the stream is closed, a wait that
+/// has no transition left to deliver throws <see cref="ChannelClosedException"/>.</para> <para>This class is
+/// thread-safe and does not poll.</para>
 /// </remarks>
 public sealed class ChannelCondition
 {
@@ -47,23 +48,27 @@ public sealed class ChannelCondition
     }
 
     /// <summary>
-    /// Whether the condition is met now; false while a predicate fails for a connected channel. Does not count as a
-    /// wait.
+    /// Whether the condition is currently met. It is false while a predicate throws for a connected channel. Reading it
+    /// does not consume a transition.
     /// </summary>
     public bool IsMet => _set.Locked(Evaluate);
 
     /// <summary>What the set keeps up to date from the first wait on; null before.</summary>
     internal ChannelTally? Tally { get; private set; }
 
-    /// <summary>Wants at least this many matching channels; replaces an earlier minimum. 0 is always met.</summary>
-    /// <param name="count">The number; not negative.</param>
+    /// <summary>
+    /// Returns a condition that requires at least this many matching channels, replacing any earlier minimum.
+    /// </summary>
+    /// <param name="count">The minimum number of channels. It must not be negative, and 0 is always met.</param>
     public ChannelCondition AtLeast(int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
         return new ChannelCondition(_set, count, _inverted, _predicates);
     }
 
-    /// <summary>Counts only channels whose peer has all these tags now, besides what was asked before.</summary>
+    /// <summary>
+    /// Returns a condition that additionally requires each counted peer to currently have all the given tags.
+    /// </summary>
     /// <param name="tags">The tags.</param>
     public ChannelCondition WithTags(params Tag[] tags)
     {
@@ -72,9 +77,11 @@ public sealed class ChannelCondition
         return WithPredicate(peer => wanted.All(peer.Tags.Contains));
     }
 
-    /// <summary>Counts only channels whose peer passes the predicate, besides what was asked before.</summary>
-    /// <param name="predicate">A fast function of the peer's entry, asked again when that changes; it must not
-    /// block.</param>
+    /// <summary>Returns a condition that additionally requires each counted peer to satisfy a predicate.</summary>
+    /// <param name="predicate">
+    /// A function of the peer's entry, which is evaluated again when the entry changes. It must be fast and must not
+    /// block.
+    /// </param>
     public ChannelCondition WithPredicate(Func<PeerEntry, bool> predicate)
     {
         ArgumentNullException.ThrowIfNull(predicate);
@@ -82,15 +89,20 @@ public sealed class ChannelCondition
     }
 
     /// <summary>
-    /// The opposite: met while fewer channels match. Inverting twice changes nothing.
+    /// Returns the inverted condition, which is met while fewer channels match. Calling this method on an inverted
+    /// condition leaves it inverted.
     /// </summary>
     public ChannelCondition Not() => new(_set, _minimum, inverted: true, _predicates);
 
-    /// <summary>The same description with a fresh memory of waits.</summary>
+    /// <summary>Returns a copy of the condition that has no history of earlier waits.</summary>
     public ChannelCondition Clone() => new(_set, _minimum, _inverted, _predicates);
 
-    /// <summary>Waits until the condition becomes met, as the remarks of the type say.</summary>
-    /// <param name="cancellationToken">Ends the wait; a cancelled wait consumes nothing.</param>
+    /// <summary>
+    /// Waits until the condition is met. See the remarks on <see cref="ChannelCondition"/> for repeated waits.
+    /// </summary>
+    /// <param name="cancellationToken">
+    /// A token that cancels the wait. A cancelled wait does not consume a transition.
+    /// </param>
     /// <exception cref="ChannelClosedException">The stream was closed.</exception>
     public async ValueTask WaitAsync(CancellationToken cancellationToken = default)
     {
@@ -105,11 +117,13 @@ public sealed class ChannelCondition
         }
     }
 
-    /// <summary>The same for a limited time, by the clock of the node.</summary>
-    /// <param name="timeout">How long; <see cref="Timeout.InfiniteTimeSpan"/> for ever.</param>
-    /// <param name="cancellationToken">Ends this wait only.</param>
-    /// <returns>A task for that.</returns>
-    /// <exception cref="TimeoutException">It was not met in time.</exception>
+    /// <summary>Waits until the condition is met, or until a timeout elapses on the node's clock.</summary>
+    /// <param name="timeout">
+    /// The maximum time to wait, or <see cref="Timeout.InfiniteTimeSpan"/> to wait indefinitely.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels only this wait.</param>
+    /// <returns>A task that completes when the condition is or has been met.</returns>
+    /// <exception cref="TimeoutException">The condition was not met in time.</exception>
     [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
     public ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default) =>
         TimeLimit.WaitAsync(WaitAsync, timeout, _set.Time, _set.Subject, cancellationToken);
@@ -118,9 +132,10 @@ public sealed class ChannelCondition
     public ValueTaskAwaiter GetAwaiter() => WaitAsync().GetAwaiter();
 
     /// <summary>
-    /// Whether the condition is met now, then every change, none left out. Counting starts at the first step.
+    /// Yields whether the condition is currently met, and then every change. Observation starts when the first item is
+    /// requested.
     /// </summary>
-    /// <param name="cancellationToken">Ends the enumeration.</param>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
     /// <exception cref="ChannelClosedException">The stream was closed, after its last change was delivered.</exception>
     public async IAsyncEnumerable<bool> TransitionsAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {

@@ -7,9 +7,10 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// One subscription, seen from either side. A new subscription of the same peer is a new object.
+/// The state of a channel, which is one consumer's subscription to one producer. Each new subscription by the same peer
+/// has a new object.
 /// </summary>
-/// <remarks>Thread-safe; all members are snapshots.</remarks>
+/// <remarks>This class is thread-safe. Each property returns its value at the time it is read.</remarks>
 public sealed class ChannelInfo
 {
     private readonly Lock _lock = new();
@@ -41,55 +42,58 @@ public sealed class ChannelInfo
         _terminated = new Completion(scheduler);
     }
 
-    /// <summary>The stream.</summary>
+    /// <summary>The id of the stream.</summary>
     public StreamId StreamId { get; }
 
-    /// <summary>The node that produces.</summary>
+    /// <summary>The id of the producing node.</summary>
     public PeerId ProducerId { get; }
 
-    /// <summary>The node that consumes.</summary>
+    /// <summary>The id of the consuming node.</summary>
     public PeerId ConsumerId { get; }
 
-    /// <summary>What the consumer asked for.</summary>
+    /// <summary>The filter that the consumer subscribed with.</summary>
     public Criteria Criteria { get; }
 
-    /// <summary>
-    /// The remote node's entry as it was when the subscription was made; the catalog has the current one.
-    /// </summary>
+    /// <summary>The remote node's peer entry at the time of subscription. The catalog has the current entry.</summary>
     public PeerEntry Peer { get; }
 
-    /// <summary>Where the channel stands now.</summary>
+    /// <summary>The current state of the channel.</summary>
     public ChannelState State => (ChannelState)_state;
 
-    /// <summary>Whether datums flow now.</summary>
+    /// <summary>Whether the channel is currently connected and can deliver messages.</summary>
     public bool IsConnected => State == ChannelState.Connected;
 
-    /// <summary>The application code that ended the channel; null while it lives, or if none was given.</summary>
+    /// <summary>
+    /// The application code with which the channel was closed. Null while the channel is open, or if no code was given.
+    /// </summary>
     public CloseCode? CloseReason => State == ChannelState.Terminated ? _closeReason : null;
 
     /// <summary>
-    /// Datums handed to the transport (producer side) or received (consumer side). When a consumer is disconnected as too slow, those
-    /// that it has not acknowledged move from here to <see cref="Dropped"/>.
+    /// The number of messages passed to the transport (on the producer) or received (on the consumer). When a slow
+    /// consumer is disconnected, its unacknowledged messages move from this count to <see cref="Dropped"/>.
     /// </summary>
     public long Datums => Volatile.Read(ref _datums) - Volatile.Read(ref _datumsTakenBack);
 
-    /// <summary>Their payload bytes, without the 4-byte length of each.</summary>
+    /// <summary>
+    /// The payload bytes of the messages counted in <see cref="Datums"/>, excluding each message's 4-byte length
+    /// prefix.
+    /// </summary>
     public long Bytes => Volatile.Read(ref _bytes) - Volatile.Read(ref _bytesTakenBack);
 
     /// <summary>
-    /// Datums this consumer missed because it lagged, or because the connection was closed for that (producer side). With
-    /// <see cref="Datums"/> it makes up all that were meant for it.
+    /// On the producer, the number of messages that the consumer missed because it lagged or was disconnected for
+    /// lagging. Together with <see cref="Datums"/>, it accounts for all messages intended for the consumer.
     /// </summary>
     public long Dropped => Volatile.Read(ref _dropped);
 
-    /// <summary>How long the channel has been connected; null while it is not.</summary>
+    /// <summary>How long the channel has been connected, or null if it is not connected.</summary>
     public TimeSpan? Uptime =>
         IsConnected ? _time.GetElapsedTime(Volatile.Read(ref _connectedAt)) : null;
 
-    /// <summary>The counters and the uptime, to show.</summary>
+    /// <summary>A snapshot of the channel's counters and uptime, for display.</summary>
     public StreamStats Stats => new(Datums, Bytes, Uptime);
 
-    /// <summary>Completes when the channel has ended. It never fails.</summary>
+    /// <summary>A task that completes when the channel is terminated. The task never fails.</summary>
     public Task Disconnected => _terminated.WaitAsync().AsTask();
 
     /// <summary>The remote node's entry as conditions see it: the newest that was told. Guarded by the set of channels.</summary>
@@ -99,10 +103,10 @@ public sealed class ChannelInfo
     internal long Generation { get; }
 
     /// <summary>
-    /// The state, then the latest one after each change; those in between may be skipped. Ends after
-    /// <see cref="ChannelState.Terminated"/>.
+    /// Yields the current state, and then the latest state after each change. Intermediate states may be skipped. The
+    /// enumeration completes after <see cref="ChannelState.Terminated"/>.
     /// </summary>
-    /// <param name="cancellationToken">Ends the enumeration.</param>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
     public async IAsyncEnumerable<ChannelState> WatchStateAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {

@@ -1,14 +1,14 @@
 namespace Mosaik.Streams;
 
-/// <summary>Where a channel, the subscription of one consumer to one producer, stands.</summary>
+/// <summary>The state of a channel, which is one consumer's subscription to one producer.</summary>
 public enum ChannelState
 {
-    /// <summary>Being connected, for the first time or again.</summary>
+    /// <summary>The channel is connecting or reconnecting.</summary>
     Connecting = 0,
 
-    /// <summary>The producer has confirmed the subscription; datums flow.</summary>
+    /// <summary>The producer has confirmed the subscription, and messages are delivered.</summary>
     Connected = 1,
 
-    /// <summary>Ended for good.</summary>
+    /// <summary>The channel is permanently closed.</summary>
     Terminated = 2,
 }

@@ -6,54 +6,56 @@ using Mosaik.Streams.Driver;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// Receives a stream from every producer of it in the catalog, those that appear later included.
+/// Receives the messages of a stream from all of its producers in the catalog, including producers that join later.
 /// </summary>
 /// <remarks>
-/// <para>The consumer finds producers, subscribes to each over a separate connection, and subscribes again after
-/// failures. What it reads is in order per producer, without duplicates, and without gaps while connected; the data of
-/// several producers interleaves. When its queue is full it stops reading from the network, which slows the producers
-/// down, or drops the oldest, as <see cref="ConsumerOptions{T}.QueueFullMode"/> says.</para>
-/// <para>One reader at a time; everything else is thread-safe. A cancelled read takes nothing.</para>
+/// <para>The consumer discovers producers, subscribes to each one separately, and resubscribes after failures. Each
+/// producer's messages arrive in order, without duplicates, and without gaps while the connection lasts. Messages from
+/// different producers interleave. When the queue is full, <see cref="ConsumerOptions{T}.QueueFullMode"/> determines
+/// whether the consumer stops reading from the network (backpressure) or drops the oldest messages.</para> <para>Only
+/// one read may be pending at a time, and all other members are thread-safe. A cancelled read does not consume a
+/// message.</para>
 /// </remarks>
-/// <typeparam name="T">The datum.</typeparam>
+/// <typeparam name="T">The message type.</typeparam>
 public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncDisposable
 {
     private readonly ConsumerDriver<T> _driver;
 
     internal Consumer(ConsumerDriver<T> driver) => _driver = driver;
 
-    /// <summary>The stream.</summary>
+    /// <summary>The id of the stream.</summary>
     public StreamId StreamId => _driver.StreamId;
 
-    /// <summary>The settings.</summary>
+    /// <summary>The options with which the consumer was created.</summary>
     public ConsumerOptions<T> Options => _driver.Options;
 
-    /// <summary>Whether the online condition holds; by default: at least one producer is connected.</summary>
+    /// <summary>
+    /// Whether the consumer's online condition is met. By default, it requires at least one connected producer.
+    /// </summary>
     public bool IsOnline => _driver.IsOnline;
 
-    /// <summary>Conditions to wait for.</summary>
+    /// <summary>Awaitable conditions on the consumer, such as being online or subscribed.</summary>
     public StreamWhen When => _driver.When;
 
-    /// <summary>A snapshot of the subscriptions that have not ended.</summary>
+    /// <summary>A snapshot of the consumer's subscriptions to producers, excluding terminated ones.</summary>
     public IReadOnlyList<ChannelInfo> Producers => _driver.Channels.Snapshot;
 
-    /// <summary>
-    /// What the application has taken so far, and for how long at least one producer has been connected.
-    /// </summary>
+    /// <summary>A snapshot of <see cref="Datums"/>, <see cref="Bytes"/> and <see cref="Uptime"/>.</summary>
     public StreamStats Stats => new(Datums, Bytes, Uptime);
 
-    /// <summary>Datums taken so far.</summary>
+    /// <summary>The number of messages that the application has read.</summary>
     public long Datums => _driver.Datums;
 
-    /// <summary>Their payload bytes.</summary>
+    /// <summary>The payload bytes of the messages that the application has read.</summary>
     public long Bytes => _driver.Bytes;
 
-    /// <summary>For how long at least one producer has been connected without a break; null while none is.</summary>
+    /// <summary>How long at least one producer has been continuously connected, or null if none is connected.</summary>
     public TimeSpan? Uptime => _driver.Uptime;
 
     /// <inheritdoc/>
     /// <remarks>
-    /// Completes when the consumer or its network is closed and everything was read or discarded; fails if the node has.
+    /// The task completes when the consumer or its network is closed and all messages have been read or discarded. It
+    /// faults if the node has failed.
     /// </remarks>
     public override Task Completion => _driver.WhenDrainedAsync().AsTask();
 
@@ -77,8 +79,8 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     /// <inheritdoc/>
     public override bool TryRead([MaybeNullWhen(false)] out T item) => _driver.TryTake(out item);
 
-    /// <summary>Takes a datum now, or says why there is none. Never waits.</summary>
-    /// <param name="item">The datum, for <see cref="ReceiveResult.Item"/>.</param>
+    /// <summary>Reads a message if one is available, and otherwise reports why not. Never waits.</summary>
+    /// <param name="item">The message, if the result is <see cref="ReceiveResult.Item"/>.</param>
     public ReceiveResult TryReceive([MaybeNull] out T item)
     {
         if (_driver.TryTake(out item))
@@ -86,9 +88,9 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
         return _driver.Queue.IsCompleted ? ReceiveResult.Closed : ReceiveResult.Empty;
     }
 
-    /// <summary>Takes the datums that wait now, as many as there is space for. Never waits.</summary>
-    /// <param name="items">Receives them.</param>
-    /// <returns>How many were taken.</returns>
+    /// <summary>Reads as many of the available messages as fit into a buffer. Never waits.</summary>
+    /// <param name="items">The buffer that receives the messages.</param>
+    /// <returns>The number of messages read.</returns>
     public int TryReceiveMany(Span<T> items)
     {
         var count = 0;
@@ -98,7 +100,7 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     }
 
     /// <inheritdoc/>
-    /// <exception cref="ChannelClosedException">The node has failed, and everything was read.</exception>
+    /// <exception cref="ChannelClosedException">The node has failed, and no messages remain.</exception>
     /// <exception cref="InvalidOperationException">Another read is pending.</exception>
     public override ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken = default)
     {
@@ -114,8 +116,8 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
         }
     }
 
-    /// <summary>Takes the next datum, waiting for it.</summary>
-    /// <param name="cancellationToken">Ends the wait; nothing is taken then.</param>
+    /// <summary>Reads the next message, waiting until one is available.</summary>
+    /// <param name="cancellationToken">A token that cancels the wait without consuming a message.</param>
     /// <exception cref="ChannelClosedException">The consumer or its network was closed, and everything was
     /// read.</exception>
     /// <exception cref="InvalidOperationException">Another read is pending.</exception>
@@ -126,14 +128,18 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
         return _driver.TryTake(out var item) ? new ValueTask<T>(item) : WaitAndReadAsync(cancellationToken);
     }
 
-    /// <summary>The same as <see cref="ReadAsync"/>.</summary>
+    /// <summary>
+    /// Reads the next message, waiting until one is available. This is an alias of <see cref="ReadAsync"/>.
+    /// </summary>
     /// <inheritdoc cref="ReadAsync"/>
     public ValueTask<T> ReceiveAsync(CancellationToken cancellationToken = default) => ReadAsync(cancellationToken);
 
-    /// <summary>Takes what waits, at least one datum, waiting for the first.</summary>
-    /// <param name="items">Receives the datums; not empty.</param>
-    /// <param name="cancellationToken">Ends the wait; nothing is taken then.</param>
-    /// <returns>How many were taken; 0 at the end.</returns>
+    /// <summary>
+    /// Waits for at least one message, and then reads as many of the available messages as fit into a buffer.
+    /// </summary>
+    /// <param name="items">The buffer that receives the messages. It must not be empty.</param>
+    /// <param name="cancellationToken">A token that cancels the wait without consuming a message.</param>
+    /// <returns>The number of messages read, or 0 if the stream is closed and no messages remain.</returns>
     /// <exception cref="InvalidOperationException">Another read is pending.</exception>
     public async ValueTask<int> ReadBatchAsync(Memory<T> items, CancellationToken cancellationToken = default)
     {
@@ -146,11 +152,12 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     }
 
     /// <summary>
-    /// Yields datums until the consumer or its network is closed; throws on cancellation, and when the node has failed. The
-    /// consumer stays open: dispose it, or use <see cref="NetworkStreams.ReadAllAsync{T}(ConsumerOptions{T}, CancellationToken)"/>.
+    /// Yields messages until the consumer or its network is closed. The enumeration throws if it is cancelled or the
+    /// node fails. Leaving the loop does not close the consumer, so dispose it, or use
+    /// <see cref="NetworkStreams.ReadAllAsync{T}(ConsumerOptions{T}, CancellationToken)"/> instead.
     /// </summary>
-    /// <param name="cancellationToken">Ends the enumeration.</param>
-    /// <exception cref="ChannelClosedException">The node has failed, and everything was read.</exception>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
+    /// <exception cref="ChannelClosedException">The node has failed, and no messages remain.</exception>
     public async IAsyncEnumerator<T> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
         while (await WaitToReadAsync(cancellationToken).ConfigureAwait(false))
@@ -159,12 +166,12 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     }
 
     /// <summary>
-    /// Judges all producers again by <see cref="ConsumerOptions{T}.SubscribeIf"/> and tickets, for rules that depend on
-    /// more than the peer. Does not wait.
+    /// Evaluates <see cref="ConsumerOptions{T}.SubscribeIf"/> and the ticket validators again for all producers, in the
+    /// background. Call it when a rule depends on application state that has changed.
     /// </summary>
     public void Reevaluate() => _driver.Reevaluate();
 
-    /// <summary>Closes all subscriptions and discards what was not read; done within half a second.</summary>
+    /// <summary>Closes all subscriptions and discards unread messages. Completes within half a second.</summary>
     public ValueTask DisposeAsync() => _driver.DisposeAsync();
 
     private async ValueTask<T> WaitAndReadAsync(CancellationToken cancellationToken)

@@ -3,16 +3,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// The consumer's side of a <see cref="StreamDefinition{T}"/>, to hand to code that must not produce.
+/// The consumer side of a <see cref="StreamDefinition{T}"/>. Pass it to code that may consume the stream but must not
+/// produce it.
 /// </summary>
-/// <typeparam name="T">The datum.</typeparam>
+/// <typeparam name="T">The message type.</typeparam>
 public sealed class ConsumerDefinition<T>
 {
     private readonly StreamDefinition<T> _definition;
 
     internal ConsumerDefinition(StreamDefinition<T> definition) => _definition = definition;
 
-    /// <summary>The stream.</summary>
+    /// <summary>The id of the stream.</summary>
     public StreamId StreamId => _definition.StreamId;
 
     /// <inheritdoc cref="StreamDefinition{T}.Consumer"/>

@@ -6,105 +6,124 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams;
 
-/// <summary>Settings of a consumer.</summary>
-/// <typeparam name="T">The datum.</typeparam>
+/// <summary>Options for a stream consumer.</summary>
+/// <typeparam name="T">The message type.</typeparam>
 public sealed record ConsumerOptions<T>
 {
-    /// <summary>The stream; by default derived from the wire name of <typeparamref name="T"/>.</summary>
+    /// <summary>
+    /// The id of the stream. Null (the default) derives the id from the wire name of <typeparamref name="T"/>.
+    /// </summary>
     public StreamId? StreamId { get; init; }
 
-    /// <summary>How many datums may wait to be read; default 1024.</summary>
+    /// <summary>The maximum number of received messages that are queued for the application. The default is 1024.</summary>
     public int QueueSize { get; init; } = 1024;
 
-    /// <summary>What happens while so many wait; by default the producers are slowed down.</summary>
+    /// <summary>
+    /// What the consumer does when its queue is full. By default, it applies backpressure to the producers.
+    /// </summary>
     public QueueFullMode QueueFullMode { get; init; }
 
     /// <summary>
-    /// Whether the producer of this very node counts, too; default no: a node that produces and consumes one stream hears the others
-    /// only. Its datums do not touch the network; they are encoded, judged and paced like all others.
+    /// Whether the consumer also subscribes to a producer on its own node. The default is false, so it receives only
+    /// from other nodes. Local messages bypass the network, but are still subject to serialization, access rules and
+    /// backpressure.
     /// </summary>
     public bool IncludeOwnNode { get; init; }
 
-    /// <summary>Which datums are wanted; by default all. Evaluated by the producers.</summary>
+    /// <summary>
+    /// A filter that selects the messages to receive. Producers evaluate it before sending. The default matches all
+    /// messages.
+    /// </summary>
     public Criteria Criteria { get; init; } = Criteria.Default;
 
     /// <summary>
-    /// For producers that do not wait for a slow consumer, which are those of Rust: how many bytes of datums are kept beyond
-    /// <see cref="QueueSize"/> while the application pauses; default 64 MiB. Such a producer drops a consumer that is 1024
-    /// datums behind, so reading stops only at this limit.
+    /// The number of bytes to buffer beyond <see cref="QueueSize"/> for producers that do not wait for slow consumers.
+    /// Rust producers disconnect a consumer that is 1024 messages behind, so the consumer keeps reading from them up to
+    /// this limit. The default is 64 MiB.
     /// </summary>
     public long MaxReadAheadBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// Whether a datum that the type does not accept, or that is above <see cref="MaxDatumBytes"/>, is left out, rather than
-    /// ending the subscription; default yes. Each is counted, told to <see cref="OnLoss"/>, and logged once a minute.
+    /// Whether to skip a message that cannot be deserialized or exceeds <see cref="MaxDatumBytes"/>, instead of closing
+    /// the subscription. Each skipped message is counted and reported to <see cref="OnLoss"/>, and a warning is logged
+    /// at most once a minute. The default is true.
     /// </summary>
     public bool SkipUndecodable { get; init; } = true;
 
     /// <summary>
-    /// Told of datums that were meant for this consumer and that the application does not get; by default none. Called
-    /// where datums are received: fast and without blocking.
+    /// A callback that is invoked when messages intended for this consumer are lost. It runs on the receive path, so it
+    /// must be fast and must not block. The default is null.
     /// </summary>
     public Action<DatumLoss>? OnLoss { get; init; }
 
     /// <summary>
-    /// Whether <see cref="OnLoss"/> also hears of lost connections, as <see cref="DatumLossCause.Disconnected"/>; default no.
+    /// Whether <see cref="OnLoss"/> is also invoked for lost connections, with
+    /// <see cref="DatumLossCause.Disconnected"/>. The default is false.
     /// </summary>
     public bool ReportDisconnects { get; init; }
 
     /// <summary>
-    /// Largest encoded datum in bytes; by default <see cref="StreamsOptions.MaxDatumBytes"/>. A larger one is left out.
+    /// The maximum size of a serialized message in bytes. Larger messages are not delivered. Null (the default) uses
+    /// <see cref="StreamsOptions.MaxDatumBytes"/>.
     /// </summary>
     public int? MaxDatumBytes { get; init; }
 
     /// <summary>
-    /// To whom to subscribe; by default to every producer of the stream in the catalog. Evaluated when a producer
-    /// appears, and again when its entry changes or, if it was asked for, its round-trip time. Fast and without
-    /// blocking; one that throws says no.
+    /// An access rule that returns true for the producers to subscribe to. It is evaluated when a producer appears,
+    /// when its peer entry changes and, if the rule reads the round-trip time, when that changes. It must be fast and
+    /// must not block. If it throws, the producer is rejected. Null (the default) subscribes to all producers.
     /// </summary>
     public Func<PeerInfo, bool>? SubscribeIf { get; init; }
 
     /// <summary>
-    /// Tickets that a producer must have, one for each validator; by default none. When one expires, a fresh one is
-    /// looked for.
+    /// Ticket validators. A producer must have a valid ticket for each validator. When a ticket expires, the producer's
+    /// peer entry is checked for a renewed one. The default is empty.
     /// </summary>
     public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
 
     /// <summary>
-    /// When the consumer is online; by default with at least one connected producer. Called once, with a fresh
-    /// condition.
+    /// A function that defines when the consumer is online. It is called once, with a new condition to refine. Null
+    /// (the default) requires at least one connected producer.
     /// </summary>
     public Func<ChannelCondition, ChannelCondition>? OnlineWhen { get; init; }
 
-    /// <summary>How datums are decoded; null (the default) = as <see cref="Format"/> says. A codec does not change the stream's id.</summary>
+    /// <summary>
+    /// A custom codec that deserializes the messages. Null (the default) uses <see cref="Format"/>. A codec does not
+    /// change the stream's id.
+    /// </summary>
     public IDatumCodec<T>? Codec { get; init; }
 
     /// <summary>
-    /// How datums are serialized; null (the default) = <see cref="NetworkOptions.Format"/>. Producers and consumers connect only if their
-    /// formats have the same name. It must not be set together with <see cref="Codec"/>.
+    /// The serialization format of the messages. Null (the default) uses <see cref="NetworkOptions.Format"/>. Producers
+    /// and consumers connect only if their formats have the same name. It must not be set together with
+    /// <see cref="Codec"/>.
     /// </summary>
     public DatumFormat? Format { get; init; }
 
     /// <summary>Producers to report, because they use another format.</summary>
     internal FormatMismatch? Mismatch { get; init; }
 
-    /// <summary>Makes the backoff of one subscription; by default <see cref="StreamsOptions.Backoff"/>.</summary>
+    /// <summary>
+    /// A function that creates the reconnection backoff for each subscription. Null (the default) uses
+    /// <see cref="StreamsOptions.Backoff"/>.
+    /// </summary>
     public Func<IBackoff>? Backoff { get; init; }
 
     /// <summary>Set by a broadcast.</summary>
     internal IConnectionReading<T>? Reading { get; init; }
 
-    /// <summary>The same settings with one more condition on producers, besides those there are.</summary>
-    /// <param name="predicate">As <see cref="SubscribeIf"/>.</param>
+    /// <summary>Returns a copy of these options with an additional access rule that producers must satisfy.</summary>
+    /// <param name="predicate">The rule, which is evaluated like <see cref="SubscribeIf"/>.</param>
     public ConsumerOptions<T> Require(Func<PeerInfo, bool> predicate) =>
         this with { SubscribeIf = PeerPredicate.And(SubscribeIf, predicate) };
 
-    /// <summary>The same settings with one more ticket that producers must have.</summary>
-    /// <param name="validator">Decides about tickets of its class.</param>
+    /// <summary>Returns a copy of these options with an additional ticket that producers must have.</summary>
+    /// <param name="validator">The validator for the required ticket.</param>
     public ConsumerOptions<T> RequireTicket(ITicketValidator validator) => this with { Tickets = [.. Tickets, validator] };
 
     /// <summary>
-    /// Throws <see cref="MosaikConfigurationException"/>, naming the property, when a value makes no sense.
+    /// Validates the options. Throws a <see cref="MosaikConfigurationException"/> that names the option if a value is
+    /// invalid.
     /// </summary>
     public void Validate()
     {

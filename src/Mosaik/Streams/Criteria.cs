@@ -9,32 +9,33 @@ using PolyType.Abstractions;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// Which datums of a stream a consumer wants: conditions on members of the datum, all of which must hold. The producer
-/// evaluates them, so that what is not wanted is not sent.
+/// A filter that selects the messages that a consumer receives. It consists of conditions on the message's fields or
+/// properties, all of which must be true. The producer evaluates the filter, so that unwanted messages are not sent.
 /// </summary>
 /// <remarks>
-/// <para>Immutable: each method gives new criteria. Members are named as the shape of the datum names them; the empty
-/// name is the datum itself, for streams of plain values. Equality works on members whose type has value equality,
-/// ranges on comparable ones; strings compare ordinally, and what is not a number is in no range. The type of a value
-/// is that of its member, which is checked when the consumer is made.</para>
-/// <para>A producer that does not know criteria, or not the member, sends everything, and the consumer leaves out what
-/// does not match: the outcome is the same. Empty criteria take no bytes on the wire.</para>
+/// <para>Filters are immutable, so each method returns a new filter. Fields and properties are identified by their
+/// names in the message's type shape. An empty name refers to the message itself, for streams of simple values.
+/// Equality conditions require a type with value equality, and ranges require a comparable type. Strings are compared
+/// ordinally, and NaN is outside every range. Each value must have the type of its field or property, which is checked
+/// when the consumer is created.</para> <para>A producer that does not support filters, or does not know the field or
+/// property, sends all messages, and the consumer filters them with the same result. An empty filter adds no bytes on
+/// the wire.</para>
 /// </remarks>
 public sealed class Criteria : IEquatable<Criteria>
 {
-    /// <summary>How many conditions there may be.</summary>
+    /// <summary>The maximum number of conditions in a filter.</summary>
     public const int MaxConditions = 16;
 
-    /// <summary>How many values one condition may list.</summary>
+    /// <summary>The maximum number of values in one condition.</summary>
     public const int MaxValues = 64;
 
-    /// <summary>How long the name of a member may be, in UTF-8 bytes.</summary>
+    /// <summary>The maximum length of a field or property name, in UTF-8 bytes.</summary>
     public const int MaxMemberBytes = 128;
 
-    /// <summary>How long an encoded value may be, in bytes.</summary>
+    /// <summary>The maximum size of an encoded value, in bytes.</summary>
     public const int MaxValueBytes = 256;
 
-    /// <summary>How long encoded criteria may be, in bytes.</summary>
+    /// <summary>The maximum size of an encoded filter, in bytes.</summary>
     public const int MaxBytes = 2048;
 
     private Criteria(ImmutableArray<Criterion> conditions)
@@ -43,10 +44,10 @@ public sealed class Criteria : IEquatable<Criteria>
         Encoded = CriteriaCodec.Encode(conditions);
     }
 
-    /// <summary>Every datum.</summary>
+    /// <summary>The empty filter, which matches every message.</summary>
     public static Criteria Default { get; } = new([]);
 
-    /// <summary>Whether every datum is wanted.</summary>
+    /// <summary>Whether the filter has no conditions, and so matches every message.</summary>
     public bool MatchesAll => Conditions.IsEmpty;
 
     /// <summary>The conditions, in the order in which they were added.</summary>
@@ -55,63 +56,65 @@ public sealed class Criteria : IEquatable<Criteria>
     /// <summary>What follows the ids in the handshake; nothing for <see cref="Default"/>.</summary>
     internal ReadOnlyMemory<byte> Encoded { get; }
 
-    /// <summary>A member's value must equal one of these.</summary>
-    /// <param name="member">The name of the member; empty for the datum itself.</param>
-    /// <param name="anyOf">The values, at least one.</param>
-    /// <typeparam name="TValue">The type of the member.</typeparam>
-    /// <exception cref="ArgumentException">The criteria would exceed a limit.</exception>
+    /// <summary>Returns a filter that also requires a field or property to equal one of the given values.</summary>
+    /// <param name="member">The name of the field or property, or an empty string for the message itself.</param>
+    /// <param name="anyOf">One or more values that match.</param>
+    /// <typeparam name="TValue">The type of the field or property.</typeparam>
+    /// <exception cref="ArgumentException">The filter would exceed a size limit.</exception>
     public Criteria WhereEqual<TValue>(string member, params ReadOnlySpan<TValue> anyOf) =>
         AnyOf(member, PostcardSerializer.Default.GetConverter<TValue>(), anyOf);
 
     /// <inheritdoc cref="WhereEqual{TValue}(string, ReadOnlySpan{TValue})"/>
-    /// <typeparam name="TDatum">The datum.</typeparam>
-    /// <typeparam name="TValue">The type of the member.</typeparam>
-    /// <param name="member">The member, as in <c>(Reading r) => r.SensorId</c>.</param>
-    /// <param name="anyOf">The values, at least one.</param>
+    /// <typeparam name="TDatum">The message type.</typeparam>
+    /// <typeparam name="TValue">The type of the field or property.</typeparam>
+    /// <param name="member">
+    /// An expression that selects the field or property, as in <c>(Reading r) => r.SensorId</c>.
+    /// </param>
+    /// <param name="anyOf">One or more values that match.</param>
     public Criteria WhereEqual<TDatum, TValue>(
         Expression<Func<TDatum, TValue>> member, params ReadOnlySpan<TValue> anyOf) =>
         AnyOf(NameOf(member), ConverterOf(member), anyOf);
 
-    /// <summary>A member's value must not be smaller than this.</summary>
-    /// <param name="member">The name of the member; empty for the datum itself.</param>
+    /// <summary>Returns a filter that also requires a field or property to be greater than or equal to a value.</summary>
+    /// <param name="member">The name of the field or property, or an empty string for the message itself.</param>
     /// <param name="from">The smallest value that matches.</param>
-    /// <typeparam name="TValue">The type of the member.</typeparam>
-    /// <exception cref="ArgumentException">The criteria would exceed a limit.</exception>
+    /// <typeparam name="TValue">The type of the field or property.</typeparam>
+    /// <exception cref="ArgumentException">The filter would exceed a size limit.</exception>
     public Criteria WhereAtLeast<TValue>(string member, TValue from) =>
         Range<TValue>(member, PostcardSerializer.Default.GetConverter<TValue>(), [from], []);
 
     /// <inheritdoc cref="WhereAtLeast{TValue}(string, TValue)"/>
-    /// <typeparam name="TDatum">The datum.</typeparam>
-    /// <typeparam name="TValue">The type of the member.</typeparam>
+    /// <typeparam name="TDatum">The message type.</typeparam>
+    /// <typeparam name="TValue">The type of the field or property.</typeparam>
     public Criteria WhereAtLeast<TDatum, TValue>(Expression<Func<TDatum, TValue>> member, TValue from) =>
         Range(NameOf(member), ConverterOf(member), [from], []);
 
-    /// <summary>A member's value must not be larger than this.</summary>
-    /// <param name="member">The name of the member; empty for the datum itself.</param>
+    /// <summary>Returns a filter that also requires a field or property to be less than or equal to a value.</summary>
+    /// <param name="member">The name of the field or property, or an empty string for the message itself.</param>
     /// <param name="to">The largest value that matches.</param>
-    /// <typeparam name="TValue">The type of the member.</typeparam>
-    /// <exception cref="ArgumentException">The criteria would exceed a limit.</exception>
+    /// <typeparam name="TValue">The type of the field or property.</typeparam>
+    /// <exception cref="ArgumentException">The filter would exceed a size limit.</exception>
     public Criteria WhereAtMost<TValue>(string member, TValue to) =>
         Range<TValue>(member, PostcardSerializer.Default.GetConverter<TValue>(), [], [to]);
 
     /// <inheritdoc cref="WhereAtMost{TValue}(string, TValue)"/>
-    /// <typeparam name="TDatum">The datum.</typeparam>
-    /// <typeparam name="TValue">The type of the member.</typeparam>
+    /// <typeparam name="TDatum">The message type.</typeparam>
+    /// <typeparam name="TValue">The type of the field or property.</typeparam>
     public Criteria WhereAtMost<TDatum, TValue>(Expression<Func<TDatum, TValue>> member, TValue to) =>
         Range(NameOf(member), ConverterOf(member), [], [to]);
 
-    /// <summary>A member's value must lie in a range, ends included.</summary>
-    /// <param name="member">The name of the member; empty for the datum itself.</param>
+    /// <summary>Returns a filter that also requires a field or property to be within an inclusive range.</summary>
+    /// <param name="member">The name of the field or property, or an empty string for the message itself.</param>
     /// <param name="from">The smallest value that matches.</param>
     /// <param name="to">The largest value that matches.</param>
-    /// <typeparam name="TValue">The type of the member.</typeparam>
-    /// <exception cref="ArgumentException">The criteria would exceed a limit.</exception>
+    /// <typeparam name="TValue">The type of the field or property.</typeparam>
+    /// <exception cref="ArgumentException">The filter would exceed a size limit.</exception>
     public Criteria WhereBetween<TValue>(string member, TValue from, TValue to) =>
         Range<TValue>(member, PostcardSerializer.Default.GetConverter<TValue>(), [from], [to]);
 
     /// <inheritdoc cref="WhereBetween{TValue}(string, TValue, TValue)"/>
-    /// <typeparam name="TDatum">The datum.</typeparam>
-    /// <typeparam name="TValue">The type of the member.</typeparam>
+    /// <typeparam name="TDatum">The message type.</typeparam>
+    /// <typeparam name="TValue">The type of the field or property.</typeparam>
     public Criteria WhereBetween<TDatum, TValue>(Expression<Func<TDatum, TValue>> member, TValue from, TValue to) =>
         Range(NameOf(member), ConverterOf(member), [from], [to]);
 

@@ -2,8 +2,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Streams;
 
-/// <summary>Something that was meant for a consumer and does not reach its application.</summary>
-/// <param name="ProducerId">The node that sent it.</param>
-/// <param name="Cause">What stood in the way.</param>
-/// <param name="Message">The details, and what can be done.</param>
+/// <summary>Reports that messages intended for a consumer were not delivered to the application.</summary>
+/// <param name="ProducerId">The id of the node that produced the messages.</param>
+/// <param name="Cause">The cause of the loss.</param>
+/// <param name="Message">A description of the loss and how to prevent it.</param>
 public sealed record DatumLoss(PeerId ProducerId, DatumLossCause Cause, string Message);

@@ -1,23 +1,23 @@
 namespace Mosaik.Streams;
 
-/// <summary>Why a consumer's application does not get datums.</summary>
+/// <summary>The reason that messages were not delivered to a consumer's application.</summary>
 public enum DatumLossCause
 {
-    /// <summary>The consumer's type or codec does not accept the datum.</summary>
+    /// <summary>The consumer could not deserialize the message.</summary>
     Undecodable = 0,
 
-    /// <summary>The datum is larger than <see cref="ConsumerOptions{T}.MaxDatumBytes"/>.</summary>
+    /// <summary>The message exceeds <see cref="ConsumerOptions{T}.MaxDatumBytes"/>.</summary>
     TooLarge = 1,
 
     /// <summary>
-    /// The producer has dropped the consumer because it read too slowly: what it sends until the next subscription, a
-    /// moment later, is lost.
+    /// The producer disconnected the consumer because it read too slowly. Messages sent before the consumer
+    /// resubscribes, shortly afterwards, are lost.
     /// </summary>
     TooSlow = 2,
 
     /// <summary>
-    /// The connection has ended otherwise than by the producer's farewell: what it sends until the next one is lost. Told only with
-    /// <see cref="ConsumerOptions{T}.ReportDisconnects"/>.
+    /// The connection was lost without a graceful shutdown of the producer. Messages sent before the consumer
+    /// reconnects are lost. This cause is reported only if <see cref="ConsumerOptions{T}.ReportDisconnects"/> is true.
     /// </summary>
     Disconnected = 3,
 }

@@ -1,22 +1,24 @@
 namespace Mosaik.Streams;
 
-/// <summary>What becomes of a consumer that cannot keep up with its producer.</summary>
+/// <summary>Specifies how a producer handles a consumer that cannot keep up.</summary>
 public enum LagPolicy
 {
     /// <summary>
-    /// The fastest consumer sets the pace; one that is behind by twice the buffer is disconnected with <c>TooSlow</c>.
+    /// The producer waits only for the fastest consumer. A consumer that lags by twice the buffer size is disconnected
+    /// with the close code <c>TooSlow</c>.
     /// </summary>
     Disconnect = 0,
 
     /// <summary>
-    /// The fastest consumer sets the pace; one that is behind by twice the buffer misses new datums until it has caught
-    /// up.
+    /// The producer waits only for the fastest consumer. A consumer that lags by twice the buffer size misses new
+    /// messages until it has caught up.
     /// </summary>
     Skip = 1,
 
     /// <summary>
-    /// The slowest consumer sets the pace, so that every connected consumer gets everything. One that takes nothing
-    /// at all for the stall timeout is disconnected, so that a dead process does not hold up the others.
+    /// The producer waits for the slowest consumer (backpressure), so every connected consumer receives every message.
+    /// A consumer that makes no progress for the stall timeout is disconnected, so that a crashed process does not
+    /// block the others.
     /// </summary>
     SlowProducer = 2,
 }

@@ -7,14 +7,21 @@ namespace Mosaik.Streams;
 /// <content>Conversations of all nodes.</content>
 public sealed partial class NetworkStreams
 {
-    /// <summary>Takes part in a conversation: what one node sends, all others hear that have opened the same name.</summary>
-    /// <param name="name">Names the conversation. Put a version into it if the type may change: <c>"prices/1"</c>.</param>
-    /// <param name="options">Settings; null = the defaults.</param>
-    /// <typeparam name="T">The datum: any type with a shape (<c>[GenerateShape]</c>), or a plain one through reflection.</typeparam>
-    /// <exception cref="InvalidOperationException">This node takes part in it already.</exception>
-    /// <exception cref="MosaikConfigurationException">A setting makes no sense; the message names it.</exception>
-    /// <exception cref="NotSupportedException">The type has no shape and no codec.</exception>
-    /// <exception cref="NetworkClosedException">The network is stopping.</exception>
+    /// <summary>
+    /// Joins a broadcast, in which each node's messages are delivered to all other nodes that have joined under the
+    /// same name.
+    /// </summary>
+    /// <param name="name">
+    /// The name of the broadcast. Include a version if the message type may change, as in <c>"prices/1"</c>.
+    /// </param>
+    /// <param name="options">The options, or null for the defaults.</param>
+    /// <typeparam name="T">
+    /// The message type. It is serialized through its <c>[GenerateShape]</c> shape, or else by reflection.
+    /// </typeparam>
+    /// <exception cref="InvalidOperationException">This node has already joined the broadcast.</exception>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. The message names it.</exception>
+    /// <exception cref="NotSupportedException">The message type cannot be serialized.</exception>
+    /// <exception cref="NetworkClosedException">The node is stopping or has stopped.</exception>
     /// <example>
     /// <code>
     /// await using var talk = network.Streams.Broadcast&lt;string&gt;("chat");
@@ -32,11 +39,11 @@ public sealed partial class NetworkStreams
         return new Broadcast<T>(this, _context, name, format.Id, StreamContext.CodecOf(format.Codec), options, format.Mismatch);
     }
 
-    /// <summary>The same with a codec in place of postcard.</summary>
+    /// <summary>Joins a broadcast that uses a custom codec for its messages.</summary>
     /// <inheritdoc cref="Broadcast{T}(string, BroadcastOptions)"/>
-    /// <param name="name">Names the conversation.</param>
-    /// <param name="codec">How datums become bytes; the same on all nodes.</param>
-    /// <param name="options">Settings; null = the defaults.</param>
+    /// <param name="name">The name of the broadcast.</param>
+    /// <param name="codec">The codec, which must be the same on all nodes.</param>
+    /// <param name="options">The options, or null for the defaults.</param>
     public Broadcast<T> Broadcast<T>(string name, IDatumCodec<T> codec, BroadcastOptions? options = null)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);

@@ -9,16 +9,17 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams;
 
-/// <summary>The streams of a network: produce and consume typed data.</summary>
+/// <summary>Provides typed publish/subscribe streams with at-most-once delivery (<c>network.Streams</c>).</summary>
 /// <remarks>
-/// <para>Thread-safe. A node consumes from itself only with <see cref="ConsumerOptions{T}.IncludeOwnNode"/>.</para>
-/// <para>What the node's entry lists follows the table of producers: both change under one lock, so that a stream that is
-/// closed and made again at the same moment stays listed. Lock order: this lock, then a producer's.</para>
+/// This class is thread-safe. A consumer receives messages from a producer on its own node only if
+/// <see cref="ConsumerOptions{T}.IncludeOwnNode"/> is true.
 /// </remarks>
 public sealed partial class NetworkStreams
 {
     private static readonly StreamId Unnamed = "";
 
+    // The table of producers and the streams in the node's peer entry change together under this lock, so that a stream
+    // that is closed and recreated concurrently stays listed. Lock order: this lock, then a producer's.
     private readonly Lock _lock = new();
     private readonly StreamContext _context;
     private readonly Dictionary<StreamId, ProducerDriver> _producers = [];
@@ -28,16 +29,17 @@ public sealed partial class NetworkStreams
     internal NetworkStreams(StreamContext context) => _context = context;
 
     /// <summary>
-    /// Opens a handle to a stream that this node produces; the first one creates and announces the stream.
+    /// Returns a producer for a stream. The first call on a node creates and announces the stream, and later calls
+    /// return additional handles to it.
     /// </summary>
-    /// <param name="options">Settings, used when the stream is created; an existing stream keeps its own.</param>
+    /// <param name="options">The options for a new stream. An existing stream keeps its original options.</param>
     /// <typeparam name="T">The datum: any type with a shape (<c>[GenerateShape]</c>), or a plain one through
     /// reflection.</typeparam>
-    /// <exception cref="MosaikConfigurationException">A setting makes no sense; the message names it.</exception>
-    /// <exception cref="StreamTypeMismatchException">The stream exists with another type of datum.</exception>
-    /// <exception cref="NotSupportedException">The type has no shape and no codec.</exception>
-    /// <exception cref="NetworkClosedException">The network is stopping.</exception>
-    /// <exception cref="EntryLimitException">This node has as many tags, streams and groups as it can tell others of.</exception>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. The message names it.</exception>
+    /// <exception cref="StreamTypeMismatchException">The stream exists with a different message type.</exception>
+    /// <exception cref="NotSupportedException">The message type cannot be serialized.</exception>
+    /// <exception cref="NetworkClosedException">The node is stopping or has stopped.</exception>
+    /// <exception cref="EntryLimitException">This node's peer entry would exceed its size limit.</exception>
     /// <example>
     /// Writes wait until a consumer on another node has subscribed:
     /// <code>
@@ -52,16 +54,19 @@ public sealed partial class NetworkStreams
         return producer;
     }
 
-    /// <summary>The same for a stream with an explicit name or id, which is what programs share.</summary>
+    /// <summary>
+    /// Returns a producer for a stream with an explicit name or id. Use this overload for streams that several programs
+    /// share.
+    /// </summary>
     /// <inheritdoc cref="Produce{T}(ProducerOptions{T})"/>
-    /// <param name="streamId">The stream; text becomes its id. Takes the place of the one in the settings.</param>
-    /// <param name="options">Settings, used when the stream is created; an existing stream keeps its own.</param>
+    /// <param name="streamId">The stream's id or name. It overrides the id in the options.</param>
+    /// <param name="options">The options for a new stream. An existing stream keeps its original options.</param>
     public Producer<T> Produce<T>(StreamId streamId, ProducerOptions<T>? options = null) =>
         Produce((options ?? new ProducerOptions<T>()) with { StreamId = streamId });
 
-    /// <summary>The same for a stream that was defined once for all its users.</summary>
+    /// <summary>Returns a producer for the stream that a shared definition describes.</summary>
     /// <inheritdoc cref="Produce{T}(ProducerOptions{T})"/>
-    /// <param name="definition">The stream.</param>
+    /// <param name="definition">The stream's definition.</param>
     [OverloadResolutionPriority(-1)] // what has always meant settings goes on doing so
     public Producer<T> Produce<T>(StreamDefinition<T> definition)
     {
@@ -69,14 +74,16 @@ public sealed partial class NetworkStreams
         return Produce(definition.ToProducerOptions());
     }
 
-    /// <summary>Creates a stream; fails where this node produces it already.</summary>
+    /// <summary>Creates a stream and returns its producer. Fails if this node already produces the stream.</summary>
     /// <inheritdoc cref="Produce{T}(ProducerOptions{T})" path="/typeparam"/>
-    /// <param name="options">Settings.</param>
-    /// <exception cref="ProducerExistsException">The stream exists; the exception opens a handle to it.</exception>
-    /// <exception cref="MosaikConfigurationException">A setting makes no sense; the message names it.</exception>
-    /// <exception cref="StreamTypeMismatchException">The stream exists with another type of datum.</exception>
-    /// <exception cref="NotSupportedException">The type has no shape and no codec.</exception>
-    /// <exception cref="NetworkClosedException">The network is stopping.</exception>
+    /// <param name="options">The options, or null for the defaults.</param>
+    /// <exception cref="ProducerExistsException">
+    /// This node already produces the stream. The exception can open a handle to it.
+    /// </exception>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. The message names it.</exception>
+    /// <exception cref="StreamTypeMismatchException">The stream exists with a different message type.</exception>
+    /// <exception cref="NotSupportedException">The message type cannot be serialized.</exception>
+    /// <exception cref="NetworkClosedException">The node is stopping or has stopped.</exception>
     public Producer<T> ProduceNew<T>(ProducerOptions<T>? options = null)
     {
         if (TryProduceNew(options, out var producer))
@@ -85,15 +92,15 @@ public sealed partial class NetworkStreams
         throw new ProducerExistsException(this, producer.StreamId, producer.Options.Codec);
     }
 
-    /// <summary>Creates a stream, or opens a handle to it where this node produces it already.</summary>
+    /// <summary>Creates a stream, or opens another handle to it if this node already produces it.</summary>
     /// <inheritdoc cref="Produce{T}(ProducerOptions{T})" path="/typeparam"/>
-    /// <param name="options">Settings, used when the stream is created.</param>
+    /// <param name="options">The options for a new stream. An existing stream keeps its original options.</param>
     /// <param name="producer">A handle to the stream.</param>
-    /// <returns>Whether the stream was created.</returns>
-    /// <exception cref="MosaikConfigurationException">A setting makes no sense; the message names it.</exception>
-    /// <exception cref="StreamTypeMismatchException">The stream exists with another type of datum.</exception>
-    /// <exception cref="NotSupportedException">The type has no shape and no codec.</exception>
-    /// <exception cref="NetworkClosedException">The network is stopping.</exception>
+    /// <returns>True if the stream was created, or false if it already existed.</returns>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. The message names it.</exception>
+    /// <exception cref="StreamTypeMismatchException">The stream exists with a different message type.</exception>
+    /// <exception cref="NotSupportedException">The message type cannot be serialized.</exception>
+    /// <exception cref="NetworkClosedException">The node is stopping or has stopped.</exception>
     public bool TryProduceNew<T>(ProducerOptions<T>? options, out Producer<T> producer)
     {
         options ??= new ProducerOptions<T>();
@@ -128,13 +135,15 @@ public sealed partial class NetworkStreams
         }
     }
 
-    /// <summary>Subscribes to a stream of every producer in the catalog, those that appear later included.</summary>
-    /// <param name="options">Settings.</param>
+    /// <summary>
+    /// Creates a consumer that subscribes to all producers of a stream, including producers that join later.
+    /// </summary>
+    /// <param name="options">The options, or null for the defaults.</param>
     /// <typeparam name="T">The datum: any type with a shape (<c>[GenerateShape]</c>), or a plain one through
     /// reflection.</typeparam>
-    /// <exception cref="MosaikConfigurationException">A setting makes no sense; the message names it.</exception>
-    /// <exception cref="NotSupportedException">The type has no shape and no codec.</exception>
-    /// <exception cref="NetworkClosedException">The network is stopping.</exception>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. The message names it.</exception>
+    /// <exception cref="NotSupportedException">The message type cannot be serialized.</exception>
+    /// <exception cref="NetworkClosedException">The node is stopping or has stopped.</exception>
     /// <example>
     /// <code>
     /// await using var prices = network.Streams.Consume&lt;decimal&gt;("prices");
@@ -163,16 +172,19 @@ public sealed partial class NetworkStreams
         }
     }
 
-    /// <summary>The same for a stream with an explicit name or id, which is what programs share.</summary>
+    /// <summary>
+    /// Creates a consumer for a stream with an explicit name or id. Use this overload for streams that several programs
+    /// share.
+    /// </summary>
     /// <inheritdoc cref="Consume{T}(ConsumerOptions{T})"/>
-    /// <param name="streamId">The stream; text becomes its id. Takes the place of the one in the settings.</param>
-    /// <param name="options">Settings.</param>
+    /// <param name="streamId">The stream's id or name. It overrides the id in the options.</param>
+    /// <param name="options">The options, or null for the defaults.</param>
     public Consumer<T> Consume<T>(StreamId streamId, ConsumerOptions<T>? options = null) =>
         Consume((options ?? new ConsumerOptions<T>()) with { StreamId = streamId });
 
-    /// <summary>The same for a stream that was defined once for all its users.</summary>
+    /// <summary>Creates a consumer for the stream that a shared definition describes.</summary>
     /// <inheritdoc cref="Consume{T}(ConsumerOptions{T})"/>
-    /// <param name="definition">The stream.</param>
+    /// <param name="definition">The stream's definition.</param>
     [OverloadResolutionPriority(-1)] // what has always meant settings goes on doing so
     public Consumer<T> Consume<T>(StreamDefinition<T> definition)
     {
@@ -181,14 +193,17 @@ public sealed partial class NetworkStreams
     }
 
     /// <summary>
-    /// Subscribes to a stream for as long as it is read: leaving the loop, however it is left, closes the subscription.
+    /// Subscribes to a stream for the duration of an enumeration. Leaving the loop for any reason closes the
+    /// subscription.
     /// </summary>
-    /// <param name="options">Settings.</param>
-    /// <param name="cancellationToken">Ends the enumeration with an exception.</param>
+    /// <param name="options">The options, or null for the defaults.</param>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
     /// <typeparam name="T">The datum: any type with a shape (<c>[GenerateShape]</c>), or a plain one through
     /// reflection.</typeparam>
-    /// <returns>The datums, until the network is closed. The first step subscribes, and throws as
-    /// <see cref="Consume{T}(ConsumerOptions{T})"/> does.</returns>
+    /// <returns>
+    /// The messages, until the network is closed. Requesting the first item subscribes, and can throw the same
+    /// exceptions as <see cref="Consume{T}(ConsumerOptions{T})"/>.
+    /// </returns>
     /// <exception cref="ChannelClosedException">The node has failed.</exception>
     public async IAsyncEnumerable<T> ReadAllAsync<T>(
         ConsumerOptions<T>? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
@@ -200,8 +215,8 @@ public sealed partial class NetworkStreams
     }
 
     /// <inheritdoc cref="ReadAllAsync{T}(ConsumerOptions{T}, CancellationToken)"/>
-    /// <param name="streamId">The stream; text becomes its id.</param>
-    /// <param name="cancellationToken">Ends the enumeration with an exception.</param>
+    /// <param name="streamId">The stream's id, or a name that converts to an id.</param>
+    /// <param name="cancellationToken">A token that cancels the enumeration.</param>
     public IAsyncEnumerable<T> ReadAllAsync<T>(StreamId streamId, CancellationToken cancellationToken = default) =>
         ReadAllAsync(new ConsumerOptions<T> { StreamId = streamId }, cancellationToken);
 

@@ -5,17 +5,16 @@ using Mosaik.Streams.Driver;
 
 namespace Mosaik.Streams;
 
-/// <summary>
-/// A handle to a stream that this node produces: every datum goes to all consumers that are subscribed.
-/// </summary>
+/// <summary>Publishes messages on a stream. Each message is sent to all currently subscribed consumers.</summary>
 /// <remarks>
-/// <para>Delivery is at most once and in order per consumer, from its subscription on; nothing is replayed. A write
-/// completes when the datum was accepted, not when it was delivered. Writes wait while the producer is offline (by
-/// default: while no consumer is subscribed) and while even the fastest consumer is behind by the buffer size.</para>
-/// <para>Thread-safe; any number of handles share one stream. Disposing the last handle sends what was accepted,
-/// within <see cref="ProducerOptions{T}.DrainTimeout"/>, and ends the stream.</para>
+/// <para>Delivery is at most once and in order for each consumer, starting when it subscribes. Messages are not
+/// replayed. A write completes when the message is queued, not when it is delivered. Writes wait while the producer is
+/// offline (by default, while no consumer is subscribed) and while even the fastest consumer lags by the buffer
+/// size.</para> <para>This class is a thread-safe handle, and any number of handles can share one stream. Disposing the
+/// last handle waits up to <see cref="ProducerOptions{T}.DrainTimeout"/> for queued messages to be sent, and then
+/// closes the stream.</para>
 /// </remarks>
-/// <typeparam name="T">The datum.</typeparam>
+/// <typeparam name="T">The message type.</typeparam>
 public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
 {
     private readonly NetworkStreams _streams;
@@ -29,43 +28,51 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
         When = driver.When;
     }
 
-    /// <summary>The stream.</summary>
+    /// <summary>The id of the stream.</summary>
     public StreamId StreamId => _driver.StreamId;
 
-    /// <summary>The settings with which the stream was created; all handles share them.</summary>
+    /// <summary>The options with which the stream was created. All handles share them.</summary>
     public ProducerOptions<T> Options => _driver.Options;
 
-    /// <summary>Whether datums are accepted: the online condition holds and the handle is open.</summary>
+    /// <summary>
+    /// Whether the producer accepts messages, which requires that its online condition is met and this handle is open.
+    /// </summary>
     public bool IsOnline => _driver.IsOnline && !_handle.IsClosed;
 
-    /// <summary>Conditions to wait for.</summary>
+    /// <summary>Awaitable conditions on the producer, such as being online or having subscribers.</summary>
     public StreamWhen When { get; }
 
-    /// <summary>A snapshot of the subscriptions that have not ended.</summary>
+    /// <summary>A snapshot of the consumers' subscriptions, excluding terminated ones.</summary>
     public IReadOnlyList<ChannelInfo> Consumers => _driver.Channels.Snapshot;
 
-    /// <summary>Accepts the datum now or says why not. Never waits.</summary>
-    /// <param name="datum">The value; encoded during the call.</param>
+    /// <summary>
+    /// Queues a message for sending if that is possible immediately, and otherwise reports why not. Never waits.
+    /// </summary>
+    /// <param name="datum">The message, which is serialized during the call.</param>
     public SendResult TrySend(T datum) => Tracing.IsOn ? TrySendTraced(datum) : _driver.TrySend(datum, _handle);
 
     /// <inheritdoc/>
-    /// <remarks>True only for <see cref="SendResult.Accepted"/>; <see cref="TrySend"/> tells the reason.</remarks>
+    /// <remarks>
+    /// Returns true only for <see cref="SendResult.Accepted"/>. Use <see cref="TrySend"/> to find out why a message was
+    /// not accepted.
+    /// </remarks>
     public override bool TryWrite(T item) => TrySend(item) == SendResult.Accepted;
 
-    /// <summary>The same as <see cref="WriteAsync"/>.</summary>
+    /// <summary>Queues a message for sending, waiting if necessary. This is an alias of <see cref="WriteAsync"/>.</summary>
     /// <inheritdoc cref="WriteAsync"/>
-    /// <param name="datum">The value; encoded during the call.</param>
-    /// <param name="cancellationToken">Withdraws a send that still waits; it then has no effect.</param>
+    /// <param name="datum">The message, which is serialized during the call.</param>
+    /// <param name="cancellationToken">A token that cancels a waiting send. The message is then not sent.</param>
     public ValueTask SendAsync(T datum, CancellationToken cancellationToken = default) => WriteAsync(datum, cancellationToken);
 
     /// <summary>
-    /// Waits until the producer is online and has room, behind earlier writers, and accepts the datum.
+    /// Queues a message for sending. Waits until the producer is online, earlier writes have been queued, and the
+    /// buffer has space.
     /// </summary>
-    /// <param name="item">The value; encoded during the call.</param>
-    /// <param name="cancellationToken">Withdraws a write that still waits; it then has no effect.</param>
+    /// <param name="item">The message, which is serialized during the call.</param>
+    /// <param name="cancellationToken">A token that cancels a waiting write. The message is then not sent.</param>
     /// <exception cref="ChannelClosedException">The handle, the stream or the network was closed.</exception>
-    /// <exception cref="DatumEncodingException">The codec failed.</exception>
-    /// <exception cref="DatumTooLargeException">The encoded datum is above the stream's limit.</exception>
+    /// <exception cref="DatumEncodingException">The message could not be serialized.</exception>
+    /// <exception cref="DatumTooLargeException">The serialized message exceeds the stream's size limit.</exception>
     public override ValueTask WriteAsync(T item, CancellationToken cancellationToken = default) =>
         Tracing.IsOn ? SendTracedAsync(item, cancellationToken) : _driver.SendAsync(item, _handle, cancellationToken);
 
@@ -84,26 +91,28 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
     }
 
     /// <summary>
-    /// Waits until everything accepted before the call has arrived at every consumer that is subscribed now: their
-    /// transports have acknowledged it. What is written later is not waited for, nor is a consumer that leaves.
+    /// Waits until the node of every currently subscribed consumer has acknowledged all messages queued before this
+    /// call. It does not wait for later messages, or for consumers that disconnect.
     /// </summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
     public ValueTask FlushAsync(CancellationToken cancellationToken = default) => _driver.FlushAsync(cancellationToken);
 
-    /// <summary>Another handle to the same stream.</summary>
+    /// <summary>Opens another handle to the same stream.</summary>
     /// <exception cref="ChannelClosedException">This handle, the stream or the network was closed.</exception>
     public Producer<T> Clone() => !_handle.IsClosed && _driver.TryOpenHandle()
         ? new Producer<T>(_streams, _driver)
         : throw _driver.ClosedException();
 
     /// <summary>
-    /// Judges all consumers again by <see cref="ProducerOptions{T}.AcceptIf"/> and tickets, for rules that depend on
-    /// more than the peer. Does not wait.
+    /// Evaluates <see cref="ProducerOptions{T}.AcceptIf"/> and the ticket validators again for all consumers, in the
+    /// background. Call it when a rule depends on application state that has changed.
     /// </summary>
     public void Reevaluate() => _driver.Reevaluate();
 
-    /// <summary>Closes this handle; writers that wait on it fail. The stream ends with its last handle.</summary>
-    /// <param name="error">Not used: consumers are told that the stream has ended, never why.</param>
+    /// <summary>
+    /// Closes this handle, and fails the writes that are waiting on it. Closing the last handle closes the stream.
+    /// </summary>
+    /// <param name="error">Ignored. Consumers are notified that the stream is closed, but not why.</param>
     public override bool TryComplete(Exception? error = null)
     {
         if (!_handle.TryClose())
@@ -113,7 +122,8 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
     }
 
     /// <summary>
-    /// Closes this handle. For the last one: completes when accepted datums were sent and all links are closed.
+    /// Closes this handle. If it is the last handle, the task completes when the queued messages have been sent and all
+    /// links are closed.
     /// </summary>
     public async ValueTask DisposeAsync()
     {

@@ -8,101 +8,114 @@ using Mosaik.Streams.Protocol;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// Settings of a producer. The first producer of a stream on a node decides; later handles share
-/// its settings, and a warning names those of theirs that differ.
+/// Options for a stream producer. The options of a stream's first producer on a node apply to all later handles. If a
+/// later call passes different options, they are ignored and a warning is logged.
 /// </summary>
-/// <typeparam name="T">The datum.</typeparam>
+/// <typeparam name="T">The message type.</typeparam>
 public sealed record ProducerOptions<T>
 {
     /// <summary>
-    /// The stream; by default derived from the wire name of <typeparamref name="T"/>. Give an explicit id to what
-    /// several programs share.
+    /// The id of the stream. Null (the default) derives the id from the wire name of <typeparamref name="T"/>. Set an
+    /// explicit id for a stream that several programs share.
     /// </summary>
     public StreamId? StreamId { get; init; }
 
     /// <summary>
-    /// How many datums the fastest consumer may be behind before senders wait, in datums; default 1024.
+    /// The number of messages by which the fastest consumer can lag before writes wait (backpressure). The default is
+    /// 1024.
     /// </summary>
     public int BufferSize { get; init; } = 1024;
 
     /// <summary>
-    /// How many bytes the fastest consumer may be behind before senders wait; default 64 MiB. A datum above that fills the
-    /// buffer alone.
+    /// The number of bytes by which the fastest consumer can lag before writes wait. A single larger message is
+    /// accepted, and fills the buffer. The default is 64 MiB.
     /// </summary>
     public long MaxBufferedBytes { get; init; } = 64L * 1024 * 1024;
 
-    /// <summary>What becomes of a consumer that cannot keep up; default <see cref="LagPolicy.Disconnect"/>.</summary>
+    /// <summary>
+    /// How the producer handles a consumer that cannot keep up. The default is <see cref="LagPolicy.Disconnect"/>.
+    /// </summary>
     public LagPolicy Lagging { get; init; }
 
     /// <summary>
-    /// After how long those consumers count as lagging that keep senders waiting and take nothing at all; default 5 s.
-    /// Infinite = never.
+    /// How long a consumer can block writes without making any progress before it is treated as lagging. The default is
+    /// 5 seconds. <see cref="Timeout.InfiniteTimeSpan"/> disables the timeout.
     /// </summary>
     public TimeSpan StallTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long the last handle, when it is disposed, waits until all consumers have what was accepted; by default
-    /// <see cref="StreamsOptions.DrainTimeout"/>. What is lost after that is logged and counted. A node that leaves waits no
-    /// longer than its <see cref="NetworkOptions.ShutdownTimeout"/>.
+    /// How long disposing the last handle waits for consumers to receive the queued messages. Messages that remain are
+    /// lost, and are logged and counted. During node shutdown, <see cref="NetworkOptions.ShutdownTimeout"/> also limits
+    /// the wait. Null (the default) uses <see cref="StreamsOptions.DrainTimeout"/>.
     /// </summary>
     public TimeSpan? DrainTimeout { get; init; }
 
     /// <summary>
-    /// How many consumers may be subscribed at once; default unlimited. Further ones are refused with
-    /// <c>NoCapacity</c>.
+    /// The maximum number of concurrently subscribed consumers. Further consumers are rejected with the close code
+    /// <c>NoCapacity</c>. The default is unlimited.
     /// </summary>
     public int MaxConsumers { get; init; } = int.MaxValue;
 
-    /// <summary>Largest encoded datum in bytes; by default <see cref="StreamsOptions.MaxDatumBytes"/>.</summary>
+    /// <summary>
+    /// The maximum size of a serialized message in bytes. Null (the default) uses
+    /// <see cref="StreamsOptions.MaxDatumBytes"/>.
+    /// </summary>
     public int? MaxDatumBytes { get; init; }
 
     /// <summary>
-    /// Which peers may subscribe; by default all in the catalog. Evaluated when a consumer subscribes, and again when its
-    /// entry changes or, if it was asked for, its round-trip time: a consumer that loses its permission is disconnected with
-    /// <c>NotAllowed</c>. Fast and without blocking; one that throws says no.
+    /// An access rule that returns true for the peers that may subscribe. It is evaluated when a consumer subscribes,
+    /// when its peer entry changes and, if the rule reads the round-trip time, when that changes. A consumer that no
+    /// longer satisfies it is disconnected with the close code <c>NotAllowed</c>. The rule must be fast and must not
+    /// block. If it throws, the consumer is rejected. Null (the default) accepts all peers in the catalog.
     /// </summary>
     public Func<PeerInfo, bool>? AcceptIf { get; init; }
 
     /// <summary>
-    /// Tickets that a consumer must have, one for each validator; by default none. When one expires, a fresh one is
-    /// looked for.
+    /// Ticket validators. A consumer must have a valid ticket for each validator. When a ticket expires, the consumer's
+    /// peer entry is checked for a renewed one. The default is empty.
     /// </summary>
     public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
 
     /// <summary>
-    /// When the producer is online; by default with at least one connected consumer. Called once, with a fresh
-    /// condition.
+    /// A function that defines when the producer is online and accepts writes. It is called once, with a new condition
+    /// to refine. Null (the default) requires at least one connected consumer.
     /// </summary>
     public Func<ChannelCondition, ChannelCondition>? OnlineWhen { get; init; }
 
     /// <summary>
-    /// Gets datums that no consumer was meant to get: none was subscribed, or no criteria matched. Written to
-    /// without waiting; what it does not take is discarded and counted. Default none.
+    /// A channel that receives the messages that had no recipient, because no consumer was subscribed or no filter
+    /// matched. The producer never waits for this channel: messages that it does not accept are discarded and counted.
+    /// The default is null.
     /// </summary>
     public ChannelWriter<T>? UndeliveredSink { get; init; }
 
-    /// <summary>How datums are encoded; null (the default) = as <see cref="Format"/> says. A codec does not change the stream's id.</summary>
+    /// <summary>
+    /// A custom codec that serializes the messages. Null (the default) uses <see cref="Format"/>. A codec does not
+    /// change the stream's id.
+    /// </summary>
     public IDatumCodec<T>? Codec { get; init; }
 
     /// <summary>
-    /// How datums are serialized; null (the default) = <see cref="NetworkOptions.Format"/>. Producers and consumers connect only if their
-    /// formats have the same name. It must not be set together with <see cref="Codec"/>.
+    /// The serialization format of the messages. Null (the default) uses <see cref="NetworkOptions.Format"/>. Producers
+    /// and consumers connect only if their formats have the same name. It must not be set together with
+    /// <see cref="Codec"/>.
     /// </summary>
     public DatumFormat? Format { get; init; }
 
     /// <summary>Set by a broadcast.</summary>
     internal IConnectionFraming? Framing { get; init; }
 
-    /// <summary>The same settings with one more condition on consumers, besides those there are.</summary>
-    /// <param name="predicate">As <see cref="AcceptIf"/>.</param>
+    /// <summary>Returns a copy of these options with an additional access rule that consumers must satisfy.</summary>
+    /// <param name="predicate">The rule, which is evaluated like <see cref="AcceptIf"/>.</param>
     public ProducerOptions<T> Require(Func<PeerInfo, bool> predicate) => this with { AcceptIf = PeerPredicate.And(AcceptIf, predicate) };
 
-    /// <summary>The same settings with one more ticket that consumers must have.</summary>
-    /// <param name="validator">Decides about tickets of its class.</param>
+    /// <summary>Returns a copy of these options with an additional ticket that consumers must have.</summary>
+    /// <param name="validator">The validator for the required ticket.</param>
     public ProducerOptions<T> RequireTicket(ITicketValidator validator) => this with { Tickets = [.. Tickets, validator] };
 
     /// <summary>
-    /// Throws <see cref="MosaikConfigurationException"/>, naming the property, when a value makes no sense.
+    /// Validates the options. Throws a <see cref="MosaikConfigurationException"/> that names the option if a value is
+    /// invalid.
     /// </summary>
     public void Validate()
     {
@@ -113,7 +126,7 @@ public sealed record ProducerOptions<T>
         OptionCheck.Require(
             DrainTimeout is null || (DrainTimeout >= TimeSpan.Zero && DrainTimeout <= StreamsOptions.Longest),
             nameof(DrainTimeout),
-            "must be from zero to one day");
+            "must be between zero and one day");
         OptionCheck.NoNulls(Tickets);
         OptionCheck.Require(Codec is null || Format is null, nameof(Format), "must not be set together with Codec");
         OptionCheck.Defined(Lagging);

@@ -1,13 +1,17 @@
 namespace Mosaik.Streams;
 
-/// <summary>What a consumer does while its application does not read fast enough.</summary>
+/// <summary>Specifies what a consumer does when its queue is full because the application reads too slowly.</summary>
 public enum QueueFullMode
 {
     /// <summary>
-    /// It stops reading from the network, so that the producers feel it; nothing is lost on this side.
+    /// The consumer stops reading from the network, which applies backpressure to the producers. The consumer itself
+    /// drops no messages.
     /// </summary>
     Wait = 0,
 
-    /// <summary>The oldest datum makes room for the newest and is counted; producers are never slowed down.</summary>
+    /// <summary>
+    /// The consumer drops the oldest queued message to store the newest, and counts the drop. Producers are never
+    /// slowed down.
+    /// </summary>
     DropOldest = 1,
 }

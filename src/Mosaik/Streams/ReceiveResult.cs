@@ -1,14 +1,14 @@
 namespace Mosaik.Streams;
 
-/// <summary>What <see cref="Consumer{T}.TryReceive"/> found.</summary>
+/// <summary>The result of <see cref="Consumer{T}.TryReceive"/>.</summary>
 public enum ReceiveResult
 {
-    /// <summary>A datum.</summary>
+    /// <summary>A message was read.</summary>
     Item = 0,
 
-    /// <summary>Nothing waits now.</summary>
+    /// <summary>No message is currently available.</summary>
     Empty = 1,
 
-    /// <summary>Nothing waits and nothing more will come.</summary>
+    /// <summary>The consumer is closed, and no messages remain.</summary>
     Closed = 2,
 }

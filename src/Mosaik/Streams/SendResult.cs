@@ -1,21 +1,22 @@
 namespace Mosaik.Streams;
 
-/// <summary>
-/// What became of a datum that <see cref="Producer{T}.TrySend"/> was given.
-/// </summary>
+/// <summary>The result of <see cref="Producer{T}.TrySend"/>.</summary>
 public enum SendResult
 {
-    /// <summary>Accepted: it will be sent to every consumer subscribed now.</summary>
+    /// <summary>The message was queued, and will be sent to every currently subscribed consumer.</summary>
     Accepted = 0,
 
     /// <summary>
-    /// Every consumer is behind by the buffer size, or another sender waits: try later, or wait in WriteAsync.
+    /// The message was not queued, because the buffer is full or another write is already waiting. Retry later, or use
+    /// <see cref="Producer{T}.WriteAsync"/> to wait.
     /// </summary>
     Full = 1,
 
-    /// <summary>The producer is not online: too few consumers are connected.</summary>
+    /// <summary>
+    /// The message was not queued, because too few consumers are connected for the producer to be online.
+    /// </summary>
     Offline = 2,
 
-    /// <summary>The producer or its network has been closed.</summary>
+    /// <summary>The message was not queued, because the producer or its network is closed.</summary>
     Closed = 3,
 }

@@ -4,7 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// Why a stream is closed: the inner exception of every <see cref="ChannelClosedException"/> of this library.
+/// Explains why a stream is closed. It is the inner exception of every <see cref="ChannelClosedException"/> that Mosaik
+/// throws.
 /// </summary>
 public sealed class StreamClosedException : MosaikException
 {
@@ -19,10 +20,10 @@ public sealed class StreamClosedException : MosaikException
         IsNetworkStopped = isNetworkStopped;
     }
 
-    /// <summary>The stream.</summary>
+    /// <summary>The id of the closed stream.</summary>
     public StreamId StreamId { get; }
 
-    /// <summary>Whether the whole network has stopped, rather than this producer or consumer.</summary>
+    /// <summary>True if the node has stopped, or false if only this producer or consumer was closed.</summary>
     public bool IsNetworkStopped { get; }
 
     /// <param name="streamId">The stream.</param>

@@ -5,33 +5,41 @@ using Mosaik.Streams.Protocol;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// A stream as an application defines it once, for its producers and its consumers: what Rust declares with
-/// <c>stream!</c>. Immutable; meant for a <c>static readonly</c> field.
+/// An immutable definition of a stream that its producers and consumers share, typically in a <c>static readonly</c>
+/// field. It is the equivalent of the <c>stream!</c> macro in Rust mosaik.
 /// </summary>
 /// <remarks>
-/// What a side <i>must</i> fulfil is enforced by the other side: <see cref="ConsumersMust"/> by producers,
-/// <see cref="ProducersMust"/> by consumers.
+/// Each side enforces the requirements on the other side: producers enforce <see cref="ConsumersMust"/>, and consumers
+/// enforce <see cref="ProducersMust"/>.
 /// </remarks>
-/// <typeparam name="T">The datum.</typeparam>
+/// <typeparam name="T">The message type.</typeparam>
 public sealed record StreamDefinition<T>
 {
     /// <summary>Defines a stream.</summary>
-    /// <param name="streamId">Its id or name; null = derived from the wire name of <typeparamref name="T"/>.</param>
+    /// <param name="streamId">
+    /// The stream's id or name, or null to derive the id from the wire name of <typeparamref name="T"/>.
+    /// </param>
     public StreamDefinition(StreamId? streamId = null) => StreamId = streamId ?? WireNames.Of<T>();
 
-    /// <summary>The stream.</summary>
+    /// <summary>The id of the stream.</summary>
     public StreamId StreamId { get; }
 
-    /// <summary>What a producer asks of consumers; all must say yes.</summary>
+    /// <summary>
+    /// The access rules that a consumer must satisfy. Producers accept a consumer only if all rules return true. The
+    /// default is empty.
+    /// </summary>
     public IReadOnlyList<Func<PeerInfo, bool>> ConsumersMust { get; init; } = [];
 
-    /// <summary>What a consumer asks of producers; all must say yes.</summary>
+    /// <summary>
+    /// The access rules that a producer must satisfy. Consumers subscribe to a producer only if all rules return true.
+    /// The default is empty.
+    /// </summary>
     public IReadOnlyList<Func<PeerInfo, bool>> ProducersMust { get; init; } = [];
 
-    /// <summary>Tickets that consumers must have, one for each validator.</summary>
+    /// <summary>Ticket validators. A consumer must have a valid ticket for each validator. The default is empty.</summary>
     public IReadOnlyList<ITicketValidator> ConsumerTickets { get; init; } = [];
 
-    /// <summary>Tickets that producers must have, one for each validator.</summary>
+    /// <summary>Ticket validators. A producer must have a valid ticket for each validator. The default is empty.</summary>
     public IReadOnlyList<ITicketValidator> ProducerTickets { get; init; } = [];
 
     /// <inheritdoc cref="ProducerOptions{T}.OnlineWhen"/>
@@ -58,31 +66,30 @@ public sealed record StreamDefinition<T>
     /// <inheritdoc cref="ConsumerOptions{T}.Backoff"/>
     public Func<IBackoff>? Backoff { get; init; }
 
-    /// <summary>
-    /// How datums are encoded and decoded; null (the default) = as <see cref="Format"/> says.
-    /// </summary>
+    /// <summary>A custom codec for the messages. Null (the default) uses <see cref="Format"/>.</summary>
     public IDatumCodec<T>? Codec { get; init; }
 
     /// <summary>
-    /// How datums are serialized; null (the default) = <see cref="NetworkOptions.Format"/>. Producers and consumers connect only if their
-    /// formats have the same name. It must not be set together with <see cref="Codec"/>.
+    /// The serialization format of the messages. Null (the default) uses <see cref="NetworkOptions.Format"/>. Producers
+    /// and consumers connect only if their formats have the same name. It must not be set together with
+    /// <see cref="Codec"/>.
     /// </summary>
     public DatumFormat? Format { get; init; }
 
-    /// <summary>The producer's side alone.</summary>
+    /// <summary>A view of this definition that can create only producers.</summary>
     public ProducerDefinition<T> ForProducers => new(this);
 
-    /// <summary>The consumer's side alone.</summary>
+    /// <summary>A view of this definition that can create only consumers.</summary>
     public ConsumerDefinition<T> ForConsumers => new(this);
 
-    /// <summary>Opens a handle to the stream, creating it where this node does not produce it.</summary>
-    /// <param name="streams">The streams of the node: <c>network.Streams</c>.</param>
-    /// <exception cref="StreamTypeMismatchException">The stream exists with another type of datum.</exception>
+    /// <summary>Returns a producer for the stream, creating the stream if this node does not produce it yet.</summary>
+    /// <param name="streams">The node's <c>network.Streams</c>.</param>
+    /// <exception cref="StreamTypeMismatchException">The stream exists with a different message type.</exception>
     public Producer<T> Producer(NetworkStreams streams) => Checked(streams).Produce(ToProducerOptions());
 
-    /// <summary>The same, and waits until it is online.</summary>
-    /// <param name="streams">The streams of the node: <c>network.Streams</c>.</param>
-    /// <param name="cancellationToken">Ends the wait; the handle is closed then.</param>
+    /// <summary>Returns a producer for the stream after waiting until it is online.</summary>
+    /// <param name="streams">The node's <c>network.Streams</c>.</param>
+    /// <param name="cancellationToken">A token that cancels the wait and closes the producer's handle.</param>
     public async ValueTask<Producer<T>> OnlineProducerAsync(NetworkStreams streams, CancellationToken cancellationToken = default)
     {
         var producer = Producer(streams);
@@ -98,13 +105,13 @@ public sealed record StreamDefinition<T>
         }
     }
 
-    /// <summary>Subscribes to the stream.</summary>
-    /// <param name="streams">The streams of the node: <c>network.Streams</c>.</param>
+    /// <summary>Creates a consumer that subscribes to the stream.</summary>
+    /// <param name="streams">The node's <c>network.Streams</c>.</param>
     public Consumer<T> Consumer(NetworkStreams streams) => Checked(streams).Consume(ToConsumerOptions());
 
-    /// <summary>The same, and waits until it is online.</summary>
-    /// <param name="streams">The streams of the node: <c>network.Streams</c>.</param>
-    /// <param name="cancellationToken">Ends the wait; the consumer is closed then.</param>
+    /// <summary>Creates a consumer that subscribes to the stream, and waits until it is online.</summary>
+    /// <param name="streams">The node's <c>network.Streams</c>.</param>
+    /// <param name="cancellationToken">A token that cancels the wait and closes the consumer.</param>
     public async ValueTask<Consumer<T>> OnlineConsumerAsync(NetworkStreams streams, CancellationToken cancellationToken = default)
     {
         var consumer = Consumer(streams);
@@ -120,7 +127,9 @@ public sealed record StreamDefinition<T>
         }
     }
 
-    /// <summary>The settings of a producer of this stream, to be refined with <c>with</c>.</summary>
+    /// <summary>
+    /// Returns the producer options for this stream, which you can customize with a <c>with</c> expression.
+    /// </summary>
     public ProducerOptions<T> ToProducerOptions() => new()
     {
         StreamId = StreamId,
@@ -134,7 +143,9 @@ public sealed record StreamDefinition<T>
         Format = Format,
     };
 
-    /// <summary>The settings of a consumer of this stream, to be refined with <c>with</c>.</summary>
+    /// <summary>
+    /// Returns the consumer options for this stream, which you can customize with a <c>with</c> expression.
+    /// </summary>
     public ConsumerOptions<T> ToConsumerOptions() => new()
     {
         StreamId = StreamId,

@@ -3,16 +3,16 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Streams;
 
-/// <summary>What has passed through a channel or a consumer, at one moment.</summary>
-/// <param name="Datums">Datums so far; reconnects do not start over.</param>
-/// <param name="Bytes">Their payload bytes, without the 4-byte length of each.</param>
-/// <param name="Uptime">For how long it has been connected without a break; null while it is not.</param>
+/// <summary>A snapshot of the traffic counters of a channel or a consumer.</summary>
+/// <param name="Datums">The total number of messages. Reconnecting does not reset it.</param>
+/// <param name="Bytes">The total payload bytes, excluding each message's 4-byte length prefix.</param>
+/// <param name="Uptime">How long the connection has been continuously up, or null if it is down.</param>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct StreamStats(long Datums, long Bytes, TimeSpan? Uptime)
 {
     private static readonly string[] Units = ["B", "kB", "MB", "GB", "TB"];
 
-    /// <summary>For people: <c>uptime: 2m 30s, datums: 15432, bytes: 1.23 MB</c>.</summary>
+    /// <summary>Returns a human-readable summary, such as <c>uptime: 2m 30s, datums: 15432, bytes: 1.23 MB</c>.</summary>
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
         $"uptime: {(Uptime is { } uptime ? Duration(uptime) : "N/A")}, datums: {Datums}, bytes: {Size(Bytes)}");

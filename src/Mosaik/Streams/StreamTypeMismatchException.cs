@@ -2,7 +2,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Streams;
 
-/// <summary>A stream of this node is produced with one type and was opened with another.</summary>
+/// <summary>
+/// A stream was opened with a message type that differs from the type with which this node already produces it.
+/// </summary>
 public sealed class StreamTypeMismatchException : MosaikException
 {
     internal StreamTypeMismatchException(StreamId streamId, Type existing, Type requested)
@@ -10,6 +12,6 @@ public sealed class StreamTypeMismatchException : MosaikException
             + $"cannot be opened for {requested}. "
             + "Use the same type, or another StreamId.") => StreamId = streamId;
 
-    /// <summary>The stream.</summary>
+    /// <summary>The id of the stream.</summary>
     public StreamId StreamId { get; }
 }

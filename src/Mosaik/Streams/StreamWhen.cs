@@ -4,9 +4,11 @@ using Mosaik.Streams.Driver;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// The conditions of a producer or consumer, as in <c>await producer.When.Subscribed().AtLeast(2)</c>.
+/// Provides awaitable conditions on a producer or consumer, as in <c>await producer.When.Subscribed().AtLeast(2)</c>.
 /// </summary>
-/// <remarks>Each call makes a fresh condition: its first wait completes at once if it is met already.</remarks>
+/// <remarks>
+/// Each call returns a new condition, whose first wait completes immediately if the condition is already met.
+/// </remarks>
 public sealed class StreamWhen
 {
     private readonly ChannelSet _channels;
@@ -14,27 +16,35 @@ public sealed class StreamWhen
 
     internal StreamWhen(ChannelSet channels, ConditionSource online) => (_channels, _online) = (channels, online);
 
-    /// <summary>Whether the producer or consumer is online now.</summary>
+    /// <summary>Whether the producer or consumer is currently online.</summary>
     public bool IsOnline => _online.IsMet;
 
     /// <summary>
-    /// Met while online: each wait completes at once then. Waits fail with
-    /// <see cref="System.Threading.Channels.ChannelClosedException"/> once the stream is closed.
+    /// Returns a condition that is met while the producer or consumer is online. Every wait completes immediately
+    /// during that time. After the stream is closed, waits throw
+    /// <see cref="System.Threading.Channels.ChannelClosedException"/>.
     /// </summary>
     public Condition Online() => _online.Level;
 
-    /// <summary>Met while not online; for good once the stream is closed.</summary>
+    /// <summary>
+    /// Returns a condition that is met while the producer or consumer is offline. It stays met after the stream is
+    /// closed.
+    /// </summary>
     public Condition Offline() => _online.Level.Not();
 
     /// <summary>
-    /// Met once for every time it has come online: the first wait completes at once if it is online, each later one when it
-    /// has come online again since, also if it has gone offline meanwhile.
+    /// Returns a condition that signals each transition to online. The first wait completes immediately if the producer
+    /// or consumer is online. Each later wait completes once it has come online again, even if it has since gone
+    /// offline.
     /// </summary>
     public Condition CameOnline() => _online.Condition;
 
-    /// <summary>Met while at least one channel is connected; describe it further with its methods.</summary>
+    /// <summary>
+    /// Returns a condition that is met while at least one channel (subscription) is connected. Refine it with methods
+    /// such as <see cref="ChannelCondition.AtLeast"/>.
+    /// </summary>
     public ChannelCondition Subscribed() => new(_channels);
 
-    /// <summary>Met while no channel is connected.</summary>
+    /// <summary>Returns a condition that is met while no channel (subscription) is connected.</summary>
     public ChannelCondition Unsubscribed() => Subscribed().Not();
 }

@@ -4,7 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// Settings of all streams of a network. Immutable; <c>with</c> makes a changed copy.
+/// Options that apply to all streams of a node. The record is immutable; use a <c>with</c> expression to create a
+/// modified copy.
 /// </summary>
 public sealed record StreamsOptions
 {
@@ -12,30 +13,32 @@ public sealed record StreamsOptions
     internal static readonly TimeSpan Longest = TimeSpan.FromDays(1);
 
     /// <summary>
-    /// Largest encoded datum in bytes, sent or received; default 64 MiB. A producer or consumer may lower it.
+    /// The maximum size in bytes of a serialized message that is sent or received. A producer or consumer can set a
+    /// lower limit. The default is 64 MiB.
     /// </summary>
     public int MaxDatumBytes { get; init; } = 64 * 1024 * 1024;
 
-    /// <summary>How long a producer waits for a consumer's handshake; default 5 s.</summary>
+    /// <summary>How long a producer waits for a consumer's handshake. The default is 5 seconds.</summary>
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a consumer waits for the producer's answer to its handshake; default 5 s.</summary>
+    /// <summary>How long a consumer waits for the producer's response to its handshake. The default is 5 seconds.</summary>
     public TimeSpan StartTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long a consumer tries to connect to a producer; default 10 s, which is also the longest any dial takes.
+    /// How long a consumer tries to connect to a producer. The default is 10 seconds, which is also the upper limit of
+    /// any connection attempt.
     /// </summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// How long a closing producer waits until its consumers have acknowledged what was sent; default 500 ms. A producer may
-    /// set another time.
+    /// How long a closing producer waits for its consumers to acknowledge the sent messages. A producer can override
+    /// it. The default is 500 ms.
     /// </summary>
     public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// Makes the reconnection backoff of one subscription; default <see cref="ExponentialBackoff"/> (0.5 s to 60 s, 5 min
-    /// in all).
+    /// A function that creates the reconnection backoff for each subscription. Null (the default) uses
+    /// <see cref="ExponentialBackoff"/>, with delays from 0.5 to 60 seconds for a total of 5 minutes.
     /// </summary>
     public Func<IBackoff>? Backoff { get; init; }
 
@@ -43,7 +46,8 @@ public sealed record StreamsOptions
     internal bool IsPlain { get; init; }
 
     /// <summary>
-    /// Throws <see cref="MosaikConfigurationException"/>, naming the property, when a value makes no sense.
+    /// Validates the options. Throws a <see cref="MosaikConfigurationException"/> that names the option if a value is
+    /// invalid.
     /// </summary>
     public void Validate()
     {

@@ -45,7 +45,7 @@ public sealed class MistakeTests : IDisposable
     {
         var node = await _world.JoinAsync();
         var ofStreams = Assert.Throws<NotSupportedException>(() => node.Streams.Produce<Unsendable>()).Message;
-        var reason = ofStreams[..ofStreams.IndexOf(" A stream takes", StringComparison.Ordinal)]; // a cure that collections do not have
+        var reason = ofStreams[..ofStreams.IndexOf(" For a stream, set", StringComparison.Ordinal)]; // a cure that collections do not have
         Assert.Contains(nameof(Unsendable.Callback), reason, StringComparison.Ordinal);
         var collections = node.Collections;
         Func<object>[] kinds =

@@ -188,13 +188,13 @@ internal sealed partial class IncomingSubscription<T>
     private string ReasonOf(Exception? failure, ReadOnlySpan<byte> payload) =>
         failure is not null ? $"the codec failed with {failure.GetType().Name}: {failure.Message}"
         : _consumer.Codec is PostcardDatumCodec<T> postcard
-            ? $"{postcard.Explain(payload)} Producer and consumer probably have different versions of the type: give them the same."
+            ? $"{postcard.Explain(payload)} The producer and the consumer probably have incompatible versions of the type."
         : _consumer.Codec is JsonDatumCodec<T> json && json.Decode(payload, out _) is { } error ? error.Message
-        : $"{_consumer.Codec.GetType().Name} did not accept it.";
+        : $"{_consumer.Codec.GetType().Name} could not decode it.";
 
     private void OnTooLarge(uint size)
     {
-        var problem = $"it has {size} bytes, and this consumer takes {_consumer.MaxDatumBytes}: raise MaxDatumBytes.";
+        var problem = $"it is {size} bytes, but this consumer accepts at most {_consumer.MaxDatumBytes}. Raise MaxDatumBytes.";
         _context.Metrics.Undecodable(_consumer.Labels);
         if (_undecodableLog.TryPass(nameof(OnTooLarge), out var suppressed))
             StreamsLog.TooLargeSkipped(_context.Logger, _consumer.Name, ProducerId, problem, suppressed);
@@ -205,8 +205,8 @@ internal sealed partial class IncomingSubscription<T>
 
     private void TellTooSlow()
     {
-        const string problem = "The producer has dropped this consumer because it read too slowly; what was sent until the next "
-            + "subscription is lost. Read faster, raise QueueSize or MaxReadAheadBytes, or let the producer wait "
+        const string problem = "The producer disconnected this consumer because it read too slowly. Messages sent before it "
+            + "resubscribes are lost. Read faster, raise QueueSize or MaxReadAheadBytes, or make the producer wait "
             + "(LagPolicy.SlowProducer).";
         if (_undecodableLog.TryPass(nameof(TellTooSlow), out _))
             StreamsLog.DroppedAsTooSlow(_context.Logger, _consumer.Name, ProducerId);

@@ -49,7 +49,7 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
         catch (NotSupportedException error) when (error.Message.Contains(nameof(PostcardConverter), StringComparison.Ordinal))
         {
             throw new NotSupportedException(
-                $"{error.Message} A stream takes converters in its options: Codec = DatumCodec.Postcard<T>(converter).", error);
+                $"{error.Message} For a stream, set Codec = DatumCodec.Postcard<T>(converter) in its options.", error);
         }
     }
 

@@ -14,80 +14,105 @@ internal static partial class StreamsLog
     [LoggerMessage(3002, LogLevel.Information, "Stream {Stream}: consumer {Peer:N} left: {Reason}.")]
     public static partial void ConsumerLeft(ILogger logger, string stream, PeerId peer, CloseCode reason);
 
-    [LoggerMessage(3003, LogLevel.Warning, "Stream {Stream}: consumer {Peer:N} was too slow and was disconnected; it missed {Datums} datums.")]
+    [LoggerMessage(3003, LogLevel.Warning,
+        "Stream {Stream}: consumer {Peer:N} was too slow and was disconnected. It missed {Datums} messages. To wait "
+        + "for slow consumers, use LagPolicy.SlowProducer.")]
     public static partial void ConsumerLagging(ILogger logger, string stream, PeerId peer, long datums);
 
-    [LoggerMessage(3004, LogLevel.Warning, "Stream {Stream}: {Peer:N} was refused: {Reason} ({Suppressed} similar messages suppressed).")]
+    [LoggerMessage(3004, LogLevel.Warning,
+        "Stream {Stream}: rejected consumer {Peer:N}: {Reason} ({Suppressed} similar messages suppressed).")]
     public static partial void ConsumerRefused(
         ILogger logger, string stream, PeerId peer, CloseCode reason, int suppressed);
 
-    [LoggerMessage(3030, LogLevel.Information, "Stream {Stream}: {Peer:N} is refused: {Reason}.")]
+    [LoggerMessage(3030, LogLevel.Information, "Stream {Stream}: rejected {Peer:N}: {Reason}.")]
     public static partial void TicketRefused(ILogger logger, string stream, PeerId peer, string reason);
 
-    [LoggerMessage(3005, LogLevel.Warning, "Stream {Stream}: the predicate failed for {Peer:N}, which counts as no.")]
+    [LoggerMessage(3005, LogLevel.Warning, "Stream {Stream}: the access rule threw an exception for {Peer:N}, so the peer is rejected.")]
     public static partial void PredicateFailed(ILogger logger, string stream, PeerId peer, Exception error);
 
-    [LoggerMessage(3006, LogLevel.Warning, "Stream {Stream}: a predicate of the online condition failed; the condition counts as not met.")]
+    [LoggerMessage(3006, LogLevel.Warning,
+        "Stream {Stream}: a predicate in OnlineWhen threw an exception, so the online condition is treated as not met.")]
     public static partial void ConditionFailed(ILogger logger, string stream, Exception error);
 
-    [LoggerMessage(3007, LogLevel.Warning, "Stream {Stream}: the sink of undelivered datums took none; {Suppressed} others went the same way since the last message.")]
+    [LoggerMessage(3007, LogLevel.Warning,
+        "Stream {Stream}: discarded an undelivered message, because UndeliveredSink is full or closed ({Suppressed} "
+        + "similar messages suppressed).")]
     public static partial void UndeliveredDiscarded(ILogger logger, string stream, int suppressed);
 
-    [LoggerMessage(3008, LogLevel.Warning, "Stream {Stream}: the sink of undelivered datums failed.")]
+    [LoggerMessage(3008, LogLevel.Warning, "Stream {Stream}: UndeliveredSink threw an exception, so an undelivered message was discarded.")]
     public static partial void UndeliveredFailed(ILogger logger, string stream, Exception error);
 
-    [LoggerMessage(3009, LogLevel.Warning, "Stream {Stream}: it was closed before consumer {Peer:N} had taken everything: {Datums} datums were not sent, and the last ones sent may be lost. DrainTimeout, {DrainTimeout} here, allows more time.")]
+    [LoggerMessage(3009, LogLevel.Warning,
+        "Stream {Stream}: the stream closed before consumer {Peer:N} had received everything. {Datums} messages were "
+        + "not sent, and the last sent messages may be lost. Raise DrainTimeout (currently {DrainTimeout}) to allow "
+        + "more time.")]
     public static partial void DrainCutShort(
         ILogger logger, string stream, PeerId peer, long datums, TimeSpan drainTimeout);
 
     [LoggerMessage(3011, LogLevel.Information, "Stream {Stream}: subscribed to producer {Peer:N}.")]
     public static partial void ProducerConnected(ILogger logger, string stream, PeerId peer);
 
-    [LoggerMessage(EventId = 3012, Message = "Stream {Stream}: subscription to {Peer:N} ended ({End}, code {Code}); next attempt in {Delay}.")]
+    [LoggerMessage(EventId = 3012, Message =
+        "Stream {Stream}: the subscription to {Peer:N} was closed ({End}, code {Code}). The next attempt is in {Delay}.")]
     public static partial void ProducerLost(
         ILogger logger, LogLevel level, string stream, PeerId peer, AttemptEnd end, CloseCode? code, TimeSpan delay);
 
-    [LoggerMessage(3013, LogLevel.Warning, "Stream {Stream}: a datum of producer {Peer:N} is not what this consumer expects, and SkipUndecodable is off, so the subscription ends: {Problem}")]
+    [LoggerMessage(3013, LogLevel.Warning,
+        "Stream {Stream}: closing the subscription to producer {Peer:N}, because a message cannot be decoded and "
+        + "SkipUndecodable is false: {Problem}")]
     public static partial void Undecodable(ILogger logger, string stream, PeerId peer, string problem);
 
-    [LoggerMessage(3014, LogLevel.Debug, "Producer {Peer:N} does not know this node, and the sync with it failed: {Problem}")]
+    [LoggerMessage(3014, LogLevel.Debug,
+        "This node is not in the catalog of producer {Peer:N}, and the catalog sync with it failed: {Problem}")]
     public static partial void SyncFailed(ILogger logger, PeerId peer, string problem);
 
-    [LoggerMessage(3015, LogLevel.Warning, "Stream {Stream}: the backoff of the consumer failed; the slow schedule is used.")]
+    [LoggerMessage(3015, LogLevel.Warning,
+        "Stream {Stream}: the consumer's Backoff threw an exception, so it reconnects with delays of 5 to 60 seconds instead.")]
     public static partial void BackoffFailed(ILogger logger, string stream, Exception error);
 
-    [LoggerMessage(3016, LogLevel.Warning, "Stream {Stream}: a datum of producer {Peer:N} was left out: {Problem} ({Refused} of {Received} so far, {Suppressed} since the last message.)")]
+    [LoggerMessage(3016, LogLevel.Warning,
+        "Stream {Stream}: skipped a message from producer {Peer:N} that cannot be decoded: {Problem} ({Refused} of "
+        + "{Received} messages skipped so far, {Suppressed} similar warnings suppressed)")]
     public static partial void UndecodableSkipped(
         ILogger logger, string stream, PeerId peer, string problem, long refused, long received, int suppressed);
 
-    [LoggerMessage(3017, LogLevel.Debug, "Stream {Stream}: producer {Peer:N} does not fulfil the rules now that its round-trip time is known.")]
+    [LoggerMessage(3017, LogLevel.Debug,
+        "Stream {Stream}: producer {Peer:N} no longer satisfies the access rules now that its round-trip time is known.")]
     public static partial void ProducerUnsuitable(ILogger logger, string stream, PeerId peer);
 
-    [LoggerMessage(3018, LogLevel.Warning, "Stream {Stream}: a datum of producer {Peer:N} was left out: {Problem} ({Suppressed} others since the last message.)")]
+    [LoggerMessage(3018, LogLevel.Warning,
+        "Stream {Stream}: skipped a message from producer {Peer:N}: {Problem} ({Suppressed} similar warnings suppressed)")]
     public static partial void TooLargeSkipped(ILogger logger, string stream, PeerId peer, string problem, int suppressed);
 
-    [LoggerMessage(3019, LogLevel.Warning, "Stream {Stream}: producer {Peer:N} has dropped this consumer because it read too slowly; datums are lost until it has subscribed again.")]
+    [LoggerMessage(3019, LogLevel.Warning,
+        "Stream {Stream}: producer {Peer:N} disconnected this consumer because it read too slowly. Messages are lost "
+        + "until it resubscribes. Read faster, or use LagPolicy.SlowProducer on the producer.")]
     public static partial void DroppedAsTooSlow(ILogger logger, string stream, PeerId peer);
 
-    [LoggerMessage(3020, LogLevel.Warning, "Stream {Stream}: the OnLoss callback of the consumer failed.")]
+    [LoggerMessage(3020, LogLevel.Warning, "Stream {Stream}: the consumer's OnLoss callback threw an exception.")]
     public static partial void LossCallbackFailed(ILogger logger, string stream, Exception error);
 
-    [LoggerMessage(3021, LogLevel.Debug, "A subscription of {Peer:N} was refused before a stream was found: {Reason}.")]
+    [LoggerMessage(3021, LogLevel.Debug, "Rejected a subscription from {Peer:N} during the handshake: {Reason}.")]
     public static partial void SubscriptionRefused(ILogger logger, PeerId peer, CloseCode reason);
 
-    [LoggerMessage(3022, LogLevel.Debug, "A subscription of {Peer:N} ended before it began: {Problem}")]
+    [LoggerMessage(3022, LogLevel.Debug, "A subscription from {Peer:N} failed during the handshake: {Problem}")]
     public static partial void HandshakeFailed(ILogger logger, PeerId peer, string problem);
 
-    [LoggerMessage(3023, LogLevel.Information, "Stream {Stream}: this node both produces and consumes it, and the two do not meet. If they should, set IncludeOwnNode in the consumer's options.")]
+    [LoggerMessage(3023, LogLevel.Information,
+        "Stream {Stream}: this node both produces and consumes the stream, but the consumer does not receive the "
+        + "local producer's messages. To receive them, set IncludeOwnNode in the consumer's options.")]
     public static partial void NotFromOwnNode(ILogger logger, string stream);
 
-    [LoggerMessage(3024, LogLevel.Warning, "Stream {Stream}: this node produces it already, with other settings, which stay. Ignored: {Settings}. Give every Produce the same options, or none after the first.")]
+    [LoggerMessage(3024, LogLevel.Warning,
+        "Stream {Stream}: this node already produces the stream with different options, which stay in effect. "
+        + "Ignored: {Settings}. Pass the same options to every Produce call, or none after the first.")]
     public static partial void ProducedAgain(ILogger logger, string stream, string settings);
 
-    [LoggerMessage(3025, LogLevel.Warning, "A stream has an empty text as its name, which makes it a stream of its own. Is a setting missing?")]
+    [LoggerMessage(3025, LogLevel.Warning,
+        "A stream's name is an empty string, which is treated as a distinct stream. Check for a missing configuration value.")]
     public static partial void EmptyName(ILogger logger);
 
-    [LoggerMessage(3040, LogLevel.Warning,
+    [LoggerMessage(3041, LogLevel.Warning,
         "Stream {Stream}: producer {Peer:N} uses the format {Theirs}, and this node uses {Ours}, so this node does not receive its messages. "
         + "Set the same Format on both nodes.")]
     public static partial void OtherFormat(ILogger logger, string stream, PeerId peer, string theirs, string ours);

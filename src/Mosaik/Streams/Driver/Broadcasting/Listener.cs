@@ -95,7 +95,7 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
     {
         if (!SpeechHeader.TryRead(ref message, out var header))
         {
-            TellUndecodable(from, "it is no message of a broadcast. Does that node produce a stream of this name?");
+            TellUndecodable(from, "it is not a broadcast message. Check whether that node produces a stream with the same name.");
             return LossOf(from);
         }
 
@@ -107,7 +107,8 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
         {
             if (_codec.TryDecode(message, out var datum))
                 return speech with { HasDatum = true, Datum = datum };
-            TellUndecodable(from, $"it is no {typeof(T).Name}. Give all nodes the same type, or the new type a new name of the broadcast.");
+            TellUndecodable(from,
+                $"it is not a valid {typeof(T).Name}. Use the same type on all nodes, or a new broadcast name for the new type.");
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
@@ -125,7 +126,8 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
 
     private sealed class Decoder(Listener<T> listener, PeerId from) : IDatumCodec<Speech<T>>
     {
-        public void Encode(Speech<T> datum, IBufferWriter<byte> writer) => throw new NotSupportedException("A listener sends nothing.");
+        public void Encode(Speech<T> datum, IBufferWriter<byte> writer) => throw new NotSupportedException(
+            "A broadcast listener cannot send.");
 
         public bool TryDecode(ReadOnlySpan<byte> payload, out Speech<T> datum)
         {
@@ -139,6 +141,7 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
 internal static partial class BroadcastLog
 {
     [LoggerMessage(3040, LogLevel.Warning,
-        "Stream {Stream}: a datum of {Peer:N} is told as a gap, because {Problem} ({Suppressed} others since the last message.)")]
+        "Stream {Stream}: a message from {Peer:N} was dropped and reported as a gap, because {Problem} ({Suppressed} "
+        + "similar messages suppressed)")]
     public static partial void Undecodable(ILogger logger, string stream, PeerId peer, string problem, int suppressed);
 }
