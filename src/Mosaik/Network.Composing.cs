@@ -211,7 +211,7 @@ public sealed partial class Network
         _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, HasSockets ? PortKnock.IsClosedAsync : null));
         if (_options.Name is not null)
             Local.PartnerMet = acquaintances.Meet;
-        if (_options.SharesFigures)
+        if (_options.SharesStatus)
             Local.Router.Register(WireProtocol.Figures, new FiguresHandler(NetworkId, source, Local.Links));
     }
 }

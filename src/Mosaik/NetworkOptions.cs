@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Diagnostics.Metrics;
 using System.Globalization;
 using System.Net;
@@ -209,7 +210,11 @@ public sealed record NetworkOptions
     /// log positions, sizes, names and events of streams, groups and collections, but never their content. If false,
     /// other nodes see only this node's peer entry. The default is true.
     /// </summary>
-    public bool SharesFigures { get; init; } = true;
+    public bool SharesStatus { get; init; } = true;
+
+    /// <summary>The former name of <see cref="SharesStatus"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public bool SharesFigures { get => SharesStatus; init => SharesStatus = value; }
 
     /// <summary>
     /// Whether TLS secrets are written to the file that the environment variable <c>SSLKEYLOGFILE</c> names, so that

@@ -12,12 +12,15 @@ internal static class ReferencePage
     private const string Beginning = """
         # Reference
 
-        The core library's options and exceptions, as the code documents them. Relays and integrations list theirs on their own pages.
-        `MOSAIK_RECORD_API=1 dotnet run --project tests/Mosaik.Architecture.Tests -- -class "*CompatibilityTests"` writes this page anew.
+        This page lists the options of the core library with their defaults, and its exceptions. Relays and integrations list their options on
+        their own pages, and so do the [.NET host's configuration keys](hosting.md#settings) and the [CLI](cli.md#options).
 
-        Options are records: `new NetworkOptions { Mdns = true }`, and `options with { … }` to change some. What cannot work is refused at the
-        start with a `MosaikConfigurationException` that names the option. The [settings of a host](hosting.md#settings) and the
-        [command line](cli.md#options) have pages of their own.
+        Options are immutable records. Create them with an initializer, as in `new NetworkOptions { Mdns = true }`, and modify a copy with
+        `options with { … }`. An invalid value causes a `MosaikConfigurationException` that names the option, before anything is started.
+        A dash in the *Default* column means null or an empty string.
+
+        The page is generated from the XML comments. To regenerate it, run
+        `MOSAIK_RECORD_API=1 dotnet run --project tests/Mosaik.Architecture.Tests -- -class "*CompatibilityTests"`.
         """;
 
     private static readonly Assembly Library = typeof(Network).Assembly;
@@ -34,7 +37,7 @@ internal static class ReferencePage
             yield return "";
             yield return Documentation.Of(type);
             yield return "";
-            yield return "| Option | Type | Default | Meaning |";
+            yield return "| Option | Type | Default | Description |";
             yield return "|---|---|---|---|";
             var defaults = Activator.CreateInstance(type.IsGenericType ? type.MakeGenericType(typeof(int)) : type)!; // an option is never null
             foreach (var property in type.GetProperties().Where(IsListed).OrderBy(static p => p.MetadataToken))
@@ -47,15 +50,21 @@ internal static class ReferencePage
         yield return "";
         yield return "## Errors";
         yield return "";
-        yield return $"{Documentation.Of(typeof(MosaikException))} `IsTransient` says whether the same call can succeed later, `IsSafeToRepeat`";
-        yield return "whether it may be repeated without being done twice.";
+        yield return "The exceptions below derive from `MosaikException`. Its `IsTransient` property indicates whether the same call may succeed later,";
+        yield return "and `IsSafeToRepeat` whether the call can be retried without taking effect twice. Mosaik also throws standard exceptions:";
+        yield return "`ChannelClosedException` for a closed stream, `NotSupportedException` for a type that cannot be serialized, and the usual";
+        yield return ".NET exceptions for invalid arguments.";
         yield return "";
-        yield return "| Exception | Meaning |";
+        yield return "| Exception | Description |";
         yield return "|---|---|";
         foreach (var type in Library.GetExportedTypes().Where(static t => t.IsSubclassOf(typeof(MosaikException)) && !t.IsGenericType)
             .OrderBy(static t => t.Name, StringComparer.Ordinal))
             yield return $"| `{type.Name}` | {Documentation.Of(type)} |";
     }
+
+    /// <summary>A former name that forwards to a renamed option is hidden, here as in IntelliSense.</summary>
+    private static bool IsListed(PropertyInfo property) =>
+        property.SetMethod is { IsPublic: true } && property.GetCustomAttribute<EditorBrowsableAttribute>()?.State != EditorBrowsableState.Never;
 
     /// <summary>Those a program makes itself: the node's first, then those of its parts.</summary>
     private static IEnumerable<Type> Options() => Library.GetExportedTypes()
@@ -81,7 +90,7 @@ internal static class ReferencePage
         Enum => $"`{value}`",
         IEnumerable items when !items.Cast<object>().Any() => "none",
         _ when value.GetType().Name.EndsWith("Options", StringComparison.Ordinal) => $"[its defaults](#{NameOf(value.GetType()).ToLowerInvariant()})",
-        _ => "see text",
+        _ => "see description",
     };
 
     /// <summary>A type as C# writes it.</summary>

@@ -10,7 +10,7 @@ namespace Mosaik.Monitoring;
 /// </summary>
 /// <remarks>
 /// A node builds its report from counters that it maintains anyway, and answers only nodes of its own network. It does
-/// not answer if <see cref="NetworkOptions.SharesFigures"/> is false. Rust nodes and old versions do not answer either.
+/// not answer if <see cref="NetworkOptions.SharesStatus"/> is false. Rust nodes and old versions do not answer either.
 /// </remarks>
 public sealed class NetworkMonitor
 {

@@ -128,7 +128,7 @@ public sealed class MonitorTests : IDisposable
     [Fact]
     public void Who_does_not_share_and_who_is_of_another_network_tell_nothing() => _world.Run(async () =>
     {
-        var shy = await Nodes.Discovery.StartAsync(configure: options => options with { SharesFigures = false });
+        var shy = await Nodes.Discovery.StartAsync(configure: options => options with { SharesStatus = false });
         var nodes = await _world.StartAsync(2);
         await Nodes.DiscoverAsync([shy, .. nodes]);
         Assert.Empty(shy.Monitor.Here.Groups);

@@ -40,9 +40,9 @@ public sealed class ObserverTests : IDisposable
     [Fact]
     public void It_sees_nodes_join_and_leave_even_if_they_send_no_status_reports() => _world.Run(async () =>
     {
-        var first = await StartAsync(1, configure: static options => options with { SharesFigures = false });
+        var first = await StartAsync(1, configure: static options => options with { SharesStatus = false });
         await using var watcher = await WatchAsync(1);
-        var second = await StartAsync(2, "dns:10.1.0.1:7001", static options => options with { SharesFigures = false });
+        var second = await StartAsync(2, "dns:10.1.0.1:7001", static options => options with { SharesStatus = false });
         await UntilAsync(watcher, static picture => picture.Nodes.Count == 2);
         await SecondsAsync(320);
         Assert.Equal([NodeState.Mute, NodeState.Mute], watcher.Picture.Nodes.Select(static node => node.State));

@@ -18,7 +18,7 @@ public sealed class PreparedNetworkTests
     public void A_network_that_is_well_stays_so_and_shows_names_voters_and_ways() => Run(async shop =>
     {
         await shop.StartOrdersAsync();
-        await shop.StartAsync("shy", configure: static options => options with { SharesFigures = false });
+        await shop.StartAsync("shy", configure: static options => options with { SharesStatus = false });
         await shop.DelayAsync(3);
         var picture = await shop.WatchAsync();
         var carts = Assert.Single(picture.Groups);

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Text;
 using Org.BouncyCastle.Crypto.Digests;
 
@@ -10,6 +11,7 @@ namespace Mosaik.Primitives;
 /// <remarks>
 /// This class is not thread-safe. To hash a single input, use <see cref="UniqueId.Hash(ReadOnlySpan{byte})"/>.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Blake3Hasher
 {
     [ThreadStatic]

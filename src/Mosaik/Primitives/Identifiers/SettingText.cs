@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using System.Globalization;
 using System.Text;
 
@@ -13,6 +14,7 @@ namespace Mosaik.Primitives;
 /// program reads such a value itself, pass it through <see cref="Read"/> first. <see cref="SecretKey.FromText"/>
 /// already does this.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class SettingText
 {
     /// <summary>How many digits are taken for a key of which some were lost or added.</summary>
