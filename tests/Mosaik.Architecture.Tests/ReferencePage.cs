@@ -72,10 +72,6 @@ internal static class ReferencePage
         .Where(static t => !t.GetProperties().Any(static p => p.IsDefined(typeof(System.Runtime.CompilerServices.RequiredMemberAttribute))))
         .OrderBy(static t => t.Namespace, StringComparer.Ordinal).ThenBy(static t => t.Name, StringComparer.Ordinal);
 
-    /// <summary>The former names of renamed options are hidden, as in IntelliSense.</summary>
-    private static bool IsListed(PropertyInfo property) =>
-        property.SetMethod is { IsPublic: true } && !property.IsDefined(typeof(EditorBrowsableAttribute));
-
     private static string DefaultOf(object? value) => value switch
     {
         null or "" => "–",
