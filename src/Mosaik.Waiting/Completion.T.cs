@@ -3,7 +3,7 @@ using System.ComponentModel;
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// Holds a result that is set once, like a <see cref="TaskCompletionSource{TResult}"/>. Any number of callers can await
+/// Holds a result that is set once, like a <c>TaskCompletionSource</c>. Any number of callers can await
 /// it, before or after it completes.
 /// </summary>
 /// <remarks>
