@@ -13,6 +13,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
     private readonly TimeSpan _openedAt = context.Now;
     private bool _wasReady;
     private bool _wasAwaitingReplicas;
+    private bool _wasAwaitingVoters;
     private TimeSpan? _bootstrappingSince;
 
     /// <summary>The label of a collection starts with its kind, which for a priority queue is the name that Rust mosaik gives it.</summary>
@@ -34,10 +35,17 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         lock (_lock)
         {
             var now = context.Now;
-            var verdict = ReadinessRule.Judge(
-                facts with { WasReady = _wasReady, WasAwaitingReplicas = _wasAwaitingReplicas, BootstrappingFor = now - (_bootstrappingSince ?? now) }, node);
+            facts = facts with
+            {
+                WasReady = _wasReady,
+                WasAwaitingReplicas = _wasAwaitingReplicas,
+                WasAwaitingVoters = _wasAwaitingVoters,
+                BootstrappingFor = now - (_bootstrappingSince ?? now),
+            };
+            var verdict = ReadinessRule.Judge(facts, node);
             _wasReady |= verdict.State == PartState.Ready;
             _wasAwaitingReplicas = verdict.State is PartState.AwaitingReplicas or PartState.Bootstrapping;
+            _wasAwaitingVoters = _wasAwaitingReplicas && (_wasAwaitingVoters || facts.IsClosedOnPeer);
             _bootstrappingSince = verdict.State == PartState.Bootstrapping ? _bootstrappingSince ?? now : null;
             return verdict;
         }

@@ -35,6 +35,9 @@ internal sealed record GroupFacts(RaftStatus Core, TimeSpan Age)
     /// <summary>Whether the group has been found to await replicas.</summary>
     public bool WasAwaitingReplicas { get; init; }
 
+    /// <summary>Whether it has been found to await replicas that have its data.</summary>
+    public bool WasAwaitingVoters { get; init; }
+
     /// <summary>For how long enough voters have been present since then; zero while they are not.</summary>
     public TimeSpan BootstrappingFor { get; init; }
 }

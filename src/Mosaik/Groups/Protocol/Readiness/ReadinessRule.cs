@@ -24,6 +24,9 @@ internal static class ReadinessRule
     /// <summary>How long replicas that were ready without a group stay ready while they bootstrap it. Otherwise all would be unready at once.</summary>
     public static readonly TimeSpan BootstrapPatience = TimeSpan.FromSeconds(15);
 
+    /// <summary>How long a node with a quorum in another group waits for a member that it cannot reach. A killed peer stays in the catalog for minutes.</summary>
+    public static readonly TimeSpan UnreachedPatience = TimeSpan.FromSeconds(30);
+
     public static PartVerdict Judge(GroupFacts group, Surroundings node)
     {
         var core = group.Core;
@@ -56,14 +59,15 @@ internal static class ReadinessRule
         if (group.HasSettled || voters.Needed == 0)
             return null;
 
+        var hasReachedAll = !group.HasUnreachedMembers || (node.HasQuorum && node.TimeToJoin(group.Age) >= UnreachedPatience);
+
         // A release that opens the group again is being rolled out. Only that roll-out can bring back the replicas that have the data.
-        if (core.Leader is null && group is { IsClosedOnPeer: true, HasUnreachedMembers: false }
-            && (group.WasAwaitingReplicas || node.TimeToJoin(group.Age) >= GraceWithQuorum))
+        if (core.Leader is null && group.IsClosedOnPeer && hasReachedAll && (group.WasAwaitingReplicas || node.TimeToJoin(group.Age) >= GraceWithQuorum))
             return new(PartState.AwaitingReplicas, "is closed on its other voters, which have its data. Calls to it fail until enough replicas run a release that opens it");
 
         // The voter set on this node's disk may be outdated. Its quorum then elects nobody, and the current voters have yet to open the group.
         if (core.Leader is null && !core.Log.Index.IsZero && voters.Present >= voters.Needed && node.HasQuorum
-            && group is { AbsentVotersAreRunning: true, HasUnreachedMembers: false } && node.TimeToJoin(group.Age) >= Grace)
+            && group.AbsentVotersAreRunning && hasReachedAll && node.TimeToJoin(group.Age) >= Grace)
             return new(PartState.AwaitingReplicas, "is closed on its other voters. Calls to it fail until enough replicas run a release that opens it");
         if (voters.Present >= voters.Needed || core.Leader is not null)
         {
@@ -73,12 +77,13 @@ internal static class ReadinessRule
         }
 
         var count = $"{voters.Present} of the {voters.Needed} replicas that it needs have opened it. Calls to it fail until enough replicas run a release that opens it";
-        var isEvident = !group.HasUnreachedMembers && node.TimeToJoin(group.Age) >= GraceOf(node);
+        var isEvident = hasReachedAll && node.TimeToJoin(group.Age) >= GraceOf(node);
         if (core.Log.Index.IsZero && !core.HasPeerWithLog)
             return group.MayFound && (isEvident || group.WasAwaitingReplicas) ? new(PartState.AwaitingReplicas, $"has not been bootstrapped: {count}") : null;
 
         // A rollback to a release with a group that the current one has dropped: the voters run, and their logs are on their disks.
-        return group.AbsentVotersAreRunning && (group.WasAwaitingReplicas || (isEvident && node.HasQuorum))
+        // The roll-out restarts them, so they need not be running all the time.
+        return group.WasAwaitingVoters || (group.AbsentVotersAreRunning && (group.WasAwaitingReplicas || (isEvident && node.HasQuorum)))
             ? new(PartState.AwaitingReplicas, $"is closed on its other voters: {count}")
             : null;
     }
