@@ -12,6 +12,14 @@ public sealed class StoredReadinessTests : IDisposable
 {
     private static readonly GroupOptions Three = new() { Safety = Safety.Majority(3) };
 
+    private static readonly RaftStatus WithoutVoters = new()
+    {
+        State = RaftState.Running,
+        IsAuthorized = true,
+        Log = new LogCursor(new Term(1), new LogIndex(5)),
+        Attendance = new Attendance(3, 0, 2, 0, true),
+    };
+
     private readonly StoredWorld _world = new();
 
     public void Dispose() => _world.Dispose();
@@ -85,6 +93,24 @@ public sealed class StoredReadinessTests : IDisposable
         var facts = new GroupFacts(core, TimeSpan.FromSeconds(seconds)) { CountsVoters = true, AbsentVotersAreRunning = absentVotersAreRunning };
         var verdict = ReadinessRule.Judge(facts, new Surroundings(Reach.Complete, facts.Age) { HasQuorum = true });
         Assert.Equal(isReady ? PartState.AwaitingReplicas : PartState.NotReady, verdict.State);
+    }
+
+    [Theory]
+    [InlineData(30, true, true), InlineData(29, true, false), InlineData(300, false, false)]
+    public void A_killed_member_in_the_catalog_delays_a_rollback_by_a_bounded_time(int seconds, bool hasQuorum, bool isReady)
+    {
+        var facts = new GroupFacts(WithoutVoters, TimeSpan.FromSeconds(seconds)) { CountsVoters = true, IsClosedOnPeer = true, HasUnreachedMembers = true };
+        var verdict = ReadinessRule.Judge(facts, new Surroundings(Reach.Complete, facts.Age) { HasQuorum = hasQuorum });
+        Assert.Equal(isReady ? PartState.AwaitingReplicas : PartState.NotReady, verdict.State);
+    }
+
+    [Theory]
+    [InlineData(true), InlineData(false)]
+    public void A_replica_that_awaits_closed_voters_stays_ready_while_they_restart(bool wasAwaitingVoters)
+    {
+        var facts = new GroupFacts(WithoutVoters, TimeSpan.FromMinutes(1)) { CountsVoters = true, WasAwaitingReplicas = true, WasAwaitingVoters = wasAwaitingVoters };
+        var verdict = ReadinessRule.Judge(facts, new Surroundings(Reach.Complete, facts.Age));
+        Assert.Equal(wasAwaitingVoters ? PartState.AwaitingReplicas : PartState.NotReady, verdict.State);
     }
 
     [Fact]
