@@ -1,7 +1,6 @@
 using Mosaik.Discovery;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Definitions;
-using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 
