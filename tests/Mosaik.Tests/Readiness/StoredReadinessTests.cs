@@ -17,7 +17,7 @@ public sealed class StoredReadinessTests : IDisposable
         State = RaftState.Running,
         IsAuthorized = true,
         Log = new LogCursor(new Term(1), new LogIndex(5)),
-        Attendance = new Attendance(3, 0, 2, 0, true),
+        Attendance = new Attendance(3, 2, 0, 0, true),
     };
 
     private readonly StoredWorld _world = new();
