@@ -80,8 +80,8 @@ public sealed class StoredReadinessTests : IDisposable
     });
 
     [Theory]
-    [InlineData(10, true, true), InlineData(9, true, false), InlineData(10, false, false)]
-    public void A_quorum_of_an_outdated_voter_set_does_not_block_a_rollback(int seconds, bool absentVotersAreRunning, bool isReady)
+    [InlineData(10, 5, true, true), InlineData(9, 5, true, false), InlineData(10, 5, false, false), InlineData(60, 4, true, false)]
+    public void A_quorum_of_an_outdated_voter_set_does_not_block_a_rollback(int seconds, int leaderlessSeconds, bool absentVotersAreRunning, bool isReady)
     {
         var core = new RaftStatus
         {
@@ -90,7 +90,12 @@ public sealed class StoredReadinessTests : IDisposable
             Log = new LogCursor(new Term(1), new LogIndex(5)),
             Attendance = new Attendance(3, 2, 2, 0, true),
         };
-        var facts = new GroupFacts(core, TimeSpan.FromSeconds(seconds)) { CountsVoters = true, AbsentVotersAreRunning = absentVotersAreRunning };
+        var facts = new GroupFacts(core, TimeSpan.FromSeconds(seconds))
+        {
+            CountsVoters = true,
+            AbsentVotersAreRunning = absentVotersAreRunning,
+            LeaderlessFor = TimeSpan.FromSeconds(leaderlessSeconds),
+        };
         var verdict = ReadinessRule.Judge(facts, new Surroundings(Reach.Complete, facts.Age) { HasQuorum = true });
         Assert.Equal(isReady ? PartState.AwaitingReplicas : PartState.NotReady, verdict.State);
     }

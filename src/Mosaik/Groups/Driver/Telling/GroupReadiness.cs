@@ -15,6 +15,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
     private bool _wasAwaitingReplicas;
     private bool _wasAwaitingVoters;
     private TimeSpan? _bootstrappingSince;
+    private TimeSpan? _leaderlessSince;
 
     /// <summary>The label of a collection starts with its kind, which for a priority queue is the name that Rust mosaik gives it.</summary>
     public string Kind => group.Options is { Collection: not null, Label: { } label } ? label.Split(' ')[0].Replace("depq", "queue", StringComparison.Ordinal) : "group";
@@ -35,12 +36,14 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         lock (_lock)
         {
             var now = context.Now;
+            _leaderlessSince = facts.Core.Leader is null && facts.Core.Attendance.Present >= facts.Core.Attendance.Needed ? _leaderlessSince ?? now : null;
             facts = facts with
             {
                 WasReady = _wasReady,
                 WasAwaitingReplicas = _wasAwaitingReplicas,
                 WasAwaitingVoters = _wasAwaitingVoters,
                 BootstrappingFor = now - (_bootstrappingSince ?? now),
+                LeaderlessFor = now - (_leaderlessSince ?? now),
             };
             var verdict = ReadinessRule.Judge(facts, node);
             _wasReady |= verdict.State == PartState.Ready;

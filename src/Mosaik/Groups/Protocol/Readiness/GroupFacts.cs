@@ -40,4 +40,7 @@ internal sealed record GroupFacts(RaftStatus Core, TimeSpan Age)
 
     /// <summary>For how long enough voters have been present since then; zero while they are not.</summary>
     public TimeSpan BootstrappingFor { get; init; }
+
+    /// <summary>For how long enough voters have been present without electing a leader; zero otherwise.</summary>
+    public TimeSpan LeaderlessFor { get; init; }
 }

@@ -61,12 +61,16 @@ internal static class ReadinessRule
 
         var hasReachedAll = !group.HasUnreachedMembers || (node.HasQuorum && node.TimeToJoin(group.Age) >= UnreachedPatience);
 
+        // Voters that have only just met again, as after a partition, are about to elect a leader.
+        var cannotElect = voters.Present < voters.Needed || group.LeaderlessFor >= GraceWithQuorum;
+
         // A release that opens the group again is being rolled out. Only that roll-out can bring back the replicas that have the data.
-        if (core.Leader is null && group.IsClosedOnPeer && hasReachedAll && (group.WasAwaitingReplicas || node.TimeToJoin(group.Age) >= GraceWithQuorum))
+        if (core.Leader is null && group.IsClosedOnPeer && hasReachedAll
+            && (group.WasAwaitingReplicas || (cannotElect && node.TimeToJoin(group.Age) >= GraceWithQuorum)))
             return new(PartState.AwaitingReplicas, "is closed on its other voters, which have its data. Calls to it fail until enough replicas run a release that opens it");
 
         // The voter set on this node's disk may be outdated. Its quorum then elects nobody, and the current voters have yet to open the group.
-        if (core.Leader is null && !core.Log.Index.IsZero && voters.Present >= voters.Needed && node.HasQuorum
+        if (core.Leader is null && !core.Log.Index.IsZero && voters.Present >= voters.Needed && cannotElect && node.HasQuorum
             && group.AbsentVotersAreRunning && hasReachedAll && node.TimeToJoin(group.Age) >= Grace)
             return new(PartState.AwaitingReplicas, "is closed on its other voters. Calls to it fail until enough replicas run a release that opens it");
         if (voters.Present >= voters.Needed || core.Leader is not null)
