@@ -13,7 +13,7 @@ internal static partial class Log
     [LoggerMessage(2, LogLevel.Warning, "No secret is set: the node's id changes with every start")]
     public static partial void RandomSecret(ILogger logger);
 
-    [LoggerMessage(3, LogLevel.Warning, "No network is set: this one is random: {Network}")]
+    [LoggerMessage(3, LogLevel.Warning, "No network name is set, so the node uses a random network id: {Network}")]
     public static partial void RandomNetwork(ILogger logger, string network);
 
     [LoggerMessage(4, LogLevel.Warning, "No network key is set: anyone who can reach this node can join. Set MOSAIK_BOOTSTRAP_KEY.")]

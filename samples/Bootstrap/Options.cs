@@ -5,12 +5,12 @@ using Microsoft.Extensions.Logging;
 
 namespace Bootstrap;
 
-/// <summary>The options. What the command line leaves out is taken from the environment, as services and containers set it.</summary>
+/// <summary>The options. Each one falls back to an environment variable, for services and containers.</summary>
 internal static partial class Options
 {
     public static readonly Option<string?> Secret = new("--secret", "-s")
     {
-        Description = "The node's identity, any text.", // without a default from the environment, which the help would show
+        Description = "A secret string from which the node's identity is derived.", // without a default from the environment, which the help would show
     };
 
     public static readonly Option<string?> Key = new("--network-key")
@@ -55,13 +55,13 @@ internal static partial class Options
 
     public static readonly Option<bool> NoRelay = new("--no-relay")
     {
-        Description = "No relay, whatever the environment says.",
+        Description = "Disables relays, even if the environment sets some.",
         DefaultValueFactory = _ => IsOn("NO_RELAY"),
     };
 
     public static readonly Option<bool> Verbose = new("--verbose", "-v")
     {
-        Description = "Logs the steps of the protocol; -vv every message.",
+        Description = "Logs protocol steps. -vv logs every message.",
         Arity = ArgumentArity.Zero,
     };
 
@@ -71,7 +71,7 @@ internal static partial class Options
         DefaultValueFactory = _ => IsOn("QUIET"),
     };
 
-    /// <summary>The least severe lines to log.</summary>
+    /// <summary>The minimum log level.</summary>
     public static LogLevel LevelOf(ParseResult given) => given.GetResult(Verbose) is { IdentifierTokenCount: > 0 and var times }
         ? times == 1 ? LogLevel.Debug : LogLevel.Trace
         : given.GetValue(Quiet) ? LogLevel.Error : Variable("LOGGING") switch
@@ -84,7 +84,7 @@ internal static partial class Options
     public static void RefuseBoth(CommandResult given)
     {
         if (given.GetResult(Verbose) is { Implicit: false } && given.GetResult(Quiet) is { Implicit: false })
-            given.AddError("-q and -v exclude each other");
+            given.AddError("-q and -v cannot be used together");
     }
 
     /// <summary>Lists may be given item by item, or separated by commas.</summary>
@@ -102,7 +102,7 @@ internal static partial class Options
 
     private static bool IsOn(string name) => Variable(name)?.ToLowerInvariant() is "1" or "true" or "yes" or "on";
 
-    /// <summary>A comma between peers; one between the addresses of a peer has no id behind it.</summary>
+    /// <summary>Matches a comma between peers. A comma between two addresses of one peer is not followed by an id.</summary>
     [GeneratedRegex(",(?=[0-9a-fA-F]{64})")]
     private static partial Regex BeforeId();
 }

@@ -30,7 +30,7 @@ command.SetAction(async (given, end) =>
     var tags = Options.ItemsOf(given.GetRequiredValue(Options.Tags));
     var relays = given.GetValue(Options.NoRelay) ? [] : Options.ItemsOf(given.GetRequiredValue(Options.Relays));
 
-    // Names are hashed, so a line end or quotation marks from a file of variables would make other ones: SettingText sees to that.
+    // Names are hashed, so a stray newline or quote from an environment file would change the id. SettingText guards against that.
     await using var network = await Network.StartAsync(SettingText.Read(id), new NetworkOptions
     {
         SecretKey = secret is null ? null : SecretKey.FromText(secret),
@@ -54,7 +54,7 @@ using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Leave);
 try
 {
     var settings = new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null };
-    var words = new ParserConfiguration { ResponseFileTokenReplacer = null }; // a word that begins with @ names no file
+    var words = new ParserConfiguration { ResponseFileTokenReplacer = null }; // an argument that starts with @ is not a response file
     return await command.Parse(args, words).InvokeAsync(settings, stop.Token);
 }
 catch (OperationCanceledException) when (stop.IsCancellationRequested)
@@ -72,5 +72,5 @@ void Leave(PosixSignalContext signal)
     signal.Cancel = true;
     stop.Cancel();
     if (OperatingSystem.IsWindows() && signal.Signal != PosixSignal.SIGINT)
-        Thread.Sleep(TimeSpan.FromSeconds(4)); // Windows ends the process when this returns
+        Thread.Sleep(TimeSpan.FromSeconds(4)); // Windows terminates the process when this returns
 }

@@ -3,10 +3,10 @@ using PolyType;
 
 namespace GroupChat;
 
-/// <summary>One line of the history. The wire name is that of the chat in Rust, so that both can be in one room.</summary>
-/// <param name="From">The nickname of who wrote it.</param>
+/// <summary>One line of the history. The wire name matches the Rust chat example, so that both can share a room.</summary>
+/// <param name="From">The author's nickname.</param>
 /// <param name="Color">The ANSI color of the nickname.</param>
-/// <param name="Text">What was written.</param>
+/// <param name="Text">The text of the message.</param>
 [GenerateShape]
 [WireName("group_chat::Message")]
 public sealed partial record Message(string From, byte Color, string Text);

@@ -1,4 +1,4 @@
-// A chat in the terminal without a server: who is there is a replicated map, the history a replicated sequence.
+// A terminal chat without a server. The users are stored in a replicated map, and the history in a replicated list.
 //
 //   dotnet run --project samples/GroupChat -- --nickname ann
 //   dotnet run --project samples/GroupChat -- --nickname bob --peer ADDRESS
@@ -10,15 +10,15 @@ using Mosaik;
 using Mosaik.Primitives;
 
 var nickname = new Option<string>("--nickname", "-n") { Description = "The name that others see.", DefaultValueFactory = _ => "anon" };
-var color = new Option<byte>("--color", "-c") { Description = "Its ANSI color, 31 to 36.", DefaultValueFactory = _ => 32 };
+var color = new Option<byte>("--color", "-c") { Description = "The ANSI color of the nickname, 31 to 36.", DefaultValueFactory = _ => 32 };
 var roomName = new Option<string>("--room", "-r") { Description = "The room.", DefaultValueFactory = _ => "lobby" };
-var peers = new Option<string[]>("--peer", "-p") { Description = "The address of somebody in the room.", DefaultValueFactory = _ => [] };
-var mdns = new Option<bool>("--mdns") { Description = "Finds the others on the local network, without an address." };
-var metrics = new Option<string?>("--metrics", "-m") { Description = "Where to answer Prometheus, such as 127.0.0.1:9100." };
+var peers = new Option<string[]>("--peer", "-p") { Description = "The address of a node in the room.", DefaultValueFactory = _ => [] };
+var mdns = new Option<bool>("--mdns") { Description = "Finds other nodes on the local network with mDNS." };
+var metrics = new Option<string?>("--metrics", "-m") { Description = "The address of the Prometheus endpoint, such as 127.0.0.1:9100." };
 color.Validators.Add(given =>
 {
     if (given.Tokens is [var token] && token.Value is not ("31" or "32" or "33" or "34" or "35" or "36"))
-        given.AddError("--color takes a number from 31 to 36");
+        given.AddError("--color must be a number from 31 to 36");
 });
 peers.Validators.Add(given =>
 {
@@ -50,7 +50,7 @@ command.SetAction(async (given, end) =>
     await room.RunAsync(end);
 });
 
-// Ctrl+C leaves the room before the program ends.
+// On Ctrl+C, the user leaves the room before the program exits.
 using var stop = new CancellationTokenSource();
 using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Leave);
 using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Leave);
@@ -58,7 +58,7 @@ using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Leave);
 try
 {
     var settings = new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null };
-    var words = new ParserConfiguration { ResponseFileTokenReplacer = null }; // a word that begins with @ names no file
+    var words = new ParserConfiguration { ResponseFileTokenReplacer = null }; // an argument that starts with @ is not a response file
     return await command.Parse(args, words).InvokeAsync(settings, stop.Token);
 }
 catch (OperationCanceledException) when (stop.IsCancellationRequested)
@@ -76,5 +76,5 @@ void Leave(PosixSignalContext signal)
     signal.Cancel = true;
     stop.Cancel();
     if (OperatingSystem.IsWindows() && signal.Signal != PosixSignal.SIGINT)
-        Thread.Sleep(TimeSpan.FromSeconds(4)); // Windows ends the process when this returns
+        Thread.Sleep(TimeSpan.FromSeconds(4)); // Windows terminates the process when this returns
 }

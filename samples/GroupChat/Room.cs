@@ -19,10 +19,10 @@ internal sealed class Room(Network network, UserInfo me) : IAsyncDisposable
     private readonly Map<string, UserInfo> _users = network.Collections.Map<string, UserInfo>("mosaik.example.group-chat.users");
     private readonly Vec<Message> _messages = network.Collections.Vec<Message>("mosaik.example.group-chat.messages");
 
-    /// <summary>Each room is a network of its own, so that its members do not hear of other rooms.</summary>
+    /// <summary>Each room is a separate network, so that its members receive nothing from other rooms.</summary>
     public static NetworkId IdOf(string room) => (NetworkId)UniqueId.From("mosaik.example.group-chat").Derive(room);
 
-    /// <summary>Chats until the input ends; when that is cancelled, it leaves all the same.</summary>
+    /// <summary>Runs the chat until the input ends or the token is canceled, and then leaves the room.</summary>
     public async Task RunAsync(CancellationToken end)
     {
         Console.WriteLine("* entering the room");
@@ -35,11 +35,11 @@ internal sealed class Room(Network network, UserInfo me) : IAsyncDisposable
             var all = new[] { ShowPeopleAsync(over.Token), ShowMessagesAsync(over.Token), TalkAsync(over.Token) };
             await Task.WhenAny(all);
             await over.CancelAsync();
-            await Task.WhenAll(all); // throws what has failed, if something has
+            await Task.WhenAll(all); // rethrows any failure
         }
         catch (OperationCanceledException)
         {
-            // The input has ended, or the program is to end.
+            // The input has ended, or the program is shutting down.
         }
         finally
         {
@@ -65,11 +65,11 @@ internal sealed class Room(Network network, UserInfo me) : IAsyncDisposable
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
         {
-            Console.WriteLine("* the room does not answer: your name stays in it");
+            Console.WriteLine("* the room is not responding, so your name remains in its user list");
         }
     }
 
-    /// <summary>Writes what may be written twice, until it is done.</summary>
+    /// <summary>Retries an idempotent write until it succeeds.</summary>
     private async Task RepeatAsync(Func<ValueTask<Revision>> write, CancellationToken end)
     {
         while (true)
@@ -82,7 +82,7 @@ internal sealed class Room(Network network, UserInfo me) : IAsyncDisposable
             }
             catch (CollectionOfflineException)
             {
-                // The leader has gone at this moment: another one will come.
+                // The leader has failed. Retry with its successor.
             }
         }
     }
@@ -116,7 +116,7 @@ internal sealed class Room(Network network, UserInfo me) : IAsyncDisposable
         {
             var first = update.FirstChangedIndex ?? update.Snapshot.Count;
             if (first < shown)
-                Console.WriteLine("* two halves of the room have met; this is the history from here on");
+                Console.WriteLine("* the room has merged after a network partition; the merged history follows");
             foreach (var message in update.Snapshot.Skip(first))
                 Console.WriteLine(Text.Of(message));
             shown = update.Snapshot.Count;
@@ -133,7 +133,7 @@ internal sealed class Room(Network network, UserInfo me) : IAsyncDisposable
         }
     }
 
-    /// <summary>Writes a line once: when a leader goes meanwhile, its successor shows whether the line is there.</summary>
+    /// <summary>Writes a line without duplicating it. After a leader failure, it checks the history before it retries.</summary>
     private async Task SayAsync(Message message, CancellationToken end)
     {
         await _messages.When.Online().WaitAsync(end);

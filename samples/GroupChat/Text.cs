@@ -1,6 +1,6 @@
 namespace GroupChat;
 
-/// <summary>What others have written, as a terminal shows it.</summary>
+/// <summary>Formats messages and nicknames for the terminal.</summary>
 internal static class Text
 {
     private static readonly bool IsTerminal = !Console.IsOutputRedirected;
@@ -10,7 +10,7 @@ internal static class Text
 
     public static string Of(Message message) => $"{Colored(message.From, message.Color)}: {Printable(message.Text)}";
 
-    /// <summary>Removes the line that was typed: it comes again, with the name, as everybody sees it.</summary>
+    /// <summary>Erases the typed line. It is printed again, with the nickname, when it arrives in the history.</summary>
     public static void EraseTyped()
     {
         if (IsTerminal && !Console.IsInputRedirected)
@@ -20,7 +20,7 @@ internal static class Text
     private static string Colored(string name, byte color) =>
         HasColors && color is >= 31 and <= 36 ? $"\e[{color}m{Printable(name)}\e[0m" : Printable(name);
 
-    /// <summary>Control characters of others could rewrite the screen.</summary>
+    /// <summary>Neutralizes control characters, with which other users could rewrite the screen.</summary>
     private static string Printable(string text) =>
         string.Concat(text.Select(static character => char.IsControl(character) ? ' ' : character));
 }

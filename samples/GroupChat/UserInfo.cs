@@ -3,7 +3,7 @@ using PolyType;
 
 namespace GroupChat;
 
-/// <summary>Somebody who is in the room.</summary>
+/// <summary>A user in the room.</summary>
 /// <param name="Nickname">The name that others see.</param>
 /// <param name="Color">The ANSI color of the name.</param>
 [GenerateShape]

@@ -5,11 +5,11 @@ namespace OrderBook;
 
 /// <summary>
 /// The replicated order book: orders are matched by price, then by time. Every matcher applies the same commands in the same
-/// order, so that all of them hold the same book and have made the same fills.
+/// order, so that all of them hold the same book and produce the same fills.
 /// </summary>
 /// <remarks>
-/// A trader numbers his orders, so one that comes again is the same order and changes nothing: who does not know what became
-/// of a command may repeat it. The wire name, the signature and the encoding of commands are those of the order book example
+/// Traders number their orders, so commands are idempotent: a client that does not know the outcome
+/// of a command can retry it. The wire name, the signature and the encoding of commands are those of the order book example
 /// in Rust.
 /// </remarks>
 [WireName("orderbook_example::matching::OrderBook")]
@@ -39,9 +39,9 @@ public sealed class Book(TradingPair pair) : IStateMachine<BookCommand, BookQuer
     public BookAnswer Query(BookQuery query) => query switch
     {
         BookQuery.TopOfBook(_, var depth) => new BookAnswer.TopOfBook(_bids.Top(depth), _asks.Top(depth)),
-        BookQuery.Fills => new BookAnswer.Fills([.. _fills]), // a copy: the book goes on
+        BookQuery.Fills => new BookAnswer.Fills([.. _fills]), // a copy, because the book keeps changing
         BookQuery.OrderCount => new BookAnswer.OrderCount((nuint)(_bids.Count + _asks.Count)),
-        _ => throw new ArgumentException($"there is no answer to {query}", nameof(query)),
+        _ => throw new ArgumentException($"unknown query: {query}", nameof(query)),
     };
 
     public void Reset()

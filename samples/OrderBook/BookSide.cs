@@ -20,9 +20,9 @@ internal sealed class BookSide
 
     /// <summary>Fills an incoming order of the other side as far as its limit allows.</summary>
     /// <param name="limit">The worst price that is acceptable.</param>
-    /// <param name="quantity">How much is wanted.</param>
-    /// <param name="onFill">Told the resting order's id, its price and the quantity, once for each order that is met.</param>
-    /// <returns>How much could not be filled.</returns>
+    /// <param name="quantity">The quantity to fill.</param>
+    /// <param name="onFill">Called with the id, the price and the filled quantity of each resting order that matches.</param>
+    /// <returns>The unfilled quantity.</returns>
     public ulong Take(ulong limit, ulong quantity, Action<ulong, ulong, ulong> onFill)
     {
         while (quantity > 0 && _levels.Count > 0)
@@ -45,7 +45,7 @@ internal sealed class BookSide
         return quantity;
     }
 
-    /// <summary>Puts an order behind those that rest at its price.</summary>
+    /// <summary>Queues an order behind the other orders at its price.</summary>
     public void Rest(ulong price, RestingOrder order)
     {
         if (!_levels.TryGetValue(price, out var level))
@@ -53,7 +53,7 @@ internal sealed class BookSide
         level.Add(order);
     }
 
-    /// <summary>Takes orders off; a price at which nothing is left disappears.</summary>
+    /// <summary>Removes orders, and any price level that becomes empty.</summary>
     public void Cancel(ulong id)
     {
         foreach (var (price, level) in _levels.ToArray())

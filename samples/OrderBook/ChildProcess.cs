@@ -2,14 +2,14 @@ using System.Diagnostics;
 
 namespace OrderBook;
 
-/// <summary>A participant as a process of its own: this program again, in another role.</summary>
+/// <summary>Runs a participant as a child process, which is this program in another role.</summary>
 internal static class ChildProcess
 {
-    // Not an argument: those can be seen by every user of the machine.
+    // The secret is not an argument, because every user of the host can see arguments.
     private const string SecretVariable = "ORDER_BOOK_GROUP_SECRET";
     private const string DataVariable = "ORDER_BOOK_DATA";
 
-    /// <summary>Starts one and waits for its end. Its input is closed when all are done.</summary>
+    /// <summary>Starts the process and waits for it to exit. Its input is closed when all participants are done.</summary>
     public static async Task RunAsync(
         string name, Exchange exchange, Action<string> say, CancellationToken allAreDone, CancellationToken cancellation)
     {
@@ -39,10 +39,10 @@ internal static class ChildProcess
         }
 
         if (process.ExitCode != 0)
-            throw new InvalidOperationException($"ended with exit code {process.ExitCode}");
+            throw new InvalidOperationException($"exited with code {process.ExitCode}");
     }
 
-    /// <summary>What the process does that was started so.</summary>
+    /// <summary>The entry point of the child process.</summary>
     public static async Task<int> BeAsync(string name, string network, string? contact)
     {
         using var deadline = new CancellationTokenSource(Conductor.Patience);
@@ -51,7 +51,7 @@ internal static class ChildProcess
         using var allAreDone = new CancellationTokenSource();
         var input = Task.Run(() =>
         {
-            Console.In.ReadToEnd(); // its end is all there is to it
+            Console.In.ReadToEnd(); // only the end of the input matters
             allAreDone.Cancel();
         });
         var data = Environment.GetEnvironmentVariable(DataVariable) is { Length: > 0 } path ? path : null;

@@ -3,22 +3,22 @@ using System.Globalization;
 
 namespace OrderBook;
 
-/// <summary>Starts all participants, shows what they say, and waits for them.</summary>
+/// <summary>Starts all participants, prints their output, and waits for them.</summary>
 internal static class Conductor
 {
-    /// <summary>Only what hangs takes so long, however busy the machine is.</summary>
+    /// <summary>A timeout that only a hang exceeds, even on a busy machine.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
 
-    /// <param name="run">Runs one participant: here, or as a process of its own.</param>
-    /// <param name="data">Where the matchers keep the book; null = in memory.</param>
+    /// <param name="run">Runs one participant, in this process or in a child process.</param>
+    /// <param name="data">The directory in which the matchers persist the book, or null to keep it in memory.</param>
     public static async Task<int> RunAsync(Func<string, Exchange, Action<string>, CancellationToken, CancellationToken, Task> run, string? data)
     {
         using var deadline = new CancellationTokenSource(Patience);
         using var allAreDone = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token);
         var start = Stopwatch.GetTimestamp();
         Console.WriteLine(
-            "Six nodes on this machine, over encrypted UDP: three matchers hold one order book by consensus, two traders\n"
-            + "stream orders to them, an observer sees what is filled. They are told one address and find each other.\n");
+            "Six nodes run on this machine and connect over encrypted QUIC. Three matchers replicate an order book with Raft, two traders\n"
+            + "stream orders to them, and an observer receives the fills. The nodes discover each other through one seed address.\n");
         var exchange = data is null ? Exchange.New() : Exchange.KeptIn(data);
         var gateway = Start(Scenario.Gateway);
         List<Participant> all = [gateway];

@@ -3,12 +3,12 @@ using PolyType;
 
 namespace OrderBook;
 
-/// <summary>Two orders that met. Streamed to whoever wants to know.</summary>
+/// <summary>A match between two orders. Fills are published to a stream.</summary>
 /// <param name="BidOrderId">The order that buys.</param>
 /// <param name="AskOrderId">The order that sells.</param>
-/// <param name="Pair">What changed hands.</param>
-/// <param name="Price">At which price: that of the order that was there first.</param>
-/// <param name="Quantity">How much.</param>
+/// <param name="Pair">The traded pair.</param>
+/// <param name="Price">The price of the resting order.</param>
+/// <param name="Quantity">The quantity.</param>
 [GenerateShape]
 [WireName("orderbook_example::types::Fill")]
 public sealed partial record Fill(ulong BidOrderId, ulong AskOrderId, TradingPair Pair, ulong Price, ulong Quantity)

@@ -3,7 +3,7 @@ using Mosaik.Groups;
 
 namespace OrderBook;
 
-/// <summary>The matcher that consumes the traders' orders, has them executed by the group and publishes the fills.</summary>
+/// <summary>The matcher that consumes the traders' orders, executes them in the group, and publishes the fills.</summary>
 internal static class Gateway
 {
     public static async Task RunAsync(
@@ -15,7 +15,7 @@ internal static class Gateway
         await group.When.RosterComplete().WaitAsync(cancellation);
         say($"matching engine online, leader: {group.Leader}");
         if (await group.AskLeaderAsync(new BookQuery.OrderCount(), cancellation) is BookAnswer.OrderCount { Count: > 0 and var kept })
-            say($"the book has {kept} resting orders from an earlier run; it takes none of them twice");
+            say($"the book has {kept} resting orders from an earlier run; duplicates are ignored");
         await using var orders = network.Streams.Consume<Order>();
         await orders.When.Subscribed().AtLeast(Scenario.Traders.Length).WaitAsync(cancellation);
         say("subscribed to the orders of both traders");

@@ -6,18 +6,18 @@ using Mosaik.Primitives;
 
 namespace OrderBook;
 
-/// <summary>One participant on a node of its own; the same code whether the others are in this process or elsewhere.</summary>
+/// <summary>Runs one participant on its own node. The code is the same whether or not the other nodes are in this process.</summary>
 internal static class Node
 {
-    /// <summary>What a participant says when its work is done.</summary>
+    /// <summary>The line that a participant prints when its work is done.</summary>
     public const string Done = "done";
 
-    /// <summary>Takes part until everybody's work is done.</summary>
-    /// <param name="name">Who it is.</param>
-    /// <param name="exchange">Where the others are.</param>
-    /// <param name="say">Gets the node's address first, and then what happens.</param>
-    /// <param name="allAreDone">Cancelled when nobody needs it any more: a majority has to stay while others ask the group.</param>
-    /// <param name="cancellation">Ends it early.</param>
+    /// <summary>Runs the participant until all participants are done.</summary>
+    /// <param name="name">The participant's name.</param>
+    /// <param name="exchange">The shared settings.</param>
+    /// <param name="say">Receives the node's address, and then progress messages.</param>
+    /// <param name="allAreDone">Canceled when all participants are done. Until then, the group needs its quorum.</param>
+    /// <param name="cancellation">Stops the participant early.</param>
     public static async Task RunAsync(
         string name, Exchange exchange, Action<string> say, CancellationToken allAreDone, CancellationToken cancellation)
     {
@@ -27,7 +27,7 @@ internal static class Node
             DataDirectory = isMatcher && exchange.Data is { } data ? Path.Combine(data, name.Replace(' ', '-')) : null,
             BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)],
 
-            // One node to begin with; the others are found, and producers, consumers and members find each other.
+            // One seed node is enough. Gossip discovers the other nodes, and their streams and groups.
             Discovery = new DiscoveryOptions
             {
                 BootstrapPeers = exchange.Contact is { } contact ? [EndpointAddress.Parse(contact)] : [],
@@ -41,7 +41,7 @@ internal static class Node
             Scenario.Observer => Observer.RunAsync(network, say, cancellation),
             _ when Scenario.Replicas.Contains(name) => Replica.RunAsync(Join(), say, cancellation),
             _ when Scenario.Traders.Contains(name) => Trader.RunAsync(network, name, say, cancellation),
-            _ => throw new ArgumentException($"nobody is called {name}", nameof(name)),
+            _ => throw new ArgumentException($"unknown participant: {name}", nameof(name)),
         });
         say(Done);
         await Task.Delay(Timeout.Infinite, allAreDone).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

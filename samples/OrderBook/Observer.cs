@@ -2,7 +2,7 @@ using Mosaik;
 
 namespace OrderBook;
 
-/// <summary>Sees what was filled, and knows nothing of orders or matchers.</summary>
+/// <summary>Consumes the fills. It does not need to know about orders or matchers.</summary>
 internal static class Observer
 {
     public static async Task RunAsync(Network network, Action<string> say, CancellationToken cancellation)

@@ -1,6 +1,6 @@
 namespace OrderBook;
 
-/// <summary>A participant as the conductor sees it: it tells its address, what happens, and that it is done.</summary>
+/// <summary>The conductor's handle to a participant, which reports its address, its progress and its completion.</summary>
 internal sealed class Participant
 {
     private readonly string _name;
@@ -9,18 +9,18 @@ internal sealed class Participant
 
     private Participant(string name) => _name = name;
 
-    /// <summary>Where it is reached; fails if it ends before it has one.</summary>
+    /// <summary>The participant's address. The task fails if the participant exits before it reports one.</summary>
     public Task<string> Address => _address.Task;
 
-    /// <summary>Completes when it has done its part and stays for the others; fails if it ends before.</summary>
+    /// <summary>Completes when the participant has done its work, and fails if it exits earlier.</summary>
     public Task Work => _work.Task;
 
-    /// <summary>Its end; fails if it failed.</summary>
+    /// <summary>Completes when the participant exits, and fails if the participant fails.</summary>
     public Task Completion { get; private set; } = Task.CompletedTask;
 
     /// <summary>Starts a participant.</summary>
-    /// <param name="name">Who it is.</param>
-    /// <param name="run">Runs it, and passes on what it says.</param>
+    /// <param name="name">The participant's name.</param>
+    /// <param name="run">Runs the participant and forwards its output.</param>
     public static Participant Start(string name, Func<Action<string>, Task> run)
     {
         var participant = new Participant(name);
@@ -33,7 +33,7 @@ internal sealed class Participant
         try
         {
             await run(Hear);
-            var early = new InvalidOperationException($"{_name} ended before it was done");
+            var early = new InvalidOperationException($"{_name} exited before it was done");
             _address.TrySetException(early);
             _work.TrySetException(early);
         }

@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace OrderBook;
 
 /// <summary>
-/// Calls that outlast elections and leaders that go: the next leader is asked again. A query does no harm twice, and neither
-/// does an order: the book takes each one once.
+/// Calls that are retried after a leader failure. That is safe, because queries change nothing and
+/// the book ignores duplicate orders.
 /// </summary>
 internal static class Persistence
 {
@@ -13,12 +13,12 @@ internal static class Persistence
         this Group<BookCommand, BookQuery, BookAnswer> group, Order order, CancellationToken cancellation) =>
         RepeatAsync(group, () => group.ExecuteAsync(new BookCommand.PlaceOrder(order), cancellation), cancellation);
 
-    /// <summary>What the leader's book answers.</summary>
+    /// <summary>Queries the leader's book.</summary>
     public static async Task<BookAnswer> AskLeaderAsync(
         this Group<BookCommand, BookQuery, BookAnswer> group, BookQuery query, CancellationToken cancellation) =>
         (await RepeatAsync(group, () => group.QueryAsync(query, Consistency.Strong, cancellation), cancellation)).Result;
 
-    /// <summary>What this matcher's book answers.</summary>
+    /// <summary>Queries this matcher's local book.</summary>
     public static async Task<BookAnswer> AskOwnAsync(
         this Group<BookCommand, BookQuery, BookAnswer> group, BookQuery query, CancellationToken cancellation) =>
         (await group.QueryAsync(query, Consistency.Weak, cancellation)).Result;
@@ -35,7 +35,7 @@ internal static class Persistence
             }
             catch (MosaikException failure) when (failure.IsTransient)
             {
-                // Nobody led for a moment, or who did has gone.
+                // The group has no leader, or the leader has failed.
             }
         }
     }

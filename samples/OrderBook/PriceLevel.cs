@@ -3,9 +3,9 @@ using PolyType;
 
 namespace OrderBook;
 
-/// <summary>What rests at one price. On the wire the same as a tuple of the two numbers.</summary>
+/// <summary>The resting quantity at one price. It is serialized like a tuple of the two numbers.</summary>
 /// <param name="Price">The price.</param>
-/// <param name="Quantity">The sum over the orders that rest there.</param>
+/// <param name="Quantity">The total quantity of the orders at that price.</param>
 [GenerateShape]
 [StructLayout(LayoutKind.Auto)]
 public readonly partial record struct PriceLevel(ulong Price, ulong Quantity)

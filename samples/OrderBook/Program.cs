@@ -1,9 +1,9 @@
 // A distributed order book: two traders stream orders to a matcher; three matchers execute them through consensus, so that
-// each of them holds the same book; what was filled is streamed to an observer. Six nodes over encrypted UDP.
+// each of them holds the same book. The fills are streamed to an observer. The six nodes connect over encrypted QUIC.
 //
 //   dotnet run -c Release --project samples/OrderBook                  # all nodes in one process
-//   dotnet run -c Release --project samples/OrderBook -- --processes   # each node a process of its own
-//   dotnet run -c Release --project samples/OrderBook -- --data DIR    # the matchers keep the book on disk
+//   dotnet run -c Release --project samples/OrderBook -- --processes   # one process per node
+//   dotnet run -c Release --project samples/OrderBook -- --data DIR    # the matchers persist the book
 using OrderBook;
 
 return args switch

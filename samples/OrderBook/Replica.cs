@@ -25,7 +25,7 @@ internal static class Replica
         var committed = group.When.Committed();
         while (true)
         {
-            var more = committed.Advanced(); // from here on, so that nothing is missed after the questions
+            var more = committed.Advanced(); // subscribe first, so that no commit after the queries is missed
             if (await group.AskOwnAsync(new BookQuery.Fills(), cancellation) is BookAnswer.Fills { All.Count: Scenario.Fills }
                 && await group.AskOwnAsync(new BookQuery.OrderCount(), cancellation) is BookAnswer.OrderCount { Count: Scenario.Resting })
             {

@@ -1,4 +1,4 @@
 namespace OrderBook;
 
-/// <summary>What is left of an order that waits on the book.</summary>
+/// <summary>The unfilled part of an order that rests on the book.</summary>
 internal readonly record struct RestingOrder(ulong Id, ulong Quantity);

@@ -2,18 +2,18 @@ using Mosaik.Groups;
 
 namespace OrderBook;
 
-/// <summary>Who takes part, and what is traded.</summary>
+/// <summary>The participants and their orders.</summary>
 internal static class Scenario
 {
-    /// <summary>The matcher that takes the orders in. Everybody's first contact.</summary>
+    /// <summary>The matcher that consumes the orders. It is also the seed node.</summary>
     public const string Gateway = "matcher 0";
 
     public const string Observer = "observer";
 
-    /// <summary>How many fills the orders give, in whatever order the two traders' streams arrive.</summary>
+    /// <summary>The expected number of fills, regardless of how the two traders' streams interleave.</summary>
     public const int Fills = 1;
 
-    /// <summary>How many orders rest on the book in the end.</summary>
+    /// <summary>The expected number of resting orders at the end.</summary>
     public const int Resting = 3;
 
     public static readonly string[] Replicas = ["matcher 1", "matcher 2"];
@@ -31,9 +31,9 @@ internal static class Scenario
     ];
 
     /// <summary>
-    /// A majority of the matchers has an order before it counts as executed, so none is lost when one of them goes. The
-    /// gateway leads, so that orders are not forwarded: it asks for votes soon, the others much later. These two times are a
-    /// node's own business; what all members must agree on is left as it is.
+    /// An order is committed when a quorum of the matchers has it, so it survives the failure of one matcher. The
+    /// gateway starts elections much sooner than the others, so it leads and orders need no forwarding. These two timeouts
+    /// may differ between nodes. The options that all members must share keep their defaults.
     /// </summary>
     public static GroupOptions OptionsOf(string matcher)
     {

@@ -1,6 +1,6 @@
 namespace OrderBook;
 
-/// <summary>Whether somebody buys or sells.</summary>
+/// <summary>Whether an order buys or sells.</summary>
 public enum Side
 {
     /// <summary>Buys, at the limit or below.</summary>

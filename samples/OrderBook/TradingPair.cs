@@ -2,7 +2,7 @@ using PolyType;
 
 namespace OrderBook;
 
-/// <summary>What is traded, and for what.</summary>
+/// <summary>The traded asset, and the asset in which it is priced.</summary>
 [GenerateShape]
 public sealed partial record TradingPair(string Base, string Quote)
 {

@@ -24,7 +24,7 @@ internal static class Conductor
                 var subscriber = Start("subscribe", copies[i]);
                 processes.Add(subscriber);
                 var address = await subscriber.StandardOutput.ReadLineAsync(deadline.Token)
-                    ?? throw new InvalidOperationException("a subscriber ended before it was ready");
+                    ?? throw new InvalidOperationException("a subscriber exited before it was ready");
                 Console.WriteLine($"subscriber {i + 1} listens at {address}");
                 peers.Add(address);
                 outputs.Add(ShowAsync($"subscriber {i + 1}", subscriber.StandardOutput, deadline.Token));
@@ -37,7 +37,7 @@ internal static class Conductor
                 await process.WaitForExitAsync(deadline.Token);
 
             var identical = copies.All(copy => Hash(copy) == Hash(file));
-            Console.WriteLine(identical ? "both copies are identical with the file" : "A COPY DIFFERS FROM THE FILE");
+            Console.WriteLine(identical ? "both copies are identical to the file" : "A COPY DIFFERS FROM THE FILE");
             return identical && processes.All(p => p.ExitCode == 0) ? 0 : 1;
         }
         finally
@@ -54,7 +54,7 @@ internal static class Conductor
             Console.WriteLine($"{who}: {line}");
     }
 
-    /// <summary>This program again, in another role.</summary>
+    /// <summary>Starts this program as a child process in another role.</summary>
     private static Process Start(params string[] arguments)
     {
         var start = new ProcessStartInfo("dotnet") { RedirectStandardOutput = true };
@@ -64,7 +64,7 @@ internal static class Conductor
         return Process.Start(start) ?? throw new InvalidOperationException("cannot start a process");
     }
 
-    /// <summary>The repository's README, found from where the program was built.</summary>
+    /// <summary>Finds the repository's README above the build output.</summary>
     private static string FindTextFile()
     {
         for (var folder = new DirectoryInfo(AppContext.BaseDirectory); folder is not null; folder = folder.Parent)

@@ -2,6 +2,6 @@ using PolyType;
 
 namespace QuickStart;
 
-/// <summary>What is streamed. The generator makes its shape; no reflection is needed.</summary>
+/// <summary>The message type. Its shape is source-generated, so serialization needs no reflection.</summary>
 [GenerateShape]
 public sealed partial record Line(int Number, string Text, bool IsLast);

@@ -1,8 +1,8 @@
-// A publisher and two subscribers, each a process of its own, stream a text file of this repository over encrypted UDP.
+// A publisher and two subscribers, each in its own process, stream a text file of this repository over encrypted QUIC.
 //
 //   dotnet run -c Release --project samples/QuickStart
 //
-// Without arguments the program starts itself three times; `publish` and `subscribe` are the roles of the three.
+// Without arguments the program starts itself three times; `publish` and `subscribe` are the roles of those processes.
 using QuickStart;
 
 return args switch

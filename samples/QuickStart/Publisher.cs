@@ -5,19 +5,19 @@ using Mosaik.Streams;
 
 namespace QuickStart;
 
-/// <summary>Sends every line of a file to two subscribers whose addresses it was told.</summary>
+/// <summary>Sends every line of a file to the two subscribers whose addresses it is given.</summary>
 internal static class Publisher
 {
     public static async Task<int> RunAsync(string file, string[] peers)
     {
-        // First contacts: one address each. From then on they know each other, and the consumers subscribe by themselves.
+        // Connect to each subscriber's address once. The consumers then discover the stream and subscribe automatically.
         await using var network = await Network.StartAsync("quick-start", new NetworkOptions
         {
             Discovery = new DiscoveryOptions { BootstrapPeers = [.. peers.Select(EndpointAddress.Parse)] },
         });
         await using var producer = network.Streams.Produce(new ProducerOptions<Line>
         {
-            Lagging = LagPolicy.SlowProducer, // every subscriber gets every line, at the pace of the slowest
+            Lagging = LagPolicy.SlowProducer, // backpressure: every subscriber receives every line
         });
         await producer.When.Subscribed().AtLeast(peers.Length);
 

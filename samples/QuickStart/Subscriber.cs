@@ -2,7 +2,7 @@ using Mosaik;
 
 namespace QuickStart;
 
-/// <summary>Receives lines, shows the first ones, writes all of them to a copy.</summary>
+/// <summary>Receives the lines, prints the first few, and writes all of them to a copy.</summary>
 internal static class Subscriber
 {
     private const int Shown = 3;

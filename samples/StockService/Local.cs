@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace StockService;
 
-/// <summary>What a deployment has in its configuration, for three replicas on one machine.</summary>
+/// <summary>The configuration that a deployment would provide, for three replicas on one machine.</summary>
 internal static class Local
 {
     public static Dictionary<string, string?> SettingsOf(int replica, IConfiguration configuration, string[] args)

@@ -4,7 +4,7 @@ using Mosaik.Streams;
 
 namespace StockService;
 
-/// <summary>The web service: every replica takes every request.</summary>
+/// <summary>The web service. Every replica can serve every request.</summary>
 public static class Service
 {
     public static WebApplication Build(int replica, string[] args)
@@ -18,7 +18,7 @@ public static class Service
         if (builder.Configuration["OTEL_EXPORTER_OTLP_ENDPOINT"] is not null)
             Telemetry.Send(builder.Services, replica);
         var app = builder.Build();
-        app.UseMosaikExceptionHandler(); // 503 has the client send the same request again, to any replica: its id makes that safe
+        app.UseMosaikExceptionHandler(); // after a 503, the client can retry on any replica, because the order id makes it idempotent
         app.MapMosaikHealthChecks();
 
         app.MapGet("/stock/{item}", static async (string item, Group<Order, string, int, Receipt> stock, CancellationToken end) =>

@@ -5,7 +5,7 @@ using PolyType;
 
 namespace StockService;
 
-/// <summary>What changes the stock. Each order has an id of its own, so one that comes again changes nothing.</summary>
+/// <summary>A command that changes the stock. Each order has a unique id, so retries are idempotent.</summary>
 [GenerateShape]
 [DerivedTypeShape(typeof(Deliver), Tag = 0)]
 [DerivedTypeShape(typeof(Reserve), Tag = 1)]
@@ -16,16 +16,16 @@ public abstract partial record Order(Guid Id, string Item, int Count)
     public sealed record Reserve(Guid Id, string Item, int Count) : Order(Id, Item, Count);
 }
 
-/// <summary>What became of an order.</summary>
-/// <param name="IsAccepted">False when there is not enough.</param>
-/// <param name="Left">How many are left.</param>
+/// <summary>The result of an order.</summary>
+/// <param name="IsAccepted">False if the stock is insufficient.</param>
+/// <param name="Left">The remaining stock of the item.</param>
 public sealed record Receipt(bool IsAccepted, int Left);
 
-/// <summary>An item of which little is left; whoever orders more subscribes to these.</summary>
+/// <summary>A low-stock notification, to which a purchasing service can subscribe.</summary>
 [GenerateShape]
 public partial record LowStock(string Item, int Left);
 
-/// <summary>How many there are of each item. Every replica applies the same orders in the same order.</summary>
+/// <summary>The state machine, which holds the stock of each item. Every replica applies the same orders in the same order.</summary>
 public sealed class Stock : IStateMachine<Order, string, int, Receipt>, ISnapshotable
 {
     private Dictionary<string, int> _items = [];

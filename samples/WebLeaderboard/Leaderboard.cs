@@ -19,13 +19,13 @@ public static class Leaderboard
         builder.Services.AddValidation();
         builder.Services.AddMosaik("web-leaderboard").AddPriorityQueue<int, string, DateTimeOffset>("scores");
         var app = builder.Build();
-        app.UseMosaikExceptionHandler(); // 503 while no instance leads: to write points twice does no harm
+        app.UseMosaikExceptionHandler(); // 503 while there is no leader; writing a score is idempotent, so clients can retry
 
         var page = ReadPage();
         app.MapGet("/", () => Results.Content(page, "text/html; charset=utf-8"));
         app.MapGet("/live", (Scores scores, HttpContext http) =>
         {
-            // An open page would hold up the end of the server.
+            // An open page would otherwise block the server's shutdown.
             http.Response.RegisterForDispose(app.Lifetime.ApplicationStopping.Register(http.Abort));
             return TypedResults.ServerSentEvents(RowsAsync(scores, http.RequestAborted));
         });
@@ -37,14 +37,14 @@ public static class Leaderboard
         return app;
     }
 
-    /// <summary>The rows of the table, again whenever they have changed.</summary>
+    /// <summary>Yields the rows of the table now and after every change.</summary>
     private static async IAsyncEnumerable<string> RowsAsync(Scores scores, [EnumeratorCancellation] CancellationToken end)
     {
         await foreach (var update in scores.WatchAsync(end))
             yield return string.Concat(update.Snapshot.Descending().Take(Shown).Select(RowOf));
     }
 
-    /// <summary>Names come from anybody: encoded, they are text in the page and nothing else.</summary>
+    /// <summary>Names are untrusted input, so they are HTML-encoded.</summary>
     private static string RowOf(PriorityEntry<int, string, DateTimeOffset> entry) =>
         $"<tr><td>{HtmlEncoder.Default.Encode(entry.Key)}</td><td>{entry.Priority}</td><td>{entry.Value:HH:mm:ss}</td></tr>";
 

@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace WebLeaderboard;
 
-/// <summary>What a deployment has in its configuration, for three instances on one machine.</summary>
+/// <summary>The configuration that a deployment would provide, for three instances on one machine.</summary>
 internal static class Local
 {
     public static Dictionary<string, string?> SettingsOf(int instance, IConfiguration configuration)
@@ -16,7 +16,7 @@ internal static class Local
             ["Mosaik:Listen"] = $"127.0.0.1:{udp + instance}",
             ["Mosaik:Peers:0"] = PeerOf(1),
             ["Mosaik:Peers:1"] = PeerOf(2),
-            ["Mosaik:Collections:scores:Safety"] = "Majority:3", // what was written stays while two of them run
+            ["Mosaik:Collections:scores:Safety"] = "Majority:3", // needs a quorum of two of the three instances
         };
 
         string PeerOf(int other) => $"{SecretKey.FromText(SecretOf(other)).PeerId}@127.0.0.1:{udp + other}";

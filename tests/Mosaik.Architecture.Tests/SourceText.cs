@@ -6,7 +6,7 @@ internal static class SourceText
     private static readonly HashSet<string> Extensions = new(StringComparer.Ordinal)
     {
         "", ".c", ".cs", ".csproj", ".editorconfig", ".gitattributes", ".gitignore", ".h", ".json", ".md", ".props", ".sh",
-        ".slnx", ".targets", ".txt", ".xml",
+        ".slnx", ".targets", ".template", ".txt", ".xml",
     };
 
     /// <summary>Paths below the root, with slashes, in order.</summary>

@@ -1,15 +1,16 @@
 using System.Text.RegularExpressions;
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp;
+using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Mosaik.Architecture.Tests;
 
 /// <summary>
-/// User-facing pages use the field's standard terms (docs/glossary.md), so that a search for them finds the answer. Code spans and text in
-/// quotation marks are exempt, because they cite API names and messages of the product.
+/// Pages, messages and the XML comments of the public API use the field's standard terms (docs/glossary.md), so that a search for them finds
+/// the answer. Code spans and text in quotation marks are exempt, because they cite API names and values.
 /// </summary>
 public sealed partial class WordingTests
 {
-    private const string PendingList = "tests/Mosaik.Architecture.Tests/pages-to-rewrite.txt";
-
     private static readonly (string Pattern, string Instead)[] Coinages =
     [
         ("in good order", "gracefully"),
@@ -47,13 +48,10 @@ public sealed partial class WordingTests
     private static readonly (Regex Pattern, string Instead)[] Rules =
         [.. Coinages.Select(static rule => (new Regex($@"\b(?:{rule.Pattern})\b", RegexOptions.IgnoreCase, TimeSpan.FromMinutes(1)), rule.Instead))];
 
-    private static IEnumerable<string> Pending =>
-        SourceText.Lines(PendingList).Select(static line => line.Line).Where(static line => line.Length > 0 && line[0] != '#');
-
     [Fact]
     public void User_facing_pages_use_standard_terms()
     {
-        List<string> pages = [.. SourceText.Files.Where(static file => UserFacing().IsMatch(file)).Except(Pending, StringComparer.Ordinal)];
+        List<string> pages = [.. SourceText.Files.Where(static file => UserFacing().IsMatch(file))];
         Assert.Contains("README.md", pages);
         SourceText.AssertNone(
             from page in pages
@@ -63,7 +61,29 @@ public sealed partial class WordingTests
     }
 
     [Fact]
-    public void Pages_listed_as_not_rewritten_exist() => SourceText.AssertNone(Pending.Except(SourceText.Files, StringComparer.Ordinal));
+    public void Messages_and_public_comments_use_standard_terms()
+    {
+        List<string> sources = [.. SourceText.Files.Where(static file => ProductSource().IsMatch(file))];
+        Assert.Contains("src/Mosaik/Network.cs", sources);
+        SourceText.AssertNone(
+            from source in sources
+            from text in TextsIn(File.ReadAllText(Repository.PathOf(source)))
+            from problem in Problems(text.Text)
+            select $"{source}:{text.Line}: {problem}");
+    }
+
+    [Theory]
+    [InlineData("class C { string M() => \"It is made anew.\"; }", 1)]
+    [InlineData("class C { string M(int figures) => $\"{figures} writes are under way.\"; }", 1)]
+    [InlineData("class C { [LoggerMessage(1, \"{Figures} were taken back\")] void M() { } }", 1)]
+    [InlineData("class C { string M() => \"mosaik/figures/1\"; }", 0)]
+    [InlineData("class C { void M() => Invariant.Holds(true, \"a call is under way\"); }", 0)]
+    [InlineData("/// <summary>Leaves in good\n/// order, with <c>figures</c>.</summary>\npublic class C { }", 1)]
+    [InlineData("public enum E {\n/// <summary>A stranger.</summary>\nA }", 1)]
+    [InlineData("public class C {\n/// <summary>A stranger.</summary>\ninternal int A; }", 0)]
+    [InlineData("internal class C {\n/// <summary>A stranger.</summary>\npublic int A; }", 0)]
+    public void Coinages_are_found_in_the_source_text_that_users_see(string source, int count) =>
+        Assert.Equal(count, TextsIn(source).Sum(static text => Problems(text.Text).Count()));
 
     [Theory]
     [InlineData("The node leaves in good order.", 1)]
@@ -79,6 +99,47 @@ public sealed partial class WordingTests
                from Match match in rule.Pattern.Matches(prose)
                select $"\"{match.Value}\": write {rule.Instead}";
     }
+
+    /// <summary>The messages of a source file, and the comments of its public API. A string without a space is an identifier.</summary>
+    private static IEnumerable<(int Line, string Text)> TextsIn(string source)
+    {
+        var root = CSharpSyntaxTree.ParseText(source).GetRoot();
+        var messages =
+            from token in root.DescendantTokens(static node => !IsForMaintainers(node))
+            where token.Kind() is SyntaxKind.StringLiteralToken or SyntaxKind.InterpolatedStringTextToken
+                or SyntaxKind.SingleLineRawStringLiteralToken or SyntaxKind.MultiLineRawStringLiteralToken
+            where token.ValueText.Contains(' ', StringComparison.Ordinal)
+            select (Location: token.GetLocation(), Text: Placeholder().Replace(token.ValueText, "_"));
+        var comments =
+            from member in root.DescendantNodes().OfType<MemberDeclarationSyntax>()
+            where member.AncestorsAndSelf().OfType<MemberDeclarationSyntax>().All(IsVisible)
+            from comment in member.GetLeadingTrivia().Select(static trivia => trivia.GetStructure()).OfType<DocumentationCommentTriviaSyntax>()
+            let parts = comment.DescendantNodes(static node => node is not XmlElementSyntax { StartTag.Name.LocalName.Text: "c" or "code" })
+                .OfType<XmlTextSyntax>().Select(static text => string.Concat(text.TextTokens.Select(static token => token.ValueText)))
+            select (Location: comment.GetLocation(), Text: string.Join(" _ ", parts));
+        return messages.Concat(comments).Select(static text => (text.Location.GetLineSpan().StartLinePosition.Line + 1, Space().Replace(text.Text, " ")));
+    }
+
+    private static bool IsForMaintainers(SyntaxNode node) => node switch
+    {
+        AttributeSyntax attribute => attribute.Name.ToString().EndsWith("SuppressMessage", StringComparison.Ordinal),
+        InvocationExpressionSyntax call => call.Expression is MemberAccessExpressionSyntax { Expression: IdentifierNameSyntax { Identifier.Text: "Invariant" } },
+        _ => false,
+    };
+
+    private static bool IsVisible(MemberDeclarationSyntax member) =>
+        member is BaseNamespaceDeclarationSyntax or EnumMemberDeclarationSyntax || member.Parent is InterfaceDeclarationSyntax
+        || member.Modifiers.Any(SyntaxKind.PublicKeyword)
+        || (member.Modifiers.Any(SyntaxKind.ProtectedKeyword) && !member.Modifiers.Any(SyntaxKind.PrivateKeyword));
+
+    [GeneratedRegex(@"^(?:src|samples)/.+\.(?:cs|template)$")]
+    private static partial Regex ProductSource();
+
+    [GeneratedRegex(@"\{[^}]*\}")]
+    private static partial Regex Placeholder();
+
+    [GeneratedRegex(@"\s+")]
+    private static partial Regex Space();
 
     [GeneratedRegex(@"^(?:[A-Z]+|docs/.+|(?:bench|tests|(?:src|samples)/[^/]+)/README)\.md$")]
     private static partial Regex UserFacing();

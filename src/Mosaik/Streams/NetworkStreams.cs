@@ -33,8 +33,7 @@ public sealed partial class NetworkStreams
     /// return additional handles to it.
     /// </summary>
     /// <param name="options">The options for a new stream. An existing stream keeps its original options.</param>
-    /// <typeparam name="T">The datum: any type with a shape (<c>[GenerateShape]</c>), or a plain one through
-    /// reflection.</typeparam>
+    /// <typeparam name="T">The message type. It is serialized by reflection unless it has <c>[GenerateShape]</c>.</typeparam>
     /// <exception cref="MosaikConfigurationException">An option is invalid. The message names it.</exception>
     /// <exception cref="StreamTypeMismatchException">The stream exists with a different message type.</exception>
     /// <exception cref="NotSupportedException">The message type cannot be serialized.</exception>
@@ -139,8 +138,7 @@ public sealed partial class NetworkStreams
     /// Creates a consumer that subscribes to all producers of a stream, including producers that join later.
     /// </summary>
     /// <param name="options">The options, or null for the defaults.</param>
-    /// <typeparam name="T">The datum: any type with a shape (<c>[GenerateShape]</c>), or a plain one through
-    /// reflection.</typeparam>
+    /// <typeparam name="T">The message type. It is serialized by reflection unless it has <c>[GenerateShape]</c>.</typeparam>
     /// <exception cref="MosaikConfigurationException">An option is invalid. The message names it.</exception>
     /// <exception cref="NotSupportedException">The message type cannot be serialized.</exception>
     /// <exception cref="NetworkClosedException">The node is stopping or has stopped.</exception>
@@ -198,8 +196,7 @@ public sealed partial class NetworkStreams
     /// </summary>
     /// <param name="options">The options, or null for the defaults.</param>
     /// <param name="cancellationToken">A token that cancels the enumeration.</param>
-    /// <typeparam name="T">The datum: any type with a shape (<c>[GenerateShape]</c>), or a plain one through
-    /// reflection.</typeparam>
+    /// <typeparam name="T">The message type. It is serialized by reflection unless it has <c>[GenerateShape]</c>.</typeparam>
     /// <returns>
     /// The messages, until the network is closed. Requesting the first item subscribes, and can throw the same
     /// exceptions as <see cref="Consume{T}(ConsumerOptions{T})"/>.
