@@ -59,7 +59,7 @@ public sealed class DataTests : IDisposable
 
         Assert.StartsWith(
             "The group \"jobs\" has no leader: 1 of the 6 voters needed to bootstrap the group are reachable. "
-            + "The map \"stock\" has no leader: this member has nothing of the group",
+            + "The map \"stock\" has no leader: this member has no data and is not allowed to bootstrap the group",
             (await Hosts.CheckAsync(host, "ready")).Entries["mosaik-ready"].Description,
             StringComparison.Ordinal);
     }
