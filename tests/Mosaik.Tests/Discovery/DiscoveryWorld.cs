@@ -53,7 +53,11 @@ internal sealed class DiscoveryWorld : IDisposable
             Random = _random.Stream($"node/{n}"),
             TransportFactory = _transports.CreateTransport,
         };
+        var generated = key is null ? options.SecretKey : null;
         options = configure?.Invoke(options) ?? options;
+        // Names of ids are process-wide, and worlds with one seed generate the same ids. A name must not show up in another test's log.
+        if (options.Name is { } name && ReferenceEquals(options.SecretKey, generated))
+            options = options with { SecretKey = SecretKey.Random(_random.Stream($"keys/{n}/{name}")) };
         gossip ??= static n => n.MakeGossip();
         var node = await Network.StartAsync(
             network ?? Id, options, n => [.. Network.Compose(n, gossip), .. more is null ? [] : (ISubsystem[])[more(n)]], default);

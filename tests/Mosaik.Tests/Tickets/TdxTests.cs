@@ -55,8 +55,8 @@ public sealed class TdxTests
         Assert.True((_any with { Baseline = new() { Mrtd = Hex(1) }, Variants = [new() { Rtmr1 = Hex(9) }, new() { Rtmr1 = Hex(3) }] })
             .TryValidate(ticket.Data.Span, Node, out var until));
         Assert.Equal(end, until);
-        Assert.Contains("another node", _any.Explain(ticket.Data.Span, EntryOf("thief")));
-        Assert.Contains("another node", _any.Explain(ticket.Data.Span, EntryOf("node", "elsewhere")));
+        Assert.Contains("a different node or network", _any.Explain(ticket.Data.Span, EntryOf("thief")));
+        Assert.Contains("a different node or network", _any.Explain(ticket.Data.Span, EntryOf("node", "elsewhere")));
         (TdxValidator Validator, string Reason)[] refusals =
         [
             (_any with { Baseline = new() { Rtmr3 = Hex(9) } }, $"has RTMR3 {Hex(5)}"),
