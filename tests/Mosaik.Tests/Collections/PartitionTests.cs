@@ -127,7 +127,7 @@ public sealed class PartitionTests
             await world.OnlineAsync(few);
             Assert.Equal(["lost", "lost, too"], few.TakeLast(2)); // appended again
             var (_, _, text) = Assert.Single(log.Lines, l => l.Id == 4038);
-            Assert.Matches($@"from \(\d+,{common.Value + 2}\) to \(\d+,{common.Value}\),", text);
+            Assert.Matches($@"from \(\d+,{common.Value + 2}\) back to \(\d+,{common.Value}\)\) that conflict", text);
         });
     }
 
