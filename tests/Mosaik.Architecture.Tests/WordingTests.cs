@@ -29,7 +29,7 @@ public sealed partial class WordingTests
         ("newcomers?", "joining node"),
         ("goodbyes?|farewells?", "leave notification, graceful shutdown"),
         ("makers?", "value factory"),
-        ("datums", "messages"),
+        ("datums(?!:)", "messages"), // StreamStats.ToString labels its property Datums
         ("figures", "status report, results"),
         ("cures?|mends?", "fix"),
         ("leaderless", "brokerless: groups have leaders"),
