@@ -37,6 +37,6 @@ public sealed class BootstrapTests
             "Bootstrap");
         await bootstrap.OutputAsync(
             output => output.Contains($"Bootstrap node started: {id.Output.Trim()}@127.0.0.1:", StringComparison.Ordinal), "its address");
-        Assert.Contains("No network is set", bootstrap.Output, StringComparison.Ordinal);
+        Assert.Contains("No network name is set", bootstrap.Output, StringComparison.Ordinal);
     }
 }

@@ -4,7 +4,7 @@ using Mosaik.Streams.Driver;
 
 namespace Mosaik.Streams;
 
-/// <content>Conversations of all nodes.</content>
+/// <content>Broadcasts.</content>
 public sealed partial class NetworkStreams
 {
     /// <summary>
