@@ -23,6 +23,9 @@ internal sealed record Surroundings(Reach Reach, TimeSpan Uptime)
     /// <summary>Why the reach is not complete, as full sentences; null if it is.</summary>
     public string? Problem { get; init; }
 
+    /// <summary>Whether the node has met no peer yet, and still waits for configured peers that may be running.</summary>
+    public bool AwaitsFirstContact => SinceFirstContact is null && Reach == Reach.Incomplete && (IsRefused || Uptime < IsolationPatience);
+
     /// <summary>How long a part that has been open for <paramref name="age"/> has had to find its peers.</summary>
     public TimeSpan TimeToJoin(TimeSpan age) => SinceFirstContact < age ? SinceFirstContact.Value : age;
 
@@ -34,7 +37,7 @@ internal sealed record Surroundings(Reach Reach, TimeSpan Uptime)
     /// <param name="isJoining">Whether it is still connecting to peers that list it, or copying their data.</param>
     public PartVerdict JudgeJoining(TimeSpan age, bool isJoining)
     {
-        if (SinceFirstContact is null && Reach == Reach.Incomplete && (IsRefused || Uptime < IsolationPatience))
+        if (AwaitsFirstContact)
             return PartVerdict.WithoutPeers("has not reached the other replicas");
         return isJoining && TimeToJoin(age) < JoinPatience ? PartVerdict.NotReady("is connecting to the other replicas") : PartVerdict.Ready;
     }

@@ -38,6 +38,7 @@ internal sealed class BootstrapWatch(GroupContext context)
             Group = group,
             Peers = peers.FindAll(MayBeAlive),
             Bonded = bonded,
+            HasRestartedAlone = HasRestartedAlone(),
             Awaited = context.Options.RejoinTimeout == Timeout.InfiniteTimeSpan || age < context.Options.RejoinTimeout ? company : [],
         };
         if (bonded.Count + 1 >= census.Needed && FindUnconfirmedAnchor(bonds) is { } anchor)
@@ -79,6 +80,14 @@ internal sealed class BootstrapWatch(GroupContext context)
 
         return anchor;
     }
+
+    /// <summary>
+    /// A voter forgets in a restart which groups it has seen. The only voter of the anchor has no other voter to remind it. An anchor in its
+    /// first term was bootstrapped by this process.
+    /// </summary>
+    private bool HasRestartedAlone() => context.FollowsReplicas
+        && context.Node.Definitions.Anchor?.Status.Current is { Voters: [var only], Core.Log.Term.Value: > 1 }
+        && only.PeerId == context.LocalId && context.Discovery.Driver.Readiness.Survey().AwaitsFirstContact;
 
     private async Task SyncAsync(PeerId peer)
     {

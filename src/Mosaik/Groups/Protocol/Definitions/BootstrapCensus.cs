@@ -32,6 +32,9 @@ internal sealed record BootstrapCensus
     /// </summary>
     public string? UnconfirmedAnchor { get; init; }
 
+    /// <summary>Whether the node is the only voter of its anchor, has restarted, and has not yet reached the peers that it may have confirmed before.</summary>
+    public bool HasRestartedAlone { get; init; }
+
     /// <summary>The number of voters that bootstrapping needs.</summary>
     public int Needed => FoundingRule.FoundersOf(Group.Safety.RosterSize, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
 
@@ -63,6 +66,8 @@ internal sealed record BootstrapCensus
             return JudgeSeeds(members, missing);
         if (UnconfirmedAnchor is { } anchor)
             return new(waiting, $"bootstrapping it needs a quorum of \"{anchor}\", which rules out a second group in a network partition");
+        if (HasRestartedAlone)
+            return new(waiting, "this node has restarted and has not reached its configured peers, one of which may have bootstrapped it");
         if (expected.Count + 1 <= (2 * Needed) - 1)
             return new(BootstrapPermit.Bounded, null);
         return missing.Count == 0 ? new(BootstrapPermit.Unanimous, null) : new(waiting, FormattableString.Invariant(
