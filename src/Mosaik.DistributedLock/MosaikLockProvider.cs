@@ -26,7 +26,7 @@ public sealed class MosaikLockProvider : IDistributedLockProvider, IAsyncDisposa
     /// <param name="options">The options, or null for the defaults.</param>
     /// <param name="logger">The logger for events such as lost locks, or null to disable logging.</param>
     /// <exception cref="MosaikConfigurationException">
-    /// An option is invalid, or the number of servers is not configured.
+    /// An option is invalid, or <c>Replicas</c> is not configured.
     /// </exception>
     public MosaikLockProvider(Network network, MosaikLockOptions? options = null, ILogger<MosaikLockProvider>? logger = null)
     {
@@ -36,7 +36,7 @@ public sealed class MosaikLockProvider : IDistributedLockProvider, IAsyncDisposa
         if (safety == Safety.Available)
             throw Invalid(nameof(options.Safety),
                 "must be Majority or Strict, or both sides of a network partition could grant the same lock. "
-                + "Set Mosaik:Replicas to the number of servers");
+                + "Set Mosaik:Replicas to the number of voting replicas, usually 3");
         if (options.Lease < TimeSpan.FromSeconds(1) || options.Lease > TimeSpan.FromDays(1))
             throw Invalid(nameof(options.Lease), "must be between one second and one day");
         if (string.IsNullOrEmpty(options.Name))

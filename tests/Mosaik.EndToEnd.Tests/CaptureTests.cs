@@ -124,6 +124,10 @@ public sealed class CaptureTests
                 said.AppendLine(line);
             }
 
+            // tshark prints that line before it starts dumpcap, which writes the file's header once it captures.
+            using var deadline = new CancellationTokenSource(Deadline);
+            while (new FileInfo(file) is not { Exists: true, Length: > 0 })
+                await Task.Delay(TimeSpan.FromMilliseconds(20), deadline.Token);
             return new Capture(process);
         }
 

@@ -56,6 +56,9 @@ internal static class StatusCommand
                 : $"none of the discovered nodes is a member of group '{word}'; omit the name to list all groups");
         }
 
+        // Members whose reports are still on their way must not pass for members that send none.
+        if (!picture.IsSettled && groups.Exists(static group => group.Members.All(static m => m.Figures is null)))
+            throw new ToolException("not all members have answered yet, so the state of their groups is unknown; allow more time with --wait");
         foreach (var group in groups)
         {
             var members = MembersOf(group);

@@ -121,7 +121,7 @@ internal static partial class GroupsLog
     public static partial void TooManyVoters(ILogger logger, GroupId group, int seen, int limit);
 
     [LoggerMessage(4041, LogLevel.Warning,
-        "Group {Group:N} has no quorum: {Present} voters are reachable and {Needed} are needed. Writes fail until "
+        "Group {Group:N} has no quorum on this node: it reaches {Present} voters and needs {Needed}. Writes on this node wait or fail until "
         + "the missing voters are started or reconnected.")]
     public static partial void NoQuorum(ILogger logger, GroupId group, int present, int needed);
 

@@ -175,6 +175,20 @@ public sealed class DefinitionTests : IDisposable
     });
 
     [Fact]
+    public void A_sole_voter_that_restarts_without_its_peers_delays_a_new_collection() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(2);
+        hosts[0].Peers = [$"{hosts[1].Node.Local.Id}@192.0.2.1:7001"];
+        await StopAsync(hosts);
+        await (await DeployAsync(hosts[..1], replicas: 1))[0].SetAsync("apples", 12);
+        await HasAsync(await DeployAsync(hosts[..1], replicas: 1), "apples", 12);
+        var orders = hosts[0].Node.Collections.Map<string, int>("orders");
+        await World.DelayAsync(30);
+        Assert.False(orders.When.Online().IsMet);
+        await World.UntilAsync(() => orders.When.Online().IsMet, 60, "the node stops waiting for its peers");
+    });
+
+    [Fact]
     public void A_learner_rejoins_a_group_that_was_bootstrapped_again() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(2);

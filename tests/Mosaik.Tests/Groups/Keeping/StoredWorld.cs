@@ -54,7 +54,7 @@ internal sealed class StoredWorld : IDisposable
     {
         var disk = new DiskSetup { Disk = host.Disk?.Root, Limits = Small, Latency = () => World.DelayAsync(Latency) };
         host.Running = await World.Discovery.StartAsync(
-            clock: host.Clock, configure: o => o with { SecretKey = host.Key, Disk = disk, Replicas = host.Replicas, LoggerFactory = host.Log });
+            clock: host.Clock, configure: o => o with { SecretKey = host.Key, Disk = disk, Replicas = host.Replicas, Peers = host.Peers, LoggerFactory = host.Log });
         await MeetAsync();
     }
 
@@ -147,6 +147,9 @@ internal sealed class StoredWorld : IDisposable
 
         /// <inheritdoc cref="NetworkOptions.Replicas"/>
         public int? Replicas { get; set; }
+
+        /// <inheritdoc cref="NetworkOptions.Peers"/>
+        public IReadOnlyList<string> Peers { get; set; } = [];
 
         public ListLogger Log { get; } = new();
 
