@@ -107,7 +107,7 @@ public sealed class DefinitionTests : IDisposable
         await World.DelayAsync(20);
         Assert.False(fresh.When.Online().IsMet);
         Assert.Contains("does not have it open", fresh.MissingVoters, StringComparison.Ordinal);
-        Assert.True(hosts[1].Node.CheckReadiness().IsReady);
+        await World.UntilAsync(() => hosts[1].Node.CheckReadiness().IsReady, 6, "the probes have seen for 5 s that no leader is elected");
 
         await StopAsync(hosts[..1]);
         await World.DelayAsync(20);
