@@ -31,4 +31,7 @@ public abstract class PostcardConverter
 
     /// <summary>Describes the bytes. Those of an application's converter are unknown.</summary>
     internal virtual LayoutNode Describe(LayoutBuilder builder) => new(NodeKind.Opaque, LayoutBuilder.NameOf(Type), []);
+
+    /// <summary>Moves a reader past one value.</summary>
+    internal abstract bool TrySkip(ref PostcardReader reader);
 }

@@ -157,6 +157,8 @@ public abstract class PostcardConverter<T> : PostcardConverter
     /// <summary>Reads a value that ends where the input ends, as <see cref="PostcardForm.Delimited"/> describes.</summary>
     internal virtual bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) => TryRead(ref reader, out value);
 
+    internal sealed override bool TrySkip(ref PostcardReader reader) => TryRead(ref reader, out _);
+
     // A converter builds the members that use it, so that those of plain values need no second virtual call.
     internal virtual MemberWriter<TOwner> CreateMemberWriter<TOwner>(Getter<TOwner, T> getter) =>
         new ConverterMemberWriter<TOwner, T>(getter, this);

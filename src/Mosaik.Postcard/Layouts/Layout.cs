@@ -27,6 +27,15 @@ internal sealed class Layout : IEquatable<Layout>
     public static Layout Of(params ReadOnlySpan<(string Role, LayoutUse Use, PostcardConverter Converter)> roles) =>
         new LayoutBuilder().Build(roles);
 
+    /// <summary>
+    /// The layout of the roles that contain a record, an enum or a union; null if none does. It suits objects whose id is derived from the
+    /// names of their types, because the name of any other type says all that is known about it.
+    /// </summary>
+    public static Layout? OfTypesWithMembers(IEnumerable<(string Role, LayoutUse Use, PostcardConverter Converter)> roles) =>
+        roles.Where(static role => Of(role).Nodes.Any(static node => node.IsTagged || node.Kind == NodeKind.Record)).ToArray() is [_, ..] described
+            ? Of(described)
+            : null;
+
     /// <summary>Reads an encoding that may come from anyone; null if it is malformed or too large.</summary>
     public static Layout? Decode(ReadOnlySpan<byte> bytes) => LayoutCodec.Decode(bytes);
 

@@ -50,7 +50,7 @@ public sealed partial class NetworkCollections
         {
             if (!_caches.TryGetValue(channel, out var driver))
             {
-                driver = new CacheDriver(name, channel, options, values, _streams, _context, _logger);
+                driver = new CacheDriver(name, channel, options, Protocol.ValueForm<TKey>.Instance.Converter, values, _streams, _context, _logger);
                 _caches.Add(channel, driver);
             }
             else if (driver.Values.Type != typeof(TValue))

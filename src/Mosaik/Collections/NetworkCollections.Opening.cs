@@ -1,6 +1,9 @@
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Values;
+using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Networking;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
@@ -155,11 +158,11 @@ public sealed partial class NetworkCollections
         var values = ValuesOf<TValue>(store, options?.Format);
         return Open(
             CollectionKind.Map, store, options, isWriter,
-            () => new MapCore(ValueForm<TKey>.Instance, values.ComparedForm), [typeof(TKey), typeof(TValue)], values);
+            () => new MapCore(ValueForm<TKey>.Instance, values.ComparedForm), [typeof(TKey), typeof(TValue)], values, [KeyRole<TKey>("key")]);
     }
 
     private Driver.CollectionHandle OpenVec<T>(StoreId store, CollectionOptions? options, bool isWriter) =>
-        Open(CollectionKind.Vec, store, options, isWriter, static () => new VecCore(), [typeof(T)], ValuesOf<T>(store, options?.Format));
+        Open(CollectionKind.Vec, store, options, isWriter, static () => new VecCore(), [typeof(T)], ValuesOf<T>(store, options?.Format), []);
 
     private Driver.CollectionHandle OpenSet<T>(StoreId store, CollectionOptions? options, bool isWriter)
     {
@@ -168,17 +171,17 @@ public sealed partial class NetworkCollections
             "must not be set for a set: its elements are keys, which always use postcard. Use a map to store values in another format");
         RequireKey<T>(nameof(T));
         return Open(
-            CollectionKind.Set, store, options, isWriter, static () => new SetCore(ValueForm<T>.Instance), [typeof(T)], values: null);
+            CollectionKind.Set, store, options, isWriter, static () => new SetCore(ValueForm<T>.Instance), [typeof(T)], values: null, [KeyRole<T>("element")]);
     }
 
     private Driver.CollectionHandle OpenRegister<T>(CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter)
     {
         var values = ValuesOf<T>(store, options?.Format);
-        return Open(kind, store, options, isWriter, () => new RegisterCore(values.ComparedForm), [typeof(T)], values);
+        return Open(kind, store, options, isWriter, () => new RegisterCore(values.ComparedForm), [typeof(T)], values, []);
     }
 
     private Driver.CollectionHandle OpenOnce<T>(StoreId store, CollectionOptions? options, bool isWriter) =>
-        Open(CollectionKind.Once, store, options, isWriter, static () => new OnceCore(), [typeof(T)], ValuesOf<T>(store, options?.Format));
+        Open(CollectionKind.Once, store, options, isWriter, static () => new OnceCore(), [typeof(T)], ValuesOf<T>(store, options?.Format), []);
 
     private Driver.CollectionHandle OpenQueue<TPriority, TKey, TValue>(
         StoreId store, ulong capacity, CollectionOptions? options, bool isWriter)
@@ -191,8 +194,13 @@ public sealed partial class NetworkCollections
         return Open(
             CollectionKind.PriorityQueue, store, options, isWriter,
             () => new QueueCore(priorities, ValueForm<TKey>.Instance, values.ComparedForm, capacity),
-            [typeof(TPriority), typeof(TKey), typeof(TValue)], values, capacity);
+            [typeof(TPriority), typeof(TKey), typeof(TValue)], values, [KeyRole<TPriority>("priority"), KeyRole<TKey>("key")], capacity);
     }
+
+    private static (string, LayoutUse, PostcardConverter) KeyRole<T>(string role) => (role, LayoutUse.Key, ValueForm<T>.Instance.Converter);
+
+    private static GroupLayouts? LayoutsOf((string, LayoutUse, PostcardConverter)[] keys, ValueCodec? values) =>
+        Layout.OfTypesWithMembers(values?.Converter is { } converter ? [.. keys, ("value", LayoutUse.Value, converter)] : keys) is { } layout ? new(layout) : null;
 
     private ValueCodec<T> ValuesOf<T>(StoreId store, DatumFormat? format) => ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
 

@@ -9,6 +9,7 @@ using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
 using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 using Mosaik.Streams;
 
@@ -71,7 +72,7 @@ public sealed partial class NetworkCollections
 
     private CollectionHandle Open(
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore> rules,
-        Type[] types, ValueCodec? values, ulong? capacity = null)
+        Type[] types, ValueCodec? values, (string, LayoutUse, PostcardConverter)[] keys, ulong? capacity = null)
     {
         if (options is not { NamesSafety.Value: true })
             options = (options ?? new CollectionOptions()) with { Safety = _context.DefaultSafety };
@@ -113,7 +114,7 @@ public sealed partial class NetworkCollections
                 instance.Merger = new Merger(instance, _context, _logger);
                 instance.Barrier = new ReadBarrier(instance, _context);
                 instance.Count(wish, 1);
-                instance.Group = _groups.Join(key, MachineOf(instance, rules, signature, sync, capacity), group);
+                instance.Group = _groups.Join(key, MachineOf(instance, rules, signature, sync, capacity), group with { Layouts = LayoutsOf(keys, values) });
                 instance.Notice = new OfflineNotice(instance, _logger, _context.TimeProvider);
                 instance.Merger.Start();
                 _open[id] = instance;

@@ -223,6 +223,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
             return local.Result.WaitAsync(cancellationToken);
         }
 
+        if (FindQueryConflict() is { } conflict)
+            return ValueTask.FromException<QueryResultAt<TResult>>(conflict);
         var bytes = new ArrayBufferWriter<byte>();
         CommandEncoder.Encode(_instance.Machine.Queries, query, bytes);
         var call = new StrongQueryCall(bytes.WrittenMemory, _groups.Context.Scheduler);
@@ -282,6 +284,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     {
         ThrowIfDisposed();
         var (encoded, total) = CommandEncoder.Encode(_instance.Machine.Commands, commands, Options, id);
+        RequireKnownToAll(commands);
         return Submit(CallOf(encoded, total, mode));
     }
 
@@ -342,6 +345,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
         TQuery query, StrongQueryCall call, CancellationToken cancellationToken)
     {
         var answer = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
+        if (FindQueryConflict() is { } conflict)
+            throw conflict; // the leader has changed since the call began
         if (answer.Outcome == QueryOutcome.Failed)
             throw answer.Error ?? new InvalidOperationException("The query failed.");
         if (answer.Outcome != QueryOutcome.Answered)

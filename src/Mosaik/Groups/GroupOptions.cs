@@ -203,6 +203,9 @@ public sealed record GroupOptions
     /// <summary>What the group is, for people who look at its folder; null = the type of its machine.</summary>
     internal string? Label { get; init; }
 
+    /// <summary>The types of a collection, whose state machine has only bytes as commands.</summary>
+    internal Protocol.Layouts.GroupLayouts? Layouts { get; init; }
+
     /// <summary>For tests: how many calls of <see cref="RepeatableCalls"/> are remembered. All members must agree.</summary>
     internal int RememberedCalls { get; init; } = AppliedCalls.Capacity;
 

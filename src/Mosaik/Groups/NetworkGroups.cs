@@ -2,10 +2,12 @@ using Mosaik.Discovery;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Definitions;
+using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Telling;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
@@ -358,6 +360,7 @@ public sealed class NetworkGroups
             // A group without state loses nothing when its key changes.
             Identity = options is { IsHosted: true, Name: { } hosted } && machine is not NoOp ? machine.Signature.Derive(hosted) : null,
         };
+        context.Layouts = LayoutGuard.Create(context, options.Layouts ?? GroupLayouts.Of(adapter.Commands, adapter.Queries, adapter.Results));
         adapter.Enter(context);
         var scheme = sync is SnapshotSync snapshots
             ? new StateScheme(TransferStore.Of(machine, adapter, Context))

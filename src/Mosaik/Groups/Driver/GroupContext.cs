@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
+using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Telling;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Journal;
@@ -43,6 +44,9 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
         Definition = $"{Definition.Family}",
         Identity = Identity?.ToString(null, null),
     };
+
+    /// <summary>Compares the group's types with those of its directory and its peers; null if they are not checked. Set before the loop starts.</summary>
+    public LayoutGuard? Layouts { get; set; }
 
     public GroupOptions Options { get; } = options;
 

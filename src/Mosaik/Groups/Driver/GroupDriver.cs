@@ -6,6 +6,7 @@ using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Groups.Driver.Telling;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Networking;
@@ -111,6 +112,9 @@ internal sealed partial class GroupDriver : IBondObserver
 
     /// <inheritdoc/>
     MemberProfile IBondObserver.Profile => _core.Profile;
+
+    /// <inheritdoc/>
+    LocalProgress IBondObserver.Progress => DefinitionDriver.ProgressOf(_core, _context);
 
     /// <inheritdoc/>
     bool IBondObserver.IsResized => _core.IsResized;

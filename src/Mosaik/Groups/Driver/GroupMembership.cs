@@ -49,6 +49,8 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     public TimeSpan NextDeadline =>
         _fault is not null && !isLeaving() && _retry.Deadline < _definition.NextDeadline ? _retry.Deadline : _definition.NextDeadline;
 
+    private GroupSuspension? Conflict => _definition.Conflict ?? context.Layouts?.Conflict;
+
     /// <summary>Finds the group, and opens its directory unless the node is suspended.</summary>
     /// <returns>The settings of the new member, and what it remembers.</returns>
     public async Task<(RaftSettings Settings, OpenedJournal? Journal)> StartAsync(CoreParts parts)
@@ -61,6 +63,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         _jobs = data is null ? null : new DiskJobs(context, data.Workers, isLeaving);
         await SurveyAsync().ConfigureAwait(false);
         _definition.Prepare();
+        context.Layouts?.Prepare();
         var settings = parts.Settings with
         {
             Incarnation = context.Incarnation,
@@ -74,7 +77,9 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         try
         {
             var journal = await Keeper.OpenAsync(settings, parts.Sync?.State, seed, converts: seedOf == context.GroupId).ConfigureAwait(false);
-            if (journal.IsNew && seed is null && _definition.Survey?.Relatives.Where(id => id != context.GroupId).ToList() is [var other, ..])
+            if (journal is null)
+                await CloseAsync(null).ConfigureAwait(false);
+            else if (journal.IsNew && seed is null && _definition.Survey?.Relatives.Where(id => id != context.GroupId).ToList() is [var other, ..])
                 StorageLog.BeginsBesideRelative(context.Logger, context.GroupId, context.Label, data.PathOf(other));
             return (settings, journal);
         }
@@ -89,17 +94,18 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     /// <summary>Before the timers of a turn: takes in what the catalog says.</summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
+        context.Layouts?.Advance(core, bonds);
         _definition.Advance(core, bonds);
         core.Permit(_definition.Bootstrap?.Permit ?? BootstrapPermit.Bounded);
         MustRestart |= !isLeaving() && (_definition.Resolution.Id != context.GroupId || _definition.Bootstrap is { Converts: true }
-            || (_fault is null ? data is not null && Keeper is null && _definition.Conflict is null : context.Now >= _retry.Deadline));
+            || (_fault is null ? data is not null && Keeper is null && Conflict is null : context.Now >= _retry.Deadline));
         Apply(bonds);
     }
 
     /// <summary>Suspends or resumes the bonds, as the definition and the disk demand.</summary>
     public void Apply(BondManager bonds)
     {
-        var suspension = _definition.Conflict ?? _fault ?? Keeper?.Outage;
+        var suspension = Conflict ?? _fault ?? Keeper?.Outage;
         if (!ReferenceEquals(suspension, Suspension))
             Report(suspension);
         Suspension = suspension;

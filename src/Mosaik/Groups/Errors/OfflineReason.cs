@@ -43,4 +43,10 @@ public enum OfflineReason
     /// a factory or an <see cref="IResettable"/> state machine.
     /// </summary>
     Diverged,
+
+    /// <summary>
+    /// A command uses a member, an enum member, a union case or an integer range that the release of another member does not know. The same
+    /// call succeeds once all members have been upgraded.
+    /// </summary>
+    UpgradePending,
 }

@@ -19,6 +19,9 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
     {
     }
 
+    /// <summary>The converter of the type.</summary>
+    public PostcardConverter<T> Converter => _converter;
+
     /// <inheritdoc/>
     public Layout Layout => field ??= Layout.Of(("datum", LayoutUse.Message, _converter));
 

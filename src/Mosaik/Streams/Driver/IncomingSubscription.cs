@@ -22,7 +22,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
     private readonly ConsumerDriver<T> _consumer;
     private readonly StreamContext _context;
-    private readonly IDatumCodec<T> _codec;
+    private readonly IDatumCodec<T> _ownCodec;
     private readonly ReconnectCore _schedule;
     private readonly Signal _trigger;
     private readonly CancellationTokenSource _stop = new();
@@ -31,6 +31,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private readonly Task _loop;
 
     private PeerEntry _entry;
+    private IDatumCodec<T> _codec; // of this connection
     private volatile ChannelInfo? _channel;
     private CriteriaMatcher<T>? _filter;
     private long _received;
@@ -58,7 +59,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _consumer = consumer;
         _context = consumer.Context;
         _entry = entry;
-        _codec = consumer.Options.Reading?.CodecOf(entry.Id) ?? consumer.Codec;
+        _codec = _ownCodec = consumer.Options.Reading?.CodecOf(entry.Id) ?? consumer.Codec;
         _schedule = new ReconnectCore(consumer.NewBackoff(), _context.Random);
         _trigger = new Signal(_context.Scheduler, _context.TimeProvider);
         _word = new Signal(_context.Scheduler, _context.TimeProvider);
@@ -289,9 +290,16 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     /// <summary>Whether the producer's datums would be read correctly. A producer that sends no layout is trusted.</summary>
     private bool CanRead(ReadOnlySpan<byte> layoutBlock)
     {
-        if (_codec is not ILayoutSource { Layout: { } own } || StreamLayout.Decode(layoutBlock) is not { } sent
+        _codec = _ownCodec;
+        if (_ownCodec is not ILayoutSource { Layout: { } own } || StreamLayout.Decode(layoutBlock) is not { } sent
             || own.FindConflict(sent) is not { } conflict)
             return true;
+        if ((_ownCodec as ILayoutFallback<T>)?.CodecFor(sent, conflict) is { } fallback)
+        {
+            _codec = fallback;
+            return true;
+        }
+
         if (_undecodableLog.TryPass(nameof(CanRead), out _))
         {
             StreamsLog.ProducerIncompatible(_context.Logger, _consumer.Name, ProducerId, conflict);

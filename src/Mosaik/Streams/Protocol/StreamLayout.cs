@@ -4,7 +4,7 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>The block at the end of a producer's handshake that describes its datums (docs/protocol/layouts.md#streams).</summary>
+/// <summary>The block at the end of a producer's handshake that describes its datums (docs/protocol/layouts.md#streams-broadcasts-and-caches).</summary>
 internal static class StreamLayout
 {
     // What is left of the 4,096 bytes that consumers accept as a handshake.

@@ -2,23 +2,43 @@ using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Collections.Protocol.Caching;
 using Mosaik.Collections.Protocol.Values;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver.Caching;
 
 /// <summary>The messages of a cache as datums. Values are checked here, once and outside the lock, so that no read can fail.</summary>
-/// <param name="values">The type of the values.</param>
-/// <param name="refused">Told when a message has values that are not of it.</param>
-internal sealed class CacheCodec(ValueCodec values, Action refused) : IDatumCodec<CacheMessage>
+/// <param name="keys">The converter of the keys.</param>
+/// <param name="values">The codec of the values; null to treat all values as misses.</param>
+/// <param name="refused">Is called for a message with values that cannot be decoded.</param>
+/// <param name="incompatible">Is called with the conflict when a peer's values would be misread.</param>
+internal sealed class CacheCodec(PostcardConverter keys, ValueCodec? values, Action refused, Action<string> incompatible)
+    : IDatumCodec<CacheMessage>, ILayoutFallback<CacheMessage>
 {
+    public Layout? Layout { get; } = values?.Converter is { } converter
+        ? Layout.OfTypesWithMembers([KeyRole(keys), ("value", LayoutUse.Message, converter)])
+        : Layout.OfTypesWithMembers([KeyRole(keys)]);
+
     public void Encode(CacheMessage datum, IBufferWriter<byte> writer) => CacheWire.Encode(datum, writer);
 
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out CacheMessage datum)
     {
         if (!CacheWire.TryDecode(payload, values, out datum, out var count))
             return false;
-        if (count > 0)
+        if (count > 0 && values is not null)
             refused();
         return true;
     }
+
+    /// <summary>A write of a peer with other values still invalidates the entry here, as long as both have the same keys.</summary>
+    public IDatumCodec<CacheMessage>? CodecFor(Layout sender, string conflict)
+    {
+        if (Layout.Of(KeyRole(keys)).FindConflict(sender) is not null)
+            return null;
+        incompatible(conflict);
+        return new CacheCodec(keys, null, refused, incompatible);
+    }
+
+    private static (string, LayoutUse, PostcardConverter) KeyRole(PostcardConverter keys) => ("key", LayoutUse.Key, keys);
 }

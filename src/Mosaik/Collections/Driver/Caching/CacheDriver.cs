@@ -5,6 +5,7 @@ using Mosaik.Collections.Protocol.Values;
 using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Groups.Driver;
 using Mosaik.Networking.Driver;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Streams;
 using Mosaik.Waiting;
@@ -31,7 +32,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private volatile bool _isClosed;
 
     public CacheDriver(
-        string name, string channel, CacheOptions options, ValueCodec values, NetworkStreams streams, GroupsContext context, ILogger logger)
+        string name, string channel, CacheOptions options, PostcardConverter keys, ValueCodec values, NetworkStreams streams, GroupsContext context, ILogger logger)
     {
         (Name, Channel, Options, Values, _context, _logger) = (name, channel, options, values, context, logger);
         var settings = options.ToSettings();
@@ -41,7 +42,8 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         (_loops, _logLimiter) = (new TaskSet(context.Scheduler), new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1)));
         Warm = new Completion(context.Scheduler);
         Metrics = new CacheMetrics(context.Meter, context.NetworkId, name);
-        _others = streams.Broadcast(channel, new CacheCodec(values, TellUndecodable), new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false });
+        var codec = new CacheCodec(keys, values, TellUndecodable, TellIncompatible);
+        _others = streams.Broadcast(channel, codec, new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false });
         LookAround();
         CarryOut();
         foreach (var loop in (Func<Task>[])[ReceiveAsync, SendAsync, BeatAsync])
@@ -256,6 +258,12 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     {
         if (_logLimiter.TryPass(nameof(CacheLog.Undecodable), out var suppressed))
             CacheLog.Undecodable(_logger, Name, suppressed);
+    }
+
+    private void TellIncompatible(string conflict)
+    {
+        if (_logLimiter.TryPass(nameof(CacheLog.Incompatible), out _))
+            CacheLog.Incompatible(_logger, Name, conflict);
     }
 
     private CollectionClosedException Closed() => new(StoreId.From(Name));

@@ -29,4 +29,9 @@ internal static partial class CacheLog
 
     [LoggerMessage(5104, LogLevel.Error, "Cache {Name} has stopped on this node because of an error.")]
     public static partial void Failed(ILogger logger, Exception error, string name);
+
+    [LoggerMessage(5105, LogLevel.Warning,
+        "The cache {Name} treats the values of a peer as misses, because that peer's release has an incompatible value type. "
+        + "Writes and removals there still invalidate the entries here. {Conflict}")]
+    public static partial void Incompatible(ILogger logger, string name, string conflict);
 }

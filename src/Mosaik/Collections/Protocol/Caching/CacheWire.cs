@@ -81,10 +81,10 @@ internal static class CacheWire
 
     /// <summary>Reads a message. What follows it is for later versions.</summary>
     /// <param name="bytes">What has arrived.</param>
-    /// <param name="values">The type of the cache's values. A record whose value is none of these is read as one without.</param>
+    /// <param name="values">The codec of the values. A record is read without its value if the codec rejects that value, or is null.</param>
     /// <param name="message">The message.</param>
     /// <param name="refused">How many such records it had.</param>
-    public static bool TryDecode(ReadOnlySpan<byte> bytes, ValueCodec values, [NotNullWhen(true)] out CacheMessage? message, out int refused)
+    public static bool TryDecode(ReadOnlySpan<byte> bytes, ValueCodec? values, [NotNullWhen(true)] out CacheMessage? message, out int refused)
     {
         var input = new Input(bytes, values);
         message = new CacheMessage
@@ -171,7 +171,7 @@ internal static class CacheWire
     }
 
     /// <summary>After the first fault it gives defaults, and lists end.</summary>
-    private ref struct Input(ReadOnlySpan<byte> bytes, ValueCodec values)
+    private ref struct Input(ReadOnlySpan<byte> bytes, ValueCodec? values)
     {
         private PostcardReader _reader = new(bytes);
         private long _clock;
@@ -202,7 +202,7 @@ internal static class CacheWire
             if (!Flag() || !Check(_reader.TryReadBytes(CacheSettings.MaxValueBytes, out var value)))
                 return bare;
             var (lifetime, sliding, idle) = (Time(), Time(), Time());
-            if (values.CanDecode(value))
+            if (values?.CanDecode(value) == true)
                 return bare with { Value = value.ToArray(), Lifetime = lifetime, Sliding = sliding, Idle = idle };
             Refused++;
             return bare;

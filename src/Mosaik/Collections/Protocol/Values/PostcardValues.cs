@@ -17,6 +17,9 @@ internal sealed class PostcardValues<T>(StoreId store) : ValueCodec<T>(DatumForm
     public override ValueForm? ComparedForm => HasOneEncoding ? null : ValueForm<T>.Instance;
 
     /// <inheritdoc/>
+    public override PostcardConverter Converter => _converter;
+
+    /// <inheritdoc/>
     public override byte[] Encode(T value) => ValueForm<T>.Instance.Encode(value);
 
     /// <inheritdoc/>

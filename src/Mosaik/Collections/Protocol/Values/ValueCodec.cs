@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Values;
@@ -18,6 +19,9 @@ internal abstract class ValueCodec(DatumFormat format)
     /// compare values as Rust nodes and older versions of this library do. See <see cref="ValueComparison"/>.
     /// </summary>
     public virtual ValueForm? ComparedForm => null;
+
+    /// <summary>The postcard converter of the values; null for any other format.</summary>
+    public virtual PostcardConverter? Converter => null;
 
     /// <summary>Creates the codec of a collection or cache.</summary>
     /// <exception cref="NotSupportedException">The format cannot serialize the type.</exception>

@@ -26,6 +26,8 @@ internal sealed partial class BondManager
             code = Judge(offer);
             return true;
         }).ConfigureAwait(false);
+        if (offer.Explanation is { } explanation)
+            await ExplainAsync(link, explanation).ConfigureAwait(false);
         return isAnswered ? code : CloseCode.GroupNotFound;
     }
 
@@ -47,6 +49,11 @@ internal sealed partial class BondManager
             return CloseCode.GroupNotAllowed;
         if (offer.Link.Connection.CloseInfo is not null)
             return CloseCode.Cancelled; // it left while it was being judged
+        if (!AdmitsTypes(offer.Caller, extension))
+        {
+            offer.Explanation = EncodeEnd(offer.Link, []);
+            return CloseCode.GroupNotAllowed;
+        }
 
         var number = ++_lastBond;
         var entries = EntriesOfBonds(offer.Link);
@@ -61,8 +68,7 @@ internal sealed partial class BondManager
     /// <summary>The answer is the first frame of the bond, so that nothing can come before it.</summary>
     private void SendEnd(BondConnection bond, List<SignedPeerEntry> entries)
     {
-        var proof = BondProof.Of(_context.Key, BondSecrets.Export(bond.Link, _context.GroupId), _context.LocalId);
-        var bytes = BondHandshake.EncodeEnd(proof, entries, OwnExtension());
+        var bytes = EncodeEnd(bond.Link, entries);
         var frame = SharedFrame.Rent(bytes.Length);
         bytes.CopyTo(frame.Room);
         frame.Seal(bytes.Length);
@@ -70,5 +76,12 @@ internal sealed partial class BondManager
         frame.Release();
     }
 
-    private sealed record Offer(Link Link, BondHandshake.End Rest, SignedPeerEntry Caller, bool IsValid, bool IsProven);
+    private byte[] EncodeEnd(Link link, List<SignedPeerEntry> entries) =>
+        BondHandshake.EncodeEnd(BondProof.Of(_context.Key, BondSecrets.Export(link, _context.GroupId), _context.LocalId), entries, OwnExtension());
+
+    private sealed record Offer(Link Link, BondHandshake.End Rest, SignedPeerEntry Caller, bool IsValid, bool IsProven)
+    {
+        /// <summary>The answer that a refused caller gets before the link is closed; null if it gets none.</summary>
+        public byte[]? Explanation { get; set; }
+    }
 }

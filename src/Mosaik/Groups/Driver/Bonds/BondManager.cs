@@ -295,7 +295,12 @@ internal sealed partial class BondManager : IBondOwner
     {
         var capabilities = BondExtension.TrailingTlvs | (_context.CountsVoters ? BondExtension.FoundsAmongMany : 0)
             | BondExtension.Pulses | BondExtension.AnnouncesDeparture | BondExtension.CapabilitiesOf(_observer.Traits);
-        return Understood(new BondExtension(capabilities, _role, _context.Incarnation) { Start = _context.Start, Profile = _observer.Profile });
+        return Understood(new BondExtension(capabilities, _role, _context.Incarnation)
+        {
+            Start = _context.Start,
+            Profile = _observer.Profile,
+            Layouts = OwnClaim(),
+        });
     }
 
     /// <summary>A plain member of a simulation sends no extension, and overlooks those of others.</summary>

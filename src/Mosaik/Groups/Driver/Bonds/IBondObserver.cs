@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 
@@ -11,6 +12,9 @@ internal interface IBondObserver
 
     /// <summary>The voter count and zone that a handshake announces.</summary>
     MemberProfile Profile { get; }
+
+    /// <summary>What the member has of its group.</summary>
+    LocalProgress Progress { get; }
 
     /// <inheritdoc cref="RaftCore.IsResized"/>
     bool IsResized { get; }

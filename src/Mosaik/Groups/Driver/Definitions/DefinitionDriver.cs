@@ -39,6 +39,11 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
         new GroupSighting(definition.Id, definition.Safety, SightingFacts.None) { Description = definition.Description },
         (isStored ? SightingFacts.Opening : SightingFacts.None) | (options.Role == GroupRole.Learner ? SightingFacts.None : SightingFacts.Voter));
 
+    /// <summary>What a member has of its group.</summary>
+    public static LocalProgress ProgressOf(RaftCore core, GroupContext context) => !core.LogPosition.Index.IsZero ? LocalProgress.HasEntries
+        : !context.CountsVoters && !core.Term.IsZero ? LocalProgress.Bootstrapped
+        : LocalProgress.None;
+
     /// <summary>Before a member starts: finds the group to join, and moves the context to it.</summary>
     public void Prepare()
     {
@@ -54,9 +59,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     /// <summary>Before the timers of a turn, so that no election starts on outdated knowledge.</summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
-        var progress = !core.LogPosition.Index.IsZero ? LocalProgress.HasEntries
-            : !context.CountsVoters && !core.Term.IsZero ? LocalProgress.Bootstrapped
-            : LocalProgress.None;
+        var progress = ProgressOf(core, context);
         Resolve(progress);
         if (!context.CountsVoters || !core.IsVoter || core.RosterInForce.Count > 0 || context.IsSuspended)
         {
@@ -97,7 +100,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
         const SightingFacts OnDisk = SightingFacts.Bootstrapped | SightingFacts.Stored;
         var own = new GroupSighting(context.GroupId, context.Safety, facts) { Description = listing.Definition.Description };
         var stored = Survey?.Groups.FirstOrDefault(s => s.Id == own.Id && s.Has(OnDisk));
-        facts |= stored is null ? SightingFacts.None : OnDisk;
+        facts |= stored is not null || context.Layouts is { RefusesDirectory: true } ? OnDisk : SightingFacts.None;
         if (!context.IsSuspended)
             return Describe(context.Options, own with { Seed = facts.HasFlag(SightingFacts.Bootstrapped) ? null : Resolution.Seed?.Seed }, facts);
 

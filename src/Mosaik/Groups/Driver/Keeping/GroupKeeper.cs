@@ -2,6 +2,7 @@ using System.Runtime.ExceptionServices;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
@@ -37,6 +38,8 @@ internal sealed class GroupKeeper
     private (DiskJob? Job, TimeSpan Since, TimeSpan LookAt, int Looks) _watched;
     private DiskJob? _reopening;
     private OpenedJournal? _reopened;
+    private LayoutRecord? _recorded;
+    private DiskJob? _recording;
 
     public GroupKeeper(GroupContext context, DataFolder data, DiskJobs jobs, ILogStore memory)
     {
@@ -74,8 +77,9 @@ internal sealed class GroupKeeper
     /// <param name="machine">Saves the state; null if all entries are kept.</param>
     /// <param name="seed">The directory from the time without a quorum that this one replaces, if any.</param>
     /// <param name="converts">Whether the seed becomes the content of this directory.</param>
+    /// <returns>The journal; null if this release would misread its entries. No file has been changed then.</returns>
     /// <exception cref="StorageException">The directory cannot be used.</exception>
-    public async Task<OpenedJournal> OpenAsync(RaftSettings settings, IKeptState? machine, GroupId? seed, bool converts)
+    public async Task<OpenedJournal?> OpenAsync(RaftSettings settings, IKeptState? machine, GroupId? seed, bool converts)
     {
         await _jobs.WaitForAsync(_lease.Free).ConfigureAwait(false);
         try
@@ -87,6 +91,8 @@ internal sealed class GroupKeeper
             throw _data.Explain(Path, error);
         }
 
+        if (_reopened is null)
+            return null;
         var opened = TakeOpened();
         Log.Flushed = Log.Last.Index;
         if (opened.Damage is { } damage)
@@ -145,6 +151,7 @@ internal sealed class GroupKeeper
         try
         {
             Journal.Plan(core, now);
+            RecordLayout();
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -210,10 +217,13 @@ internal sealed class GroupKeeper
         }
     }
 
-    private OpenedJournal Open(RaftSettings settings, IKeptState? machine, GroupId? seed, bool converts)
+    private OpenedJournal? Open(RaftSettings settings, IKeptState? machine, GroupId? seed, bool converts)
     {
         var disk = _data.Groups.Open($"{_id}");
         _data.Groups.FlushNames(); // a process that was killed may have made the folder only
+        if (_context.Layouts is { } layouts && !(layouts.Admits(disk) && (seed is null || layouts.Admits(_data.Groups.Open($"{seed}")))))
+            return null;
+        _recorded = _context.Layouts?.Record;
         if (converts && seed is { } source)
         {
             var journal = SeedConversion.Read(_data.Groups.Open($"{source}"), source, _context.Random);
@@ -225,12 +235,29 @@ internal sealed class GroupKeeper
             SeedConversion.Clear(disk); // a conversion was interrupted
         }
 
-        var folder = new GroupFolder(disk, _id, _context.About with { ConvertedFrom = seed?.ToString(null, null) }, settings.Voters);
+        var about = _context.About with { ConvertedFrom = seed?.ToString(null, null), Layout = _recorded?.Text };
+        var folder = new GroupFolder(disk, _id, about, settings.Voters);
         _open = (folder, machine, settings);
 
         // The only voter has nobody to get its memory from.
         var isOnlyVoter = settings is { Voters: 1, DesiredVoters: 1, IsVoter: true };
         return folder.Open(Log.Memory, mayRenew: !isOnlyVoter, _context.Random, _data.Limits.Segments);
+    }
+
+    /// <summary>Stores what peers have revealed about their releases, because their entries end up in this directory.</summary>
+    private void RecordLayout()
+    {
+        if (_recording is { IsDone: true } done)
+        {
+            _recording = null;
+            if (done.Error is { } error)
+                ExceptionDispatchInfo.Throw(error);
+        }
+
+        if (_recording is not null || _context.Layouts?.Record is not { } record || ReferenceEquals(record, _recorded) || _open is not { Folder: var folder })
+            return;
+        _recorded = record;
+        _jobs.Start(_recording = new DiskJob(() => folder.RecordLayout(record.Text)));
     }
 
     private OpenedJournal TakeOpened()

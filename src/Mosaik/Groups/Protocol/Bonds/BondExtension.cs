@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using System.Text.Unicode;
+using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Postcard;
@@ -41,6 +42,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private const uint StartType = 3;
     private const uint DesiredVotersType = 4;
     private const uint ZoneType = 5;
+    private const uint LayoutsType = 6;
     private const int MaxZoneBytes = 256;
     private const int LongestTlvs = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes;
 
@@ -49,6 +51,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
 
     /// <summary>The sender's voter count and zone.</summary>
     public MemberProfile Profile { get; init; }
+
+    /// <summary>The sender's types; null if it does not describe them.</summary>
+    public LayoutClaim? Layouts { get; init; }
 
     /// <summary>What tells this process from the one before it.</summary>
     public Incarnation? Process => Start ?? Incarnation;
@@ -80,6 +85,12 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         Write(ref tlvs, IncarnationType, Incarnation);
         Write(ref tlvs, StartType, Start);
         Write(ref tlvs, Profile);
+        if (Layouts is not null)
+        {
+            tlvs.WriteUInt32(LayoutsType);
+            tlvs.WriteBytes(Layouts.Encode());
+        }
+
         writer.WriteBytes(tlvs.Written);
         tlvs.Dispose();
     }
@@ -129,6 +140,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         extension = null;
         var (role, incarnation, start) = ((GroupRole?)null, (Incarnation?)null, (Incarnation?)null);
         MemberProfile profile = default;
+        LayoutClaim? layouts = null;
         var seen = new HashSet<ulong>();
         var reader = new PostcardReader(bytes);
         while (!reader.IsAtEnd)
@@ -153,12 +165,15 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
                 case ZoneType when value.Length <= MaxZoneBytes && Utf8.IsValid(value):
                     profile = profile with { Zone = Encoding.UTF8.GetString(value) };
                     break;
+                case LayoutsType:
+                    layouts = LayoutClaim.Decode(value);
+                    break;
                 case RoleType or IncarnationType or DesiredVotersType or ZoneType:
                     return false;
             }
         }
 
-        extension = new BondExtension(capabilities, role, incarnation) { Start = start, Profile = profile };
+        extension = new BondExtension(capabilities, role, incarnation) { Start = start, Profile = profile, Layouts = layouts };
         return true;
     }
 

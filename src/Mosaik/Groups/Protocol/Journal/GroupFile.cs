@@ -27,6 +27,9 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
     /// <summary>The id of the group without a quorum that this one has replaced.</summary>
     public string? ConvertedFrom { get; init; }
 
+    /// <summary>The layout of the types in the entries, in Base64; null if it is not known.</summary>
+    public string? Layout { get; init; }
+
     /// <summary>A label without the id that a collection has in it.</summary>
     public static string DescriptionOf(string label) =>
         string.Join(' ', label.Split(' ').Where(static word => word.Length != 2 * UniqueId.Length || !word.All(char.IsAsciiHexDigit)));
@@ -44,6 +47,7 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
                 Definition = values.GetValueOrDefault("definition"),
                 Identity = values.GetValueOrDefault("identity"),
                 ConvertedFrom = values.GetValueOrDefault("converted-from"),
+                Layout = values.GetValueOrDefault("layout"),
             }
             : throw TextFile.Broken(FileName, "condition");
     }
@@ -53,7 +57,7 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
         (string Name, string? Value)[] lines =
         [
             ("label", Label), ("safety", Safety), ("family", Family), ("condition", Conditions[(int)Condition]),
-            ("name", Name), ("definition", Definition), ("identity", Identity), ("converted-from", ConvertedFrom),
+            ("name", Name), ("definition", Definition), ("identity", Identity), ("converted-from", ConvertedFrom), ("layout", Layout),
         ];
         TextFile.Write(disk, FileName, lines.Where(static line => line.Value is not null).Select(static line => (line.Name, line.Value ?? "")));
     }

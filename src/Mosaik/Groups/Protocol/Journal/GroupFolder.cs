@@ -24,7 +24,12 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
     public OpenedJournal Open(ILogStore log, bool mayRenew, RandomSource random, SegmentSizes sizes)
     {
         var found = GroupFile.Read(disk);
-        _about = _about with { ConvertedFrom = found?.ConvertedFrom ?? _about.ConvertedFrom, Name = _about.Name ?? found?.Name };
+        _about = _about with
+        {
+            ConvertedFrom = found?.ConvertedFrom ?? _about.ConvertedFrom,
+            Name = _about.Name ?? found?.Name,
+            Layout = _about.Layout ?? found?.Layout,
+        };
         if (found?.Condition == FolderCondition.OldCopy)
             throw new OldCopyException();
         if (found?.Condition == FolderCondition.Damaged)
@@ -66,6 +71,13 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
 
     /// <summary>It must never be used again, whoever is there to say so at the next start.</summary>
     public void MarkAsOldCopy() => (_about with { Condition = FolderCondition.OldCopy }).Write(disk);
+
+    /// <summary>Replaces the layout of an open directory. If the write fails, the next <see cref="Open"/> repeats it.</summary>
+    public void RecordLayout(string layout)
+    {
+        _about = _about with { Layout = layout };
+        (_about with { Condition = GroupFile.Read(disk)?.Condition ?? FolderCondition.Whole }).Write(disk);
+    }
 
     private static int? TargetSizeOf(OpenedJournal journal)
     {

@@ -1,6 +1,7 @@
 using System.Buffers;
 using Microsoft.Extensions.Logging;
 using Mosaik.Networking.Driver;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol.Broadcasting;
 
@@ -67,7 +68,7 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
     public ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken) => _consumer.WaitToReadAsync(cancellationToken);
 
     /// <inheritdoc/>
-    public IDatumCodec<Speech<T>> CodecOf(PeerId producer) => new Decoder(this, producer);
+    public IDatumCodec<Speech<T>> CodecOf(PeerId producer) => new Decoder(this, producer, _codec);
 
     /// <inheritdoc/>
     public Speech<T> EndOf(PeerId producer) => new(producer, null) { IsEnd = true };
@@ -91,7 +92,7 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
     }
 
     /// <summary>Never refuses: what cannot be read keeps its place in the queue, as a gap.</summary>
-    private Speech<T> Decode(PeerId from, ReadOnlySpan<byte> message)
+    private Speech<T> Decode(PeerId from, IDatumCodec<T> codec, ReadOnlySpan<byte> message)
     {
         if (!SpeechHeader.TryRead(ref message, out var header))
         {
@@ -105,7 +106,7 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
             return speech;
         try
         {
-            if (_codec.TryDecode(message, out var datum))
+            if (codec.TryDecode(message, out var datum))
                 return speech with { HasDatum = true, Datum = datum };
             TellUndecodable(from,
                 $"it is not a valid {typeof(T).Name}. Use the same type on all nodes, or a new broadcast name for the new type.");
@@ -124,14 +125,19 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
             BroadcastLog.Undecodable(_context.Logger, _name, from, problem, suppressed);
     }
 
-    private sealed class Decoder(Listener<T> listener, PeerId from) : IDatumCodec<Speech<T>>
+    private sealed class Decoder(Listener<T> listener, PeerId from, IDatumCodec<T> codec) : IDatumCodec<Speech<T>>, ILayoutFallback<Speech<T>>
     {
+        public Layout? Layout => (codec as ILayoutSource)?.Layout;
+
+        public IDatumCodec<Speech<T>>? CodecFor(Layout sender, string conflict) =>
+            (codec as ILayoutFallback<T>)?.CodecFor(sender, conflict) is { } fallback ? new Decoder(listener, from, fallback) : null;
+
         public void Encode(Speech<T> datum, IBufferWriter<byte> writer) => throw new NotSupportedException(
             "A broadcast listener cannot send.");
 
         public bool TryDecode(ReadOnlySpan<byte> payload, out Speech<T> datum)
         {
-            datum = listener.Decode(from, payload);
+            datum = listener.Decode(from, codec, payload);
             return true;
         }
     }

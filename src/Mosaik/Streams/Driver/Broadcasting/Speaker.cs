@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol.Broadcasting;
 
@@ -7,7 +8,7 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 
 /// <summary>The half of a broadcast that sends: a producer of numbered datums.</summary>
 /// <remarks>Lock order: this lock, then the producer's, which never calls the framing under its own.</remarks>
-internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>
+internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>, ILayoutSource
 {
     private const int KeptScratchBytes = 64 * 1024;
 
@@ -46,6 +47,9 @@ internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>
     }
 
     public Producer<byte[]> Producer { get; }
+
+    /// <inheritdoc/>
+    public Layout? Layout => (_codec as ILayoutSource)?.Layout;
 
     /// <summary>The wait cannot be cancelled: a number that was withdrawn would be a gap for all.</summary>
     public ValueTask SendAsync(T datum)

@@ -1,0 +1,33 @@
+using Mosaik.Discovery;
+using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Groups.Protocol.Layouts;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Bonds;
+
+// Members with incompatible types make no bond. One handshake tells both of them why, because the network may allow dialing one way only.
+internal sealed partial class BondManager
+{
+    private LayoutClaim? OwnClaim() => _context.Layouts?.ClaimOf(_observer.Progress, All.Length + 1);
+
+    private bool AdmitsTypes(SignedPeerEntry peer, BondExtension? extension) =>
+        _context.Layouts is not { } layouts || layouts.Admits(peer, extension, layouts.ClaimOf(_observer.Progress, All.Length + 1));
+
+    /// <summary>Answers a caller that is being refused, and waits until it has read the answer and closed the link.</summary>
+    private async ValueTask ExplainAsync(Link link, byte[] answer)
+    {
+        using var deadline = new Deadline(
+            _context.TimeProvider, _context.Node.Options.HandshakeTimeout, "A group handshake", link.RemoteId, null, CancellationToken.None);
+        try
+        {
+            await link.SendRawAsync(answer, deadline).ConfigureAwait(false);
+            await link.ReceiveAsync(deadline).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is MosaikException or OperationCanceledException)
+        {
+            // The caller has closed the link as expected, or it is gone. It is refused either way.
+        }
+    }
+}

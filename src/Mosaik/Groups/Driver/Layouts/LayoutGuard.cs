@@ -1,0 +1,130 @@
+using Mosaik.Discovery;
+using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Protocol.Layouts;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
+using Mosaik.Storage;
+
+namespace Mosaik.Groups.Driver.Layouts;
+
+/// <summary>
+/// Keeps a node away from stored entries and from peers whose types it would misread (docs/protocol/layouts.md#groups). It belongs to the
+/// group's loop, except for <see cref="Members"/>.
+/// </summary>
+internal sealed class LayoutGuard
+{
+    private readonly GroupContext _context;
+    private readonly GroupLayouts _own;
+    private GroupId _group;
+    private string? _reported;
+
+    // The process that this node has yielded to, if its data does not outlive it.
+    private (PeerId Peer, long Start)? _holder;
+
+    private LayoutGuard(GroupContext context, GroupLayouts own) => (_context, _own, _group, Record) = (context, own, context.GroupId, new(own.Data));
+
+    /// <summary>What this node knows about the entries of the group.</summary>
+    public LayoutRecord Record { get; private set; }
+
+    /// <summary>Why the node takes no part; null if it does.</summary>
+    public GroupSuspension? Conflict { get; private set; }
+
+    /// <summary>Whether the conflict is with the node's own directory, which therefore stays closed.</summary>
+    public bool RefusesDirectory { get; private set; }
+
+    /// <summary>The members that run other, compatible releases.</summary>
+    public MemberTypes Members { get; } = new();
+
+    /// <summary>The guard of a group; null if its types are not checked.</summary>
+    public static LayoutGuard? Create(GroupContext context, GroupLayouts? layouts)
+    {
+        if (layouts is null || context.Options.IsPlain)
+            return null;
+        if (layouts.Data.Encoded.Length <= GroupLayouts.MaxBytes)
+            return new LayoutGuard(context, layouts);
+        LayoutsLog.TooLarge(context.Logger, context.GroupId, layouts.Data.Encoded.Length);
+        return null;
+    }
+
+    /// <summary>Before a member starts. What is known about one group says nothing about a group with another id.</summary>
+    public void Prepare()
+    {
+        if (_group != _context.GroupId)
+            (_group, Record, Conflict, RefusesDirectory, _holder) = (_context.GroupId, new(_own.Data), null, false, null);
+    }
+
+    /// <summary>
+    /// Compares the layout of a directory with this release, without changing any file. It runs in the disk job that the loop waits for.
+    /// </summary>
+    /// <returns>False if the directory has entries that this release would misread.</returns>
+    /// <exception cref="IOException">The directory cannot be read.</exception>
+    public bool Admits(IDisk directory)
+    {
+        if (GroupFile.Read(directory) is not { Layout: { } text } file)
+            return true;
+        if (LayoutRecord.Parse(text) is not { } stored)
+            LayoutsLog.Unreadable(_context.Logger, _group, directory.Path);
+        else if (Record.Layout.FindConflict(stored) is not { } conflict)
+            Record = Record.With(stored);
+        else if (FolderProbe.Of(directory, file).HasEntries)
+            (Conflict, RefusesDirectory, _holder) = (Suspension("its data directory was written by a release", conflict), true, null);
+        return !RefusesDirectory;
+    }
+
+    /// <summary>What this node says in a handshake.</summary>
+    public LayoutClaim ClaimOf(LocalProgress progress, int members) => new(Record.Layout, progress, members) { Query = _own.Query, Result = _own.Result };
+
+    /// <summary>Judges the handshake of a peer that has proven the group's key. A peer that sends no layout is trusted.</summary>
+    /// <returns>Whether the two may bond.</returns>
+    public bool Admits(SignedPeerEntry peer, BondExtension? extension, LayoutClaim own)
+    {
+        if (extension?.Layouts is not { } claim)
+        {
+            Members.Set(peer.Id, null, null);
+            return true;
+        }
+
+        if (Record.Layout.FindConflict(claim.Data) is not { } conflict)
+        {
+            Record = Record.With(claim.Data);
+            Members.Set(peer.Id, _own.FindGap(claim), _own.FindQueryConflict(claim));
+            return true;
+        }
+
+        if (own.YieldsTo(claim, _context.CountsVoters) && Conflict is null)
+        {
+            // Stored data comes back with its node, so starting empty while that node restarts would split the group.
+            var isLasting = extension.Start is not null && claim.Progress == LocalProgress.HasEntries && own.Progress != LocalProgress.HasEntries;
+            (Conflict, _holder) = (Suspension($"it exists on {peer.Id:N}, which runs a release", conflict), isLasting ? null : (peer.Id, peer.Version.Start));
+        }
+        else if (conflict != _reported)
+        {
+            LayoutsLog.PeerRefused(_context.Logger, _group, peer.Id, _reported = conflict);
+        }
+
+        return false;
+    }
+
+    /// <summary>In every turn: forgets peers that have left.</summary>
+    public void Advance(RaftCore core, BondManager bonds)
+    {
+        if (_holder is var (peer, start)
+            && !(_context.Discovery.Catalog.GetSigned(peer) is { } entry && entry.Version.Start == start && entry.Entry.Groups.Contains(_group)))
+            (Conflict, _holder) = (null, null);
+
+        // A voter that is restarting will have to apply what is committed meanwhile, perhaps with the same release.
+        foreach (var member in Members.Peers)
+        {
+            if (!bonds.TryGet(member, out _) && !IsVoter(core, member))
+                Members.Set(member, null, null);
+        }
+    }
+
+    private static bool IsVoter(RaftCore core, PeerId peer) => core.Voters.Any(voter => voter.PeerId == peer);
+
+    private static GroupSuspension Suspension(string origin, string conflict) =>
+        new(SuspensionKind.DefinitionConflict, $"{origin} with incompatible types. {conflict.TrimEnd('.')}");
+}

@@ -1,0 +1,21 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Layouts;
+
+/// <summary>Log messages about the types of a group's members; event ids 4270 to 4279.</summary>
+internal static partial class LayoutsLog
+{
+    [LoggerMessage(4270, LogLevel.Error, "Group {Group:N}: this node does not replicate with {Peer:N}, because their types are incompatible. {Conflict}")]
+    public static partial void PeerRefused(ILogger logger, GroupId group, PeerId peer, string conflict);
+
+    [LoggerMessage(4271, LogLevel.Warning,
+        "Group {Group:N}: the layout of its types takes {Bytes} bytes, which is too large to record, so an incompatible change will not be detected. " +
+        "Check the types in a test with LayoutAssert.")]
+    public static partial void TooLarge(ILogger logger, GroupId group, int bytes);
+
+    [LoggerMessage(4272, LogLevel.Warning,
+        "Group {Group:N}: the line 'layout' in the file 'group' in '{Folder}' is corrupted or was written by a later version. " +
+        "This node assumes that the stored data matches its types, and replaces the line.")]
+    public static partial void Unreadable(ILogger logger, GroupId group, string folder);
+}

@@ -1,0 +1,28 @@
+using System.Buffers;
+using Mosaik.Groups.Driver.Calls;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups;
+
+// Calls in a group whose members run different releases.
+public partial class Group<TCommand, TQuery, TResult>
+{
+    /// <summary>A member that cannot decode a committed command stops, and one that ignores a part of it diverges.</summary>
+    private void RequireKnownToAll(ReadOnlySpan<TCommand> commands)
+    {
+        if (_driver.Context.Layouts is not { Members: { HasGaps: true } members })
+            return;
+        var bytes = new ArrayBufferWriter<byte>();
+        foreach (var command in commands)
+        {
+            bytes.ResetWrittenCount();
+            CommandEncoder.Encode(_instance.Machine.Commands, command, bytes);
+            if (members.FindUnknown(bytes.WrittenSpan) is { } unknown)
+                throw new GroupOfflineException<TCommand>(Id, commands.ToArray(), OfflineOutcome.NotSubmitted, OfflineReason.UpgradePending, null, unknown);
+        }
+    }
+
+    private MosaikDecodeException? FindQueryConflict() => Leader is { } leader && _driver.Context.Layouts?.Members.FindQueryConflict(leader) is { } conflict
+        ? new MosaikDecodeException($"the leader {leader:N} cannot answer strong queries of this node, because {conflict}", 0)
+        : null;
+}

@@ -1,0 +1,55 @@
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
+
+namespace Mosaik.Groups.Protocol.Layouts;
+
+/// <summary>What a member says about its types in a bond handshake (docs/protocol/layouts.md#groups).</summary>
+/// <param name="Data">The layout of its release, with the members that it remembers of other releases.</param>
+/// <param name="Progress">What it has of the group.</param>
+/// <param name="Members">How many members it is bonded with, including itself.</param>
+internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Members)
+{
+    /// <inheritdoc cref="GroupLayouts.Query"/>
+    public Layout? Query { get; init; }
+
+    /// <inheritdoc cref="GroupLayouts.Result"/>
+    public Layout? Result { get; init; }
+
+    /// <summary>Reads a claim; null if this release cannot. Bytes after the last field are left to later releases.</summary>
+    public static LayoutClaim? Decode(ReadOnlySpan<byte> bytes)
+    {
+        var reader = new PostcardReader(bytes);
+        if (!reader.TryReadByte(out var progress) || progress > (byte)LocalProgress.HasEntries
+            || !reader.TryReadUInt32(out var members) || members > int.MaxValue
+            || !reader.TryReadBytes(out var data) || !reader.TryReadBytes(out var query) || !reader.TryReadBytes(out var result))
+            return null;
+        return Layout.Decode(data) is { } layout
+            ? new LayoutClaim(layout, (LocalProgress)progress, (int)members) { Query = Layout.Decode(query), Result = Layout.Decode(result) }
+            : null;
+    }
+
+    public byte[] Encode()
+    {
+        var writer = new PostcardWriter([]);
+        try
+        {
+            writer.WriteByte((byte)Progress);
+            writer.WriteCount(Members);
+            foreach (var layout in (ReadOnlySpan<Layout?>)[Data, Query, Result])
+                writer.WriteBytes(layout is null ? [] : layout.Encoded.Span);
+            return writer.Written.ToArray();
+        }
+        finally
+        {
+            writer.Dispose();
+        }
+    }
+
+    /// <summary>
+    /// Whether this member has to suspend the group for an incompatible one. The member that has less of the group does. Without a quorum
+    /// both may have bootstrapped it, and then the smaller side does; with a quorum that side has no leader anyway.
+    /// </summary>
+    public bool YieldsTo(LayoutClaim other, bool countsVoters) =>
+        Progress < other.Progress || (Progress == other.Progress && !countsVoters && Members < other.Members);
+}
