@@ -67,7 +67,8 @@ internal sealed class LayoutGap
     {
         var (mine, theirs) = (_own.Nodes[pair.Own], _other.Nodes[pair.Other]);
         return mine.IsInteger ? mine.Size > theirs.Size
-            : (mine.Kind == NodeKind.Flags && theirs.Kind == NodeKind.Enum) || Enumerable.Range(0, mine.Members.Length).Any(i => Counterpart(mine, theirs, i) is null);
+            : (mine.Kind == NodeKind.Flags && theirs.Kind == NodeKind.Enum)
+                || Enumerable.Range(0, mine.Members.Length).Any(i => Counterpart(mine, theirs, i) is null);
     }
 
     private IEnumerable<(int, int)> ChildrenOf((int Own, int Other) pair)

@@ -7,19 +7,24 @@ namespace Mosaik.Groups;
 // Calls in a group whose members run different releases.
 public partial class Group<TCommand, TQuery, TResult>
 {
-    /// <summary>A member that cannot decode a committed command stops, and one that ignores a part of it diverges.</summary>
-    private void RequireKnownToAll(ReadOnlySpan<TCommand> commands)
+    /// <summary>
+    /// The error for commands that some member cannot read; null if all can. A member that cannot decode a committed command stops, and one
+    /// that ignores a part of it diverges.
+    /// </summary>
+    private GroupOfflineException<TCommand>? FindPendingUpgrade(ReadOnlySpan<TCommand> commands)
     {
         if (_driver.Context.Layouts is not { Members: { HasGaps: true } members })
-            return;
+            return null;
         var bytes = new ArrayBufferWriter<byte>();
         foreach (var command in commands)
         {
             bytes.ResetWrittenCount();
             CommandEncoder.Encode(_instance.Machine.Commands, command, bytes);
             if (members.FindUnknown(bytes.WrittenSpan) is { } unknown)
-                throw new GroupOfflineException<TCommand>(Id, commands.ToArray(), OfflineOutcome.NotSubmitted, OfflineReason.UpgradePending, null, unknown);
+                return new(Id, commands.ToArray(), OfflineOutcome.NotSubmitted, OfflineReason.UpgradePending, null, unknown);
         }
+
+        return null;
     }
 
     private MosaikDecodeException? FindQueryConflict() => Leader is { } leader && _driver.Context.Layouts?.Members.FindQueryConflict(leader) is { } conflict

@@ -84,6 +84,11 @@ public partial class Group<TCommand, TQuery, TResult>
                     throw Failed([command], result with { Failure = new(OfflineOutcome.Unknown, OfflineReason.Overwritten) });
             }
         }
+        catch (GroupOfflineException<TCommand> error) when (error.Reason == OfflineReason.UpgradePending && gaps is not null)
+        {
+            // Only the retry was rejected. An earlier attempt may still be in the log.
+            throw new GroupOfflineException<TCommand>(Id, [command], OfflineOutcome.Unknown, OfflineReason.UpgradePending, null, null);
+        }
         finally
         {
             calls.Leave(once);

@@ -284,8 +284,11 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     {
         ThrowIfDisposed();
         var (encoded, total) = CommandEncoder.Encode(_instance.Machine.Commands, commands, Options, id);
-        RequireKnownToAll(commands);
-        return Submit(CallOf(encoded, total, mode));
+        var call = CallOf(encoded, total, mode);
+        if (FindPendingUpgrade(commands) is not { } pending)
+            return Submit(call);
+        call.Fail(pending);
+        return call;
     }
 
     private protected TCall Submit<TCall>(TCall call, Patience patience, CancellationToken cancellationToken)

@@ -23,6 +23,9 @@ internal sealed class FakeDisk(RandomSource random)
     /// <summary>Whether the next flush of a file fails.</summary>
     public bool FailsNextFlush { get; set; }
 
+    /// <summary>The name of a file that cannot be replaced, as on Windows while another process reads it.</summary>
+    public string? FileInUse { get; set; }
+
     /// <summary>What fits on it, in bytes.</summary>
     public long Capacity { get; set; } = long.MaxValue;
 

@@ -52,6 +52,8 @@ internal sealed class FakeFolder(FakeDisk disk, string path) : IDisk
     /// <inheritdoc/>
     public void Rename(string from, string to)
     {
+        if (to == disk.FileInUse)
+            throw new UnauthorizedAccessException($"Access to the path '{to}' is denied.");
         var file = _names[from];
         Change(names =>
         {

@@ -79,10 +79,30 @@ public sealed class ChangedCommandTests : IDisposable
 
         async Task IsPendingAsync()
         {
-            var error = await Assert.ThrowsAsync<GroupOfflineException<NewCommand>>(async () => await next.ExecuteAsync(new NewCommand.Clear()));
+            var call = next.ExecuteAsync(new NewCommand.Clear()).AsTask(); // the task fails, as for any other reason
+            var error = await Assert.ThrowsAsync<GroupOfflineException<NewCommand>>(() => call);
             Assert.Equal((OfflineReason.UpgradePending, OfflineOutcome.NotSubmitted, true), (error.Reason, error.Outcome, error.IsTransient));
             Assert.Contains("does not know NewCommand.Clear", error.Message, StringComparison.Ordinal);
         }
+    });
+
+    [Fact]
+    public void A_retry_that_is_held_back_does_not_claim_that_nothing_was_submitted() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(3);
+        var groups = await RestartAsync<NewCommand>(hosts);
+        await World.UntilAsync(() => groups.All(static group => group.When.RosterComplete().IsMet), 60, "the roster is complete");
+        var leader = Array.FindIndex(hosts, host => host.Node.Local.Id == groups[0].Leader);
+        var others = Array.FindAll(hosts, host => host != hosts[leader]);
+        World.Cut([hosts[leader].Node], [others[0].Node, others[1].Node]);
+        var call = groups[leader].ExecuteOnceAsync(new NewCommand.Clear()).AsTask();
+        await World.DelayAsync(30);
+
+        await RestartAsync<OldCommand>(others[..1]);
+        World.Transports.Links.Heal();
+        await _stored.MeetAsync();
+        var error = await Assert.ThrowsAsync<GroupOfflineException<NewCommand>>(() => call);
+        Assert.Equal((OfflineReason.UpgradePending, OfflineOutcome.Unknown), (error.Reason, error.Outcome));
     });
 
     [Fact]
@@ -141,7 +161,8 @@ public sealed class ChangedCommandTests : IDisposable
             await _stored.StopAsync(host);
         foreach (var host in hosts)
             await _stored.StartAsync(host);
-        return Array.ConvertAll(hosts, static host => host.Node.Groups.Join(StoredWorld.Key, new Tally<TCommand, int>(static count => count), GroupOptions.Replicas(3)));
+        var options = GroupOptions.Replicas(3) with { RepeatableCalls = true };
+        return Array.ConvertAll(hosts, host => host.Node.Groups.Join(StoredWorld.Key, new Tally<TCommand, int>(static count => count), options));
     }
 
     [DerivedTypeShape(typeof(Add), Tag = 0)]

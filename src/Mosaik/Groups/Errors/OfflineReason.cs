@@ -45,7 +45,7 @@ public enum OfflineReason
     Diverged,
 
     /// <summary>
-    /// A command uses a member, an enum member, a union case or an integer range that the release of another member does not know. The same
+    /// A command uses a property, an enum value, a union case or an integer range that the release of another member does not know. The same
     /// call succeeds once all members have been upgraded.
     /// </summary>
     UpgradePending,

@@ -1,6 +1,11 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
 using Mosaik.Collections;
+using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Protocol.Layouts;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 using Mosaik.Tests.Groups;
 using Mosaik.Tests.Groups.Keeping;
@@ -46,7 +51,7 @@ public sealed class ChangedTypeTests : IDisposable
     public void A_change_works_or_is_refused_by_name(string change, string deployment) => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(3);
-        var json = DatumFormat.Json(new System.Text.Json.JsonSerializerOptions { Converters = { new System.Text.Json.Serialization.JsonStringEnumConverter() } });
+        var json = DatumFormat.Json(new JsonSerializerOptions { Converters = { new JsonStringEnumConverter() } });
         var options = new CollectionOptions { Safety = Safety.Majority(3), Format = deployment == "JSON" ? json : null };
         var first = await RestartAsync<First>(hosts, options);
         await first[0].SetAsync("ann", Ann);
@@ -112,6 +117,69 @@ public sealed class ChangedTypeTests : IDisposable
         await HasAsync(await RestartAsync<First>(hosts[..1], new()), "ann", Ann);
         await IsRefusedAsync((await RestartAsync<DefaultedAppended>(hosts[..1], new()))[0], "Level takes the place of Email", new("Bob", Tier.Basic, 1, 2));
         await HasAsync(await RestartAsync<NullableAppended>(hosts[..1], new()), "ann", new("Ann", Tier.Gold, 500, 7, "ann@example.org"));
+    });
+
+    [Fact]
+    public void A_layout_that_cannot_be_written_is_retried_while_the_collection_works() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(2);
+        var old = Open<First>(hosts[0], new());
+        await old.SetAsync("ann", Ann);
+        var before = LayoutOf(hosts[0], old.GroupId);
+        hosts[0].Disk!.FileInUse = GroupFile.FileName;
+        await Open<NullableAppended>(hosts[1], new()).SetAsync("bob", new("Ann", Tier.Gold, 500, 7, "bob@example.org"));
+        await World.DelayAsync(30);
+        await HasAsync([old], "bob", Ann);
+        Assert.Single(hosts[0].Log.Lines, static line => line.Id == 4273);
+        Assert.Equal(before, LayoutOf(hosts[0], old.GroupId));
+
+        hosts[0].Disk!.FileInUse = null;
+        await World.UntilAsync(() => LayoutOf(hosts[0], old.GroupId) != before, 30, "the layout is stored");
+    });
+
+    [Fact]
+    public void A_power_loss_while_the_layout_is_replaced_leaves_one_of_the_two() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(1);
+        var map = Open<First>(hosts[0], new());
+        await map.SetAsync("ann", Ann);
+        await _stored.StopAsync(hosts[0]);
+        var (original, about) = (hosts[0].Disk!, GroupFile.Read(hosts[0].FolderOf(map.GroupId))!);
+        var longer = new LayoutRecord(LayoutRecord.Parse(about.Layout!)!)
+            .With(Layout.Of(("value", LayoutUse.Value, ValueForm<NullableAppended>.Instance.Converter)));
+        HashSet<string?> found = [];
+        for (var steps = 0; steps < 8; steps++)
+        {
+            var disk = hosts[0].Disk = _stored.Copy(original);
+            var folder = new GroupFolder(hosts[0].FolderOf(map.GroupId), map.GroupId, about, voters: 0);
+            disk.OperationsLeft = steps;
+            var isWritten = Record.Exception(() => folder.RecordLayout(longer.Text)) is null;
+            disk.OperationsLeft = int.MaxValue;
+            disk.Cut();
+            found.Add(LayoutOf(hosts[0], map.GroupId));
+            Assert.True(!isWritten || LayoutOf(hosts[0], map.GroupId) == longer.Text);
+            await HasAsync(await RestartAsync<First>(hosts, new()), "ann", Ann);
+            await _stored.StopAsync(hosts[0]);
+        }
+
+        Assert.Equal([about.Layout, longer.Text], found);
+    });
+
+    [Fact]
+    public void A_directory_without_entries_forgets_the_releases_that_it_has_met() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(3);
+        var options = new CollectionOptions { Safety = Safety.Majority(3) };
+        var maps = new[] { Open<First>(hosts[0], options) };
+        _ = Open<NullableAppended>(hosts[1], options);
+        await World.DelayAsync(10);
+        Assert.Contains("Email", LayoutRecord.Parse(LayoutOf(hosts[0], maps[0].GroupId)!)!.ToString(), StringComparison.Ordinal);
+        foreach (var host in hosts)
+            await _stored.StopAsync(host);
+
+        maps = await RestartAsync<First>(hosts[..2], options);
+        await (await RestartAsync<DefaultedAppended>(hosts[2..], options))[0].SetAsync("ann", new("Ann", Tier.Gold, 500, 7));
+        await HasAsync(maps, "ann", Ann);
     });
 
     [Fact]
@@ -181,6 +249,21 @@ public sealed class ChangedTypeTests : IDisposable
     });
 
     [Fact]
+    public void A_cache_with_incompatible_keys_does_not_become_ready() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(1);
+        var old = hosts[0].Node.Collections.Cache<First, int>("c");
+        await old.SetAsync(Ann, 1);
+        await World.DelayAsync(30);
+        var late = (await _stored.StartAsync(1))[0];
+        var next = late.Node.Collections.Cache<Reordered, int>("c");
+        await World.DelayAsync(120);
+        Assert.False((await next.GetAsync(new("Ann", Tier.Gold, 500, 7))).HasValue);
+        Assert.Contains(late.Log.Lines, static line => line.Id == 3200 && line.Text.Contains("Reordered.Points", StringComparison.Ordinal));
+        Assert.Equal((true, false), (hosts[0].Node.CheckReadiness().IsReady, late.Node.CheckReadiness().IsReady));
+    });
+
+    [Fact]
     public void A_broadcast_refuses_a_sender_that_it_would_misread() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(3);
@@ -196,6 +279,8 @@ public sealed class ChangedTypeTests : IDisposable
     });
 
     private static Map<string, T> Open<T>(Host host, CollectionOptions options) => host.Node.Collections.Map<string, T>("customers", options);
+
+    private static string? LayoutOf(Host host, GroupId group) => GroupFile.Read(host.FolderOf(group))!.Layout;
 
     private async Task<Map<string, T>[]> RestartAsync<T>(Host[] hosts, CollectionOptions options)
     {
@@ -229,6 +314,7 @@ public sealed class ChangedTypeTests : IDisposable
             {
                 foreach (var map in maps)
                     await test.IsRefusedAsync(map, Refusal, Ann);
+                Assert.All(hosts, static host => Assert.False(host.Node.CheckReadiness().IsReady));
                 return;
             }
 

@@ -32,7 +32,8 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private volatile bool _isClosed;
 
     public CacheDriver(
-        string name, string channel, CacheOptions options, PostcardConverter keys, ValueCodec values, NetworkStreams streams, GroupsContext context, ILogger logger)
+        string name, string channel, CacheOptions options, PostcardConverter keys, ValueCodec values,
+        NetworkStreams streams, GroupsContext context, ILogger logger)
     {
         (Name, Channel, Options, Values, _context, _logger) = (name, channel, options, values, context, logger);
         var settings = options.ToSettings();

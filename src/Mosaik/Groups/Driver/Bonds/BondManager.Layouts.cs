@@ -1,4 +1,5 @@
 using Mosaik.Discovery;
+using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Networking;
@@ -10,10 +11,12 @@ namespace Mosaik.Groups.Driver.Bonds;
 // Members with incompatible types make no bond. One handshake tells both of them why, because the network may allow dialing one way only.
 internal sealed partial class BondManager
 {
-    private LayoutClaim? OwnClaim() => _context.Layouts?.ClaimOf(_observer.Progress, All.Length + 1);
+    private LayoutClaim? OwnClaim() => _context.Layouts is { } layouts ? ClaimOf(layouts) : null;
 
     private bool AdmitsTypes(SignedPeerEntry peer, BondExtension? extension) =>
-        _context.Layouts is not { } layouts || layouts.Admits(peer, extension, layouts.ClaimOf(_observer.Progress, All.Length + 1));
+        _context.Layouts is not { } layouts || layouts.Admits(peer, extension, ClaimOf(layouts));
+
+    private LayoutClaim ClaimOf(LayoutGuard layouts) => layouts.ClaimOf(_observer.Progress, All.Length + 1);
 
     /// <summary>Answers a caller that is being refused, and waits until it has read the answer and closed the link.</summary>
     private async ValueTask ExplainAsync(Link link, byte[] answer)

@@ -1,8 +1,8 @@
 using System.Runtime.ExceptionServices;
 using Mosaik.Groups.Driver.Definitions;
+using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Journal;
-using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
@@ -38,8 +38,7 @@ internal sealed class GroupKeeper
     private (DiskJob? Job, TimeSpan Since, TimeSpan LookAt, int Looks) _watched;
     private DiskJob? _reopening;
     private OpenedJournal? _reopened;
-    private LayoutRecord? _recorded;
-    private DiskJob? _recording;
+    private LayoutRecorder? _recorder;
 
     public GroupKeeper(GroupContext context, DataFolder data, DiskJobs jobs, ILogStore memory)
     {
@@ -151,7 +150,6 @@ internal sealed class GroupKeeper
         try
         {
             Journal.Plan(core, now);
-            RecordLayout();
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -159,6 +157,8 @@ internal sealed class GroupKeeper
             return;
         }
 
+        if (_context.Layouts is { } layouts)
+            _recorder?.Plan(layouts.Record);
         if (Journal.TakeSaveError() is { } failure)
             StorageLog.StateNotSaved(_context.Logger, failure, _id, Path);
         if (Journal.Writing is { } job && job != _watched.Job)
@@ -223,7 +223,6 @@ internal sealed class GroupKeeper
         _data.Groups.FlushNames(); // a process that was killed may have made the folder only
         if (_context.Layouts is { } layouts && !(layouts.Admits(disk) && (seed is null || layouts.Admits(_data.Groups.Open($"{seed}")))))
             return null;
-        _recorded = _context.Layouts?.Record;
         if (converts && seed is { } source)
         {
             var journal = SeedConversion.Read(_data.Groups.Open($"{source}"), source, _context.Random);
@@ -235,29 +234,15 @@ internal sealed class GroupKeeper
             SeedConversion.Clear(disk); // a conversion was interrupted
         }
 
-        var about = _context.About with { ConvertedFrom = seed?.ToString(null, null), Layout = _recorded?.Text };
+        var record = _context.Layouts?.Record;
+        var about = _context.About with { ConvertedFrom = seed?.ToString(null, null), Layout = record?.Text };
         var folder = new GroupFolder(disk, _id, about, settings.Voters);
         _open = (folder, machine, settings);
+        _recorder = record is null ? null : new LayoutRecorder(_context, _jobs, folder, record);
 
         // The only voter has nobody to get its memory from.
         var isOnlyVoter = settings is { Voters: 1, DesiredVoters: 1, IsVoter: true };
         return folder.Open(Log.Memory, mayRenew: !isOnlyVoter, _context.Random, _data.Limits.Segments);
-    }
-
-    /// <summary>Stores what peers have revealed about their releases, because their entries end up in this directory.</summary>
-    private void RecordLayout()
-    {
-        if (_recording is { IsDone: true } done)
-        {
-            _recording = null;
-            if (done.Error is { } error)
-                ExceptionDispatchInfo.Throw(error);
-        }
-
-        if (_recording is not null || _context.Layouts?.Record is not { } record || ReferenceEquals(record, _recorded) || _open is not { Folder: var folder })
-            return;
-        _recorded = record;
-        _jobs.Start(_recording = new DiskJob(() => folder.RecordLayout(record.Text)));
     }
 
     private OpenedJournal TakeOpened()

@@ -66,11 +66,18 @@ internal sealed class LayoutGuard
         if (GroupFile.Read(directory) is not { Layout: { } text } file)
             return true;
         if (LayoutRecord.Parse(text) is not { } stored)
+        {
             LayoutsLog.Unreadable(_context.Logger, _group, directory.Path);
-        else if (Record.Layout.FindConflict(stored) is not { } conflict)
-            Record = Record.With(stored);
-        else if (FolderProbe.Of(directory, file).HasEntries)
+            return true;
+        }
+
+        // A directory without entries has nothing to protect, and may remember a release that the group has never admitted.
+        if (stored.Equals(Record.Layout) || !FolderProbe.Of(directory, file).HasEntries)
+            return true;
+        if (Record.Layout.FindConflict(stored) is { } conflict)
             (Conflict, RefusesDirectory, _holder) = (Suspension("its data directory was written by a release", conflict), true, null);
+        else
+            Record = Record.With(stored);
         return !RefusesDirectory;
     }
 

@@ -18,4 +18,9 @@ internal static partial class LayoutsLog
         "Group {Group:N}: the line 'layout' in the file 'group' in '{Folder}' is corrupted or was written by a later version. " +
         "This node assumes that the stored data matches its types, and replaces the line.")]
     public static partial void Unreadable(ILogger logger, GroupId group, string folder);
+
+    [LoggerMessage(4273, LogLevel.Warning,
+        "Group {Group:N}: the layout of a peer's types could not be written to the file 'group' in the data directory. " +
+        "The group continues, and this node retries. If the error persists, check the disk.")]
+    public static partial void NotRecorded(ILogger logger, Exception error, GroupId group);
 }

@@ -72,7 +72,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
     /// <summary>It must never be used again, whoever is there to say so at the next start.</summary>
     public void MarkAsOldCopy() => (_about with { Condition = FolderCondition.OldCopy }).Write(disk);
 
-    /// <summary>Replaces the layout of an open directory. If the write fails, the next <see cref="Open"/> repeats it.</summary>
+    /// <summary>Replaces the layout of an open directory. After a crash the file has the previous layout or this one.</summary>
     public void RecordLayout(string layout)
     {
         _about = _about with { Layout = layout };

@@ -15,7 +15,8 @@ internal sealed record LayoutRecord(Layout Layout)
 
     /// <summary>The record that also covers a compatible layout. It is the same object if there is nothing to add, or no room for it.</summary>
     public LayoutRecord With(Layout other) =>
-        Layout.Remember(other) is var merged && !merged.Equals(Layout) && merged.Encoded.Length <= GroupLayouts.MaxBytes && Layout.Decode(merged.Encoded.Span) is not null
+        Layout.Remember(other) is var merged && !merged.Equals(Layout)
+        && merged.Encoded.Length <= GroupLayouts.MaxBytes && Layout.Decode(merged.Encoded.Span) is not null
             ? new LayoutRecord(merged)
             : this;
 }

@@ -1,0 +1,54 @@
+using System.Runtime.ExceptionServices;
+using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Protocol.Layouts;
+
+namespace Mosaik.Groups.Driver.Layouts;
+
+/// <summary>
+/// Stores in an open directory what peers have revealed about their releases, because their entries end up there. It belongs to the group's loop.
+/// </summary>
+/// <remarks>
+/// A write that fails is retried, and does not stop the group: the file still has the previous layout, and Windows refuses to replace it
+/// whenever a backup or a virus scanner is reading it. The journal detects a disk that has really failed.
+/// </remarks>
+/// <param name="context">The group's context.</param>
+/// <param name="jobs">Runs the writes.</param>
+/// <param name="folder">The directory.</param>
+/// <param name="stored">The record that the directory has.</param>
+internal sealed class LayoutRecorder(GroupContext context, DiskJobs jobs, GroupFolder folder, LayoutRecord stored)
+{
+    private readonly RejoinTimer _retry = new(context);
+    private LayoutRecord _stored = stored;
+    private (DiskJob Job, LayoutRecord Record)? _writing;
+    private bool _isFailing;
+
+    /// <summary>After a turn: starts a write if the record has changed. The heartbeats of the group provide the turns for a retry.</summary>
+    public void Plan(LayoutRecord current)
+    {
+        if (_writing is ({ IsDone: true } job, var written))
+            Complete(job.Error, written);
+        if (_writing is not null || ReferenceEquals(current, _stored) || context.Now < _retry.Deadline)
+            return;
+        var next = new DiskJob(() => folder.RecordLayout(current.Text));
+        _writing = (next, current);
+        jobs.Start(next);
+    }
+
+    private void Complete(Exception? error, LayoutRecord written)
+    {
+        _writing = null;
+        if (error is null)
+        {
+            (_stored, _isFailing) = (written, false);
+            return;
+        }
+
+        if (error is not (IOException or UnauthorizedAccessException))
+            ExceptionDispatchInfo.Throw(error);
+        if (!_isFailing)
+            LayoutsLog.NotRecorded(context.Logger, error, context.GroupId);
+        _isFailing = true;
+        _retry.Schedule();
+    }
+}
