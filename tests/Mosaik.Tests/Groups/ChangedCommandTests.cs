@@ -98,9 +98,12 @@ public sealed class ChangedCommandTests : IDisposable
         var call = groups[leader].ExecuteOnceAsync(new NewCommand.Clear()).AsTask();
         await World.DelayAsync(30);
 
-        await RestartAsync<OldCommand>(others[..1]);
+        // The others have gone on without the entry. When the network heals, only one of them is left, and it has been rolled back.
+        foreach (var host in others)
+            await _stored.StopAsync(host);
         World.Transports.Links.Heal();
-        await _stored.MeetAsync();
+        await World.DelayAsync(120); // the isolated node drops its connections to the stopped processes
+        await RestartAsync<OldCommand>(others[..1]);
         var error = await Assert.ThrowsAsync<GroupOfflineException<NewCommand>>(() => call);
         Assert.Equal((OfflineReason.UpgradePending, OfflineOutcome.Unknown), (error.Reason, error.Outcome));
     });

@@ -1,5 +1,3 @@
-using Mosaik.Postcard.Layouts;
-
 namespace Mosaik.Primitives;
 
 /// <summary>A codec that can use a part of the messages of a sender whose layout conflicts with its own.</summary>
@@ -7,7 +5,6 @@ namespace Mosaik.Primitives;
 internal interface ILayoutFallback<T> : ILayoutSource
 {
     /// <summary>The codec for that sender; null if the sender has to be refused.</summary>
-    /// <param name="sender">The sender's layout.</param>
     /// <param name="conflict">The type, the member and the fix.</param>
-    IDatumCodec<T>? CodecFor(Layout sender, string conflict);
+    IDatumCodec<T>? CodecFor(string conflict);
 }

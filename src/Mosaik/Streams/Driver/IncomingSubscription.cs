@@ -294,7 +294,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         if (_ownCodec is not ILayoutSource { Layout: { } own } || StreamLayout.Decode(layoutBlock) is not { } sent
             || own.FindConflict(sent) is not { } conflict)
             return true;
-        if ((_ownCodec as ILayoutFallback<T>)?.CodecFor(sent, conflict) is { } fallback)
+        if ((_ownCodec as ILayoutFallback<T>)?.CodecFor(conflict) is { } fallback)
         {
             _codec = fallback;
             return true;

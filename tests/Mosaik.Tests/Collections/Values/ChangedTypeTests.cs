@@ -249,18 +249,17 @@ public sealed class ChangedTypeTests : IDisposable
     });
 
     [Fact]
-    public void A_cache_with_incompatible_keys_does_not_become_ready() => _stored.Run(async () =>
+    public void A_cache_with_incompatible_keys_returns_no_wrong_value_and_still_invalidates() => _stored.Run(async () =>
     {
-        var hosts = await _stored.StartAsync(1);
-        var old = hosts[0].Node.Collections.Cache<First, int>("c");
-        await old.SetAsync(Ann, 1);
-        await World.DelayAsync(30);
-        var late = (await _stored.StartAsync(1))[0];
-        var next = late.Node.Collections.Cache<Reordered, int>("c");
-        await World.DelayAsync(120);
-        Assert.False((await next.GetAsync(new("Ann", Tier.Gold, 500, 7))).HasValue);
-        Assert.Contains(late.Log.Lines, static line => line.Id == 3200 && line.Text.Contains("Reordered.Points", StringComparison.Ordinal));
-        Assert.Equal((true, false), (hosts[0].Node.CheckReadiness().IsReady, late.Node.CheckReadiness().IsReady));
+        var hosts = await _stored.StartAsync(2);
+        var (old, next) = (hosts[0].Node.Collections.Cache<First, int>("c"), hosts[1].Node.Collections.Cache<Reordered, int>("c"));
+        await World.UntilAsync(() => old.Members.Count + next.Members.Count == 2, 60, "the caches have met");
+        var sameBytes = new Reordered("Ann", Tier.Gold, Points: 500, Credit: 7);
+        await next.SetAsync(sameBytes, 1);
+        Assert.False((await old.GetAsync(Ann)).HasValue);
+        await old.SetAsync(Ann, 2);
+        Assert.False((await next.GetAsync(sameBytes)).HasValue);
+        Assert.Contains(hosts[1].Log.Lines, static line => line.Id == 5105 && line.Text.Contains("Reordered.Points", StringComparison.Ordinal));
     });
 
     [Fact]

@@ -12,7 +12,7 @@ namespace Mosaik.Collections.Driver.Caching;
 /// <param name="keys">The converter of the keys.</param>
 /// <param name="values">The codec of the values; null to treat all values as misses.</param>
 /// <param name="refused">Is called for a message with values that cannot be decoded.</param>
-/// <param name="incompatible">Is called with the conflict when a peer's values would be misread.</param>
+/// <param name="incompatible">Is called with the conflict when a peer's keys or values would be misread.</param>
 internal sealed class CacheCodec(PostcardConverter keys, ValueCodec? values, Action refused, Action<string> incompatible)
     : IDatumCodec<CacheMessage>, ILayoutFallback<CacheMessage>
 {
@@ -31,11 +31,9 @@ internal sealed class CacheCodec(PostcardConverter keys, ValueCodec? values, Act
         return true;
     }
 
-    /// <summary>A write of a peer with other values still invalidates the entry here, as long as both have the same keys.</summary>
-    public IDatumCodec<CacheMessage>? CodecFor(Layout sender, string conflict)
+    /// <summary>A write of a peer with other types still invalidates the entry whose key has the same bytes, which at worst causes a miss.</summary>
+    public IDatumCodec<CacheMessage> CodecFor(string conflict)
     {
-        if (Layout.Of(KeyRole(keys)).FindConflict(sender) is not null)
-            return null;
         incompatible(conflict);
         return new CacheCodec(keys, null, refused, incompatible);
     }

@@ -31,7 +31,7 @@ internal static partial class CacheLog
     public static partial void Failed(ILogger logger, Exception error, string name);
 
     [LoggerMessage(5105, LogLevel.Warning,
-        "The cache {Name} treats the values of a peer as misses, because that peer's release has an incompatible value type. "
-        + "Writes and removals there still invalidate the entries here. {Conflict}")]
+        "The cache {Name} treats the values of a peer as misses, because that peer's release has an incompatible key or value type. "
+        + "Writes and removals there still invalidate the entries here whose keys have the same bytes. {Conflict}")]
     public static partial void Incompatible(ILogger logger, string name, string conflict);
 }

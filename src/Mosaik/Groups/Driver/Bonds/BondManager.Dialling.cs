@@ -171,14 +171,14 @@ internal sealed partial class BondManager
     {
         var number = ++_lastBond;
         var entry = _context.Discovery.Catalog.GetSigned(dial.Peer) ?? _evidence.GetValueOrDefault(dial.Peer)?.Entry;
-        var isRefused = entry is not null && _table.IsCurrentDial(dial.Peer, dial.Number) && !AdmitsTypes(entry, end.Extension);
-        if (isRefused)
-            _table.OnDialFailed(dial.Peer, dial.Number, isRefused, _context.Now);
+        var isIncompatible = entry is not null && _table.IsCurrentDial(dial.Peer, dial.Number) && !AdmitsTypes(entry, end.Extension);
+        if (isIncompatible)
+            _table.OnDialFailed(dial.Peer, dial.Number, isRefused: true, _context.Now);
         var isWanted = !_stopped && entry is not null
             && _table.OnDialCompleted(dial.Peer, dial.Number, number, end.Extension?.Process, _context.Now);
         if (!isWanted)
         {
-            link.Abort(isRefused ? CloseCode.GroupNotAllowed : _stopped ? CloseCode.Cancelled : CloseCode.AlreadyBonded);
+            link.Abort(isIncompatible ? CloseCode.GroupNotAllowed : _stopped ? CloseCode.Cancelled : CloseCode.AlreadyBonded);
             _tasks.Start(async () => await link.DisposeAsync().ConfigureAwait(false));
             return;
         }

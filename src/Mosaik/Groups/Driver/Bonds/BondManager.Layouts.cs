@@ -2,7 +2,6 @@ using Mosaik.Discovery;
 using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Layouts;
-using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 

@@ -114,9 +114,13 @@ internal sealed class GroupKeeper
     public bool Holds(RaftCore core) => Outage is null && Journal.Holds(core);
 
     /// <summary>When the loop has to look again.</summary>
-    public TimeSpan NextDeadline(RaftCore core) => IsFull
-        ? _jobs.IsIdle ? _retry.Deadline : TimeSpan.MaxValue
-        : Journal.Writing is null ? Journal.NextDeadline(core) : _watched.LookAt;
+    public TimeSpan NextDeadline(RaftCore core)
+    {
+        if (IsFull)
+            return _jobs.IsIdle ? _retry.Deadline : TimeSpan.MaxValue;
+        var next = Journal.Writing is null ? Journal.NextDeadline(core) : _watched.LookAt;
+        return _recorder?.NextDeadline is { } retry && retry < next ? retry : next;
+    }
 
     /// <summary>Before the inputs of a turn: the core learns what is on the disk.</summary>
     /// <exception cref="StorageException">The disk has failed.</exception>

@@ -23,7 +23,10 @@ internal sealed class LayoutRecorder(GroupContext context, DiskJobs jobs, GroupF
     private (DiskJob Job, LayoutRecord Record)? _writing;
     private bool _isFailing;
 
-    /// <summary>After a turn: starts a write if the record has changed. The heartbeats of the group provide the turns for a retry.</summary>
+    /// <summary>When a failed write is retried.</summary>
+    public TimeSpan NextDeadline => _isFailing && _writing is null ? _retry.Deadline : TimeSpan.MaxValue;
+
+    /// <summary>After a turn: starts a write if the record has changed.</summary>
     public void Plan(LayoutRecord current)
     {
         if (_writing is ({ IsDone: true } job, var written))

@@ -129,8 +129,8 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
     {
         public Layout? Layout => (codec as ILayoutSource)?.Layout;
 
-        public IDatumCodec<Speech<T>>? CodecFor(Layout sender, string conflict) =>
-            (codec as ILayoutFallback<T>)?.CodecFor(sender, conflict) is { } fallback ? new Decoder(listener, from, fallback) : null;
+        public IDatumCodec<Speech<T>>? CodecFor(string conflict) =>
+            (codec as ILayoutFallback<T>)?.CodecFor(conflict) is { } fallback ? new Decoder(listener, from, fallback) : null;
 
         public void Encode(Speech<T> datum, IBufferWriter<byte> writer) => throw new NotSupportedException(
             "A broadcast listener cannot send.");
