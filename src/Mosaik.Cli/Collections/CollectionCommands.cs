@@ -1,8 +1,11 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using Mosaik.Cli.Commands;
+using Mosaik.Cli.Groups;
+using Mosaik.Cli.Values;
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Hosting.Settings;
 using Mosaik.Primitives;
 
@@ -22,19 +25,19 @@ internal static class CollectionCommands
     private const string NoKey = "f64";
 
     private static readonly Option<string> Key = TypeOption(
-        "--key", "-k", "The type of the collection's keys. Default: string.", "string", NoKey);
+        "--key", "-k", "The type of the collection's keys. Default: the members' type, or string if they do not announce it.", "string", NoKey);
 
     private static readonly Option<string> Value = TypeOption(
-        "--value", "-V", "The type of the collection's values or elements. Default: string.", "string");
+        "--value", "-V", "The type of the collection's values or elements. Default: the members' type, or string if they do not announce it.", "string");
 
     private static readonly Option<string> Priority = TypeOption(
-        "--priority", "-P", "The type of the queue's priorities. Default: u64.", "u64", NoKey);
+        "--priority", "-P", "The type of the queue's priorities. Default: the members' type, or u64 if they do not announce it.", "u64", NoKey);
 
     private static readonly Option<Safety?> HowSafe = new("--safety")
     {
         HelpName = "available|majority:N[:MEMBERS]|strict:ID,ID",
         Description = "The safety mode of the collection, which must match that of its members. "
-            + "N is the number of voters (Mosaik:Replicas). Default: available.",
+            + "N is the number of voters (Mosaik:Replicas). Default: the members' mode, or available with --member.",
         CustomParser = ParseSafety,
     };
 
@@ -55,6 +58,13 @@ internal static class CollectionCommands
 
     private static readonly Verb Dump = new("dump", "Prints the contents of the collection.", []);
     private static readonly Verb Watch = new("watch", "Prints the contents of the collection, then each change.", []);
+    private static readonly Verb Export = new("export", "Writes the contents of the collection as JSON Lines.", []) { File = ItemExport.Target };
+
+    private static readonly Verb Import = new("import", "Adds the items of a JSON Lines file, after checking all of its lines.", [])
+    {
+        Writes = true,
+        File = GroupCommands.Word("FILE", "A file with one JSON object per line, as 'export' writes it, or - for stdin."),
+    };
 
     /// <summary>All of them.</summary>
     public static IEnumerable<Command> Create()
@@ -86,7 +96,7 @@ internal static class CollectionCommands
     private static Command Create(string kind, string description, Option[] own, params Verb[] verbs)
     {
         var command = new Command(kind, description);
-        foreach (var verb in verbs)
+        foreach (var verb in (Verb[])[.. verbs, Export, Import])
             command.Subcommands.Add(Create(kind, own, verb));
         return command;
     }
@@ -97,6 +107,8 @@ internal static class CollectionCommands
         var command = new Command(verb.Name, verb.Description) { Name };
         foreach (var argument in arguments)
             command.Arguments.Add(argument);
+        if (verb.File is { } file)
+            command.Arguments.Add(file);
         foreach (var option in (Option[])[NodeOptions.Network, .. own, HowSafe, Wait, Member])
             command.Options.Add(option);
         Secret.AddTo(command);
@@ -118,6 +130,7 @@ internal static class CollectionCommands
             {
                 ShowsAddress = parsed.GetValue(Member) || verb == Watch,
                 Goal = verb == Watch ? null
+                    : verb == Import ? "the import was complete; some of the items may have been imported"
                     : verb.Writes ? "the write was confirmed; it may or may not have been applied"
                     : $"the {kind} was read",
             };
@@ -128,44 +141,108 @@ internal static class CollectionCommands
 
     private static async Task<int> RunAsync(Node node, string kind, Verb verb, Argument<string>[] arguments, CancellationToken cancellation)
     {
-        var parsed = node.Parsed;
-        var isMember = parsed.GetValue(Member);
-        var options = new CollectionOptions
-        {
-            Safety = parsed.GetValue(HowSafe) ?? Safety.Available,
-            Secret = Secret.ValueOf(parsed) is { } secret ? UniqueId.From(secret) : null,
-            // A visitor that leads could begin a second, empty one.
-            Preference = isMember ? LeadershipPreference.Normal : LeadershipPreference.Observer,
-        };
-        var opener = new CollectionOpener(
-            node.Network.Collections, parsed.GetRequiredValue(Name), options, parsed.GetValue(Capacity) ?? ulong.MaxValue, verb.Writes || isMember);
-        var collection = opener.Open(kind, Type("PRIORITY"), Type("KEY"), Type("VALUE"));
+        var (parsed, errors) = (node.Parsed, node.Parsed.InvocationConfiguration.Error);
+        var import = verb == Import ? await ItemImport.ReadAsync(parsed.GetRequiredValue(verb.File!), errors, cancellation).ConfigureAwait(false) : null;
+        var title = $"{kind} '{parsed.GetRequiredValue(Name)}'";
+        var wait = parsed.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(wait);
+        var (shape, safety) = await FindAsync(node, kind, title, wait, limit.Token, cancellation).ConfigureAwait(false);
+        var collection = Open(node, shape, safety, verb);
         await using var open = collection.Reader.ConfigureAwait(false);
-        var visit = new CollectionVisit(node, $"{kind} '{opener.Name}'", collection);
-        await visit.ArriveAsync(isMember, parsed.GetValue(Wait) ?? TimeSpan.FromSeconds(15), cancellation).ConfigureAwait(false);
-        var words = Array.ConvertAll(arguments, a => parsed.GetRequiredValue(a));
-        if (verb.Writes)
+        try
+        {
+            await collection.Reader.When.Online().WaitAsync(limit.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            throw new ToolException(
+                $"the {title} has no leader, or its data did not arrive within {DurationText.Of(wait)}; run 'mosaik status' to see why, or increase --wait");
+        }
+
+        shape.Describe(await collection.Reader.GetPeerLayoutAsync().ConfigureAwait(false));
+        var (visit, words) = (new CollectionVisit(node, title, collection), Array.ConvertAll(arguments, a => parsed.GetRequiredValue(a)));
+        if (import is not null)
+        {
+            await collection.ImportAsync(import, cancellation).ConfigureAwait(false);
+            await errors.WriteLineAsync($"imported {import.Count} {(import.Count == 1 ? "item" : "items")}").ConfigureAwait(false);
+        }
+        else if (verb.Writes)
             await collection.WriteAsync(verb.Name, words, cancellation).ConfigureAwait(false);
         else if (verb == Watch)
             await visit.WatchAsync(cancellation).ConfigureAwait(false);
+        else if (verb == Export)
+            ItemExport.Write(parsed, collection.Rows, collection.Reader.State.Items.Count, cancellation);
         else if (verb == Dump)
             visit.Dump();
         else
             return visit.Show(words.FirstOrDefault(""));
         return ExitCode.Success;
-
-        TextType Type(string argument) => TypeOf(parsed.CommandResult, argument)!; // a wrong name is a usage error
     }
+
+    /// <summary>A command that is not a member needs one: a value that is written to nobody would be gone with this process.</summary>
+    private static async Task<(CollectionShape Shape, Safety Safety)> FindAsync(
+        Node node, string kind, string title, TimeSpan wait, CancellationToken limit, CancellationToken cancellation)
+    {
+        var (parsed, known) = (node.Parsed, CollectionShape.KindOf(kind));
+        var arguments = Array.ConvertAll(CollectionShape.RolesOf(known), static role => role.ToUpperInvariant());
+        var assumed = new CollectionShape(known, Array.ConvertAll(arguments, a => TypeOf(parsed.CommandResult, a)!)); // a wrong name is a usage error
+        if (parsed.GetValue(Member))
+            return (assumed, parsed.GetValue(HowSafe) ?? Safety.Available);
+        var isGiven = Array.ConvertAll(arguments, a => parsed.GetResult(OptionOf(a).Option) is { Implicit: false });
+        var search = new CollectionSearch(node, parsed.GetRequiredValue(Name), assumed, isGiven)
+        {
+            Safety = parsed.GetValue(HowSafe),
+            Secret = SecretOf(parsed),
+            Capacity = parsed.GetValue(Capacity) ?? ulong.MaxValue,
+        };
+        try
+        {
+            return await search.FindAsync(limit).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            if (node.Settings.BootstrapPeers.Count > 0 && node.Network.Discovery.Catalog.PeersCount == 0)
+                throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation).ConfigureAwait(false);
+            throw new ToolException(search.Mismatch is { } other
+                ? $"the members do not have the {title}, but a {other}; check the command and its options (--key, --value, --safety, --capacity). "
+                    + "Collections with tickets, custom Sync options or a priority comparer are not supported"
+                : $"no member of the {title} was found within {DurationText.Of(wait)}; check --peer, "
+                    + "and that the types and options (--key, --value, --safety, …) match those of the members. "
+                    + "To create the collection, run 'watch --member'");
+        }
+    }
+
+    private static TextCollection Open(Node node, CollectionShape shape, Safety safety, Verb verb)
+    {
+        var (parsed, isMember) = (node.Parsed, node.Parsed.GetValue(Member));
+        var options = new CollectionOptions
+        {
+            Safety = safety,
+            Secret = SecretOf(parsed),
+            TypeNames = shape.WireNames,
+            Format = JsonForm.IsFormat(shape.WireNames[^1]) ? RawBytes.Format : null,
+            MaxCommandBytes = RaftWire.MaxCommand,
+            // A visitor that leads could begin a second, empty one.
+            Preference = isMember ? LeadershipPreference.Normal : LeadershipPreference.Observer,
+        };
+        return new CollectionOpener(
+            node.Network.Collections, parsed.GetRequiredValue(Name), options, parsed.GetValue(Capacity) ?? ulong.MaxValue, verb.Writes || isMember).Open(shape);
+    }
+
+    private static UniqueId? SecretOf(ParseResult parsed) => Secret.ValueOf(parsed) is { } secret ? UniqueId.From(secret) : default(UniqueId?);
+
+    private static (Option<string> Option, string Default) OptionOf(string argument) => argument switch
+    {
+        "PRIORITY" => (Priority, "u64"),
+        "KEY" => (Key, "string"),
+        _ => (Value, "string"),
+    };
 
     /// <summary>The type of an argument; null if the command line names one that does not exist, which is told elsewhere.</summary>
     private static TextType? TypeOf(CommandResult result, string argument)
     {
-        var (option, otherwise) = argument switch
-        {
-            "PRIORITY" => (Priority, "u64"),
-            "KEY" => (Key, "string"),
-            _ => (Value, "string"),
-        };
+        var (option, otherwise) = OptionOf(argument);
         return argument == "INDEX" ? TextType.Position : TextType.Find(result.GetResult(option)?.Tokens is [var name] ? name.Value : otherwise);
     }
 
@@ -194,5 +271,8 @@ internal static class CollectionCommands
     {
         /// <summary>Whether it changes the collection.</summary>
         public bool Writes { get; init; }
+
+        /// <summary>The argument that names a file; null if there is none.</summary>
+        public Argument<string>? File { get; init; }
     }
 }

@@ -12,11 +12,11 @@ internal sealed record CollectionOpener(
     NetworkCollections Collections, string Name, CollectionOptions Options, ulong Capacity, bool IsWriter)
 {
     /// <summary>Opens it.</summary>
-    public TextCollection Open(string kind, TextType priority, TextType key, TextType value) => kind switch
+    public TextCollection Open(CollectionShape shape) => shape.Types switch
     {
-        "map" => key.Then(new MapKey(this, value)),
-        "queue" => priority.Then(new QueuePriority(this, key, value)),
-        _ => value.Then(new Element(this, kind)),
+        [var key, var value] => key.Then(new MapKey(this, value)),
+        [var priority, var key, var value] => priority.Then(new QueuePriority(this, key, value)),
+        var types => types[0].Then(new Element(this, shape.Kind.Name)),
     };
 
     private sealed record MapKey(CollectionOpener Opener, TextType Value) : ITypeStep

@@ -1,48 +1,11 @@
-using Mosaik.Discovery;
-using Mosaik.Hosting.Settings;
+using Mosaik.Cli.Values;
 using Mosaik.Quic;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>A command's stay in a collection: finds the members, and writes what it sees.</summary>
+/// <summary>Prints the items of an open collection.</summary>
 internal sealed class CollectionVisit(Node node, string title, TextCollection collection)
 {
-    /// <summary>
-    /// Waits until this node has the state. Whoever only visits does so where somebody is: a value that is written to nobody
-    /// would be gone with this process.
-    /// </summary>
-    public async Task ArriveAsync(bool isMember, TimeSpan wait, CancellationToken cancellation)
-    {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(wait);
-        var isFound = false;
-        try
-        {
-            if (!isMember)
-            {
-                await foreach (var update in node.Network.Discovery.WatchCatalogAsync(limit.Token).ConfigureAwait(false))
-                {
-                    if (update.Catalog.Peers.Any(IsMember))
-                        break;
-                }
-            }
-
-            isFound = true;
-            await collection.Reader.When.Online().WaitAsync(limit.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
-        {
-            if (!isFound && node.Settings.BootstrapPeers.Count > 0 && node.Network.Discovery.Catalog.PeersCount == 0)
-                throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation).ConfigureAwait(false);
-            throw new ToolException(isFound
-                ? $"the {title} has no leader, or its data did not arrive within {DurationText.Of(wait)}; "
-                    + "run 'mosaik status' to see why, or increase --wait"
-                : $"no member of the {title} was found within {DurationText.Of(wait)}; check --peer, "
-                    + "and that the types and options (--key, --value, --safety, …) match those of the members. "
-                    + "To create the collection, run 'watch --member'");
-        }
-    }
-
     /// <summary>Writes everything.</summary>
     public void Dump()
     {
@@ -71,13 +34,11 @@ internal sealed class CollectionVisit(Node node, string title, TextCollection co
         }
     }
 
-    private bool IsMember(PeerInfo peer) => peer.Groups.Contains(collection.Reader.GroupId);
-
     private string TextOf(TextRow row, string? change = null)
     {
         if (!node.Json)
             return string.Join('\t', row.Parts.Select(static part => ForeignText.LineOf(part.Text)));
-        (string, object?)[] members = [("change", change), .. row.Parts.Select(static part => (part.Name, (object?)part.Text))];
-        return JsonLine.Of(members);
+        var fields = row.Parts.Select(static part => $"\"{part.Name}\":{(part.IsStructured ? part.Json : JsonText.Quote(part.Text))}");
+        return $"{{{string.Join(',', change is null ? fields : fields.Prepend($"\"change\":\"{change}\""))}}}";
     }
 }

@@ -24,6 +24,12 @@ internal sealed class TextMap<TKey, TValue>(MapReader<TKey, TValue> map, TextTyp
             : writer.RemoveAsync(keys.Parse(arguments[0]), cancellation);
     }
 
+    public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
+        ["key", "value"],
+        item => KeyValuePair.Create(keys.Read(item, "key"), values.Read(item, "value")),
+        items => ((Map<TKey, TValue>)map).SetManyAsync(items, cancellation),
+        cancellation);
+
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
         await foreach (var update in map.WatchAsync(cancellation).ConfigureAwait(false))
@@ -33,5 +39,5 @@ internal sealed class TextMap<TKey, TValue>(MapReader<TKey, TValue> map, TextTyp
         }
     }
 
-    private TextRow Row(TKey key, TValue value) => new(("key", keys.Format(key)), ("value", values.Format(value)));
+    private TextRow Row(TKey key, TValue value) => new(keys.Show("key", key), values.Show("value", value));
 }

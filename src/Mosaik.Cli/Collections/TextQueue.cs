@@ -23,6 +23,12 @@ internal sealed class TextQueue<TPriority, TKey, TValue>(
             : writer.RemoveAsync(keys.Parse(arguments[0]), cancellation);
     }
 
+    public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
+        ["priority", "key", "value"],
+        item => new PriorityEntry<TPriority, TKey, TValue>(priorities.Read(item, "priority"), keys.Read(item, "key"), values.Read(item, "value")),
+        items => ((PriorityQueue<TPriority, TKey, TValue>)queue).SetManyAsync(items, cancellation),
+        cancellation);
+
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
         await foreach (var update in queue.WatchAsync(cancellation).ConfigureAwait(false))
@@ -33,5 +39,5 @@ internal sealed class TextQueue<TPriority, TKey, TValue>(
     }
 
     private TextRow Row(PriorityEntry<TPriority, TKey, TValue> entry) =>
-        new(("priority", priorities.Format(entry.Priority)), ("key", keys.Format(entry.Key)), ("value", values.Format(entry.Value)));
+        new(priorities.Show("priority", entry.Priority), keys.Show("key", entry.Key), values.Show("value", entry.Value));
 }

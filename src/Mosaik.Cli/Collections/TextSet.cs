@@ -19,6 +19,9 @@ internal sealed class TextSet<T>(SetReader<T> set, TextType<T> elements) : TextC
             : writer.RemoveAsync(elements.Parse(arguments[0]), cancellation);
     }
 
+    public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => import.RunAsync(
+        ["element"], item => elements.Read(item, "element"), items => ((Set<T>)set).AddManyAsync(items, cancellation), cancellation);
+
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
         await foreach (var update in set.WatchAsync(cancellation).ConfigureAwait(false))
@@ -28,5 +31,5 @@ internal sealed class TextSet<T>(SetReader<T> set, TextType<T> elements) : TextC
         }
     }
 
-    private TextRow Row(T element) => new(("element", elements.Format(element)));
+    private TextRow Row(T element) => new(elements.Show("element", element));
 }

@@ -18,6 +18,18 @@ internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> values) : 
         _ => ((Register<T>)reader).ClearAsync(cancellation), // opened so for what writes
     };
 
+    public override Task ImportAsync(ItemImport import, CancellationToken cancellation)
+    {
+        if (reader is Once<T> && reader.TryRead(out _))
+            throw new ToolException("the value is already set, and cannot be replaced; nothing was imported");
+        var count = 0;
+        return import.RunAsync(
+            ["value"],
+            item => ++count == 1 ? values.Read(item, "value") : throw new FormatException("the collection has only one value"),
+            items => reader is Once<T> once ? WriteAsync(once, items[0], cancellation) : ((Register<T>)reader).WriteAsync(items[0], cancellation),
+            cancellation);
+    }
+
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
         await foreach (var update in reader.WatchAsync(cancellation).ConfigureAwait(false))
@@ -37,5 +49,5 @@ internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> values) : 
         return revision;
     }
 
-    private TextRow Row(T value) => new(("value", values.Format(value)));
+    private TextRow Row(T value) => new(values.Show("value", value));
 }

@@ -19,6 +19,11 @@ internal sealed class TextVec<T>(VecReader<T> vec, TextType<T> elements) : TextC
             : writer.RemoveAtAsync(IndexOf(arguments[0]), cancellation);
     }
 
+    public override Task ImportAsync(ItemImport import, CancellationToken cancellation) => vec.Count > 0
+        ? throw new ToolException("the list is not empty, so an import could duplicate its elements; nothing was imported")
+        : import.RunAsync(
+            ["element"], item => elements.Read(item, "element"), items => ((Vec<T>)vec).PushBackManyAsync(items, cancellation), cancellation);
+
     /// <summary>From the first position on that differs everything is new.</summary>
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
@@ -39,5 +44,5 @@ internal sealed class TextVec<T>(VecReader<T> vec, TextType<T> elements) : TextC
     private static long IndexOf(string text) => TextType.Position.Parse(text);
 
     private TextRow Row(long index, T element) =>
-        new(("index", TextType.Position.Format(index)), ("element", elements.Format(element)));
+        new(TextType.Position.Show("index", index), elements.Show("element", element));
 }

@@ -23,34 +23,13 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
     /// <summary>Writes a new file, which has its name only when all of it is on the disk.</summary>
     /// <returns>Its size.</returns>
     public static long Write(
-        string path, NodeFolder node, GroupId group, IEnumerable<(string Name, FrozenFile File)> files, CancellationToken cancellation)
-    {
-        path = Path.GetFullPath(path);
-        if (Path.Exists(path))
-            throw new ToolException(
-                $"'{path}' already exists, and a backup never overwrites a file; choose another name");
-        if (Path.GetDirectoryName(path) is not { } parent || !Directory.Exists(parent))
-            throw new ToolException($"the parent directory of '{path}' does not exist");
-        var (disk, unfinished) = (new SystemDisk(parent), $"{Path.GetFileName(path)}.{Guid.NewGuid():N}.tmp");
-        try
+        string path, NodeFolder node, GroupId group, IEnumerable<(string Name, FrozenFile File)> files, CancellationToken cancellation) =>
+        NewFile.Write(path, "a backup", target =>
         {
-            long length;
-            using (var target = disk.CreateFile(unfinished))
-            {
-                length = files.Aggregate((long)HeadBytes, (at, file) => Append(target, at, file.Name, file.File, cancellation));
-                target.Write(0, HeadOf(node, group, length));
-                target.Flush();
-            }
-
-            disk.Rename(unfinished, Path.GetFileName(path));
-            disk.FlushNames();
+            var length = files.Aggregate((long)HeadBytes, (at, file) => Append(target, at, file.Name, file.File, cancellation));
+            target.Write(0, HeadOf(node, group, length));
             return length;
-        }
-        finally
-        {
-            disk.Delete(unfinished);
-        }
-    }
+        });
 
     /// <summary>Opens one, and checks it to the last byte.</summary>
     /// <exception cref="ToolException">It is none, cut, damaged, or of a later version.</exception>

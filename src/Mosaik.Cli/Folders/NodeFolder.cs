@@ -64,11 +64,12 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
         new SystemDisk(Path).TryLock() ?? throw new ToolException(
             $"'{Path}' is in use by a running node; stop it first");
 
-    /// <summary>The one group that a word means: the beginning of its id, the name of a collection, or the type of a machine.</summary>
+    /// <summary>The one group that a word means: the beginning of its id, its name, or the type of a machine.</summary>
     public GroupId Choose(string word)
     {
         var store = StoreId.From(word).ToString();
-        return Groups.Where(id => GroupWord.Begins(id, word) || (LabelOf(id) is { } label && (label == word || label.Contains(store, StringComparison.Ordinal))))
+        return Groups.Where(id => GroupWord.Begins(id, word) || (AboutOf(id) is { } about
+                && (about.Name == word || about.Label == word || about.Label.Contains(store, StringComparison.Ordinal))))
             .ToArray() switch
         {
             [var one] => one,
@@ -78,13 +79,13 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
         };
     }
 
-    /// <summary>What a group is called; null when that cannot be read, which whoever reads the folder is told.</summary>
-    public string? LabelOf(GroupId group)
+    /// <summary>The description of a group; null when that cannot be read, which whoever reads the folder is told.</summary>
+    public GroupFile? AboutOf(GroupId group)
     {
         try
         {
             using var folder = FrozenFolder.OfText(PathOf(group), StoredGroup.AboutName);
-            return GroupFile.Read(folder)?.Label;
+            return GroupFile.Read(folder);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

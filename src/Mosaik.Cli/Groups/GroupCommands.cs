@@ -12,7 +12,7 @@ namespace Mosaik.Cli.Groups;
 internal static partial class GroupCommands
 {
     public const string GroupForms =
-        "The group's id (at least the first 6 digits), the name of a collection, or the type of a state machine.";
+        "The group's id (at least the first 6 digits), the name that the application gave it, or the type of a state machine.";
 
     public static readonly Option<string> Data = new("--data")
     {
@@ -26,8 +26,8 @@ internal static partial class GroupCommands
 
     public static Command Create() => new("group", "Checks, backs up and recovers groups and collections.")
     {
-        ListCommand.Create(), InspectCommand.Create(), StatusCommand.Create(), BackupCommand.Create(), RestoreCommand.Create(),
-        RecoverCommand.Create(),
+        ListCommand.Create(), InspectCommand.Create(), StatusCommand.Create(), BackupCommand.Create(), BackupAllCommand.Create(),
+        RestoreCommand.Create(), RecoverCommand.Create(), ExportCommand.Create(),
     };
 
     /// <summary>An argument that is not empty.</summary>

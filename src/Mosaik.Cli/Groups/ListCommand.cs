@@ -40,21 +40,24 @@ internal static class ListCommand
     {
         var (node, output) = (NodeFolder.Open(parsed.GetRequiredValue(GroupCommands.Data)), parsed.InvocationConfiguration.Output);
         var (isRunning, isJson) = (node.IsInUse, parsed.GetValue(NodeOptions.Json));
-        var table = new TextTable(("ID", 0), ("LABEL", 0), ("SAFETY", 0), ("SIZE", 0), ("TERM", 0), ("LAST", 0), ("COMMITTED", 0), ("CONDITION", 0));
+        var table = new TextTable(
+            ("ID", 0), ("NAME", 0), ("LABEL", 0), ("SAFETY", 0), ("SIZE", 0), ("TERM", 0), ("LAST", 0), ("COMMITTED", 0), ("CONDITION", 0));
         foreach (var id in node.Groups)
         {
             var (group, bytes, condition) = Look(node, id);
-            var label = group?.About.Label ?? node.LabelOf(id);
+            var about = group?.About ?? node.AboutOf(id);
             if (isJson)
             {
                 output.WriteLine(JsonLine.Of(
-                    ("id", id), ("label", label), ("safety", group?.About.Safety), ("bytes", bytes), ("term", group?.Log.Last.Term.Value),
+                    ("id", id), ("name", about?.Name), ("label", about?.Label), ("safety", group?.About.Safety), ("bytes", bytes),
+                    ("term", group?.Log.Last.Term.Value),
                     ("last", group?.Log.Last.Index.Value), ("committed", group?.Committed),
                     ("condition", JsonValueOf(condition)), ("running", isRunning)));
             }
 
             table.Add(
-                id.ToString("S", null), GroupCommands.Shown(label ?? "-"), GroupCommands.Shown(group?.About.Safety ?? "-"), GroupCommands.SizeOf(bytes),
+                id.ToString("S", null), GroupCommands.Shown(about?.Name ?? "-"), GroupCommands.Shown(about?.Label ?? "-"),
+                GroupCommands.Shown(group?.About.Safety ?? "-"), GroupCommands.SizeOf(bytes),
                 group?.Log.Last.Term.ToString() ?? "-", group?.Log.Last.Index.ToString() ?? "-", group?.Committed.ToString() ?? "-",
                 GroupCommands.Shown(condition));
         }

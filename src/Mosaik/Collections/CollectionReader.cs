@@ -74,6 +74,9 @@ public abstract partial class CollectionReader : IAsyncDisposable
     /// <inheritdoc cref="ReadBarrier.Rounds"/>
     internal long CurrentReadRounds => Instance.Barrier.Rounds;
 
+    /// <summary>The layout of the other members' types, for the CLI; null if it is not known.</summary>
+    internal ValueTask<Postcard.Layouts.Layout?> GetPeerLayoutAsync() => Instance.Group.GetPeerLayoutAsync();
+
     /// <summary>
     /// Waits until this replica has every write that was acknowledged before the call, on any node. Reads that follow the call see those writes.
     /// </summary>

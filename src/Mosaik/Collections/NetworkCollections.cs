@@ -77,7 +77,7 @@ public sealed partial class NetworkCollections
         if (options is not { NamesSafety.Value: true })
             options = (options ?? new CollectionOptions()) with { Safety = _context.DefaultSafety };
         options.Validate();
-        var names = NamesOf(types, values);
+        var names = options.TypeNames ?? NamesOf(types, values);
         var signature = kind.SignatureOf(store, names, capacity);
         if (capacity is not null && options.PriorityOrder == PriorityOrder.ByComparer)
             signature = signature.Derive("mosaik.net/collections/priority-comparer/1");

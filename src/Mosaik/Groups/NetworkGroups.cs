@@ -216,7 +216,7 @@ public sealed class NetworkGroups
     /// other group those that differ only in the safety mode, the format or the name of the state machine's class.
     /// </summary>
     private static UniqueId FamilyOf(GroupKey key, GroupId namelessId, UniqueId signature, GroupOptions options) =>
-        options.Collection is not null ? key.Secret.Hashed().Derive("collection")
+        options.Collection is not null ? GroupDefinition.FamilyOfCollection(key)
         : options.IsHosted ? key.Secret.Hashed().Derive("hosted").Derive(signature)
         : namelessId.Derive("group");
 

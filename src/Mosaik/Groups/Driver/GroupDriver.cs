@@ -11,6 +11,7 @@ using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 
@@ -109,6 +110,9 @@ internal sealed partial class GroupDriver : IBondObserver
 
     /// <inheritdoc/>
     BondTraits IBondObserver.Traits => _core.Traits;
+
+    /// <summary>The data layouts that the bonded members have sent. Only the loop reads it.</summary>
+    public IEnumerable<Layout> PeerLayouts => _bonds.All.ToArray().Select(static bond => bond.Extension?.Layouts?.Data).OfType<Layout>();
 
     /// <inheritdoc/>
     MemberProfile IBondObserver.Profile => _core.Profile;

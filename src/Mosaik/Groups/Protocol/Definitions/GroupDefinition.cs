@@ -15,6 +15,9 @@ internal sealed record GroupDefinition(GroupId BaseId, UniqueId Family, Safety S
     /// <summary>Whether other definitions of the name are no reason to suspend the group.</summary>
     public bool AllowsEmptyStart { get; init; }
 
+    /// <summary>The family of all collections with a key, which is derived from their name and secret.</summary>
+    public static UniqueId FamilyOfCollection(GroupKey key) => key.Secret.Hashed().Derive("collection");
+
     /// <summary>Whether another group differs from this definition in nothing but its safety mode.</summary>
     public bool IsVariant(GroupSighting other) => other.Safety is { } safety && GroupIdentity.WithSafety(BaseId, safety) == other.Id;
 }

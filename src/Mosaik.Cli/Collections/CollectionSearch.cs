@@ -1,0 +1,94 @@
+using Mosaik.Collections;
+using Mosaik.Collections.Protocol;
+using Mosaik.Discovery;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli.Collections;
+
+/// <summary>Finds the types and the safety mode of a collection in what its members announce (docs/protocol/definitions.md#announcements).</summary>
+/// <param name="node">The command's node.</param>
+/// <param name="name">The name of the collection.</param>
+/// <param name="assumed">The types on the command line, or their defaults. Members that announce no types are found by these.</param>
+/// <param name="isGiven">For each type, whether the command line names it, so that no other is accepted.</param>
+internal sealed class CollectionSearch(Node node, string name, CollectionShape assumed, bool[] isGiven)
+{
+    /// <summary>The safety mode on the command line; null if it has none.</summary>
+    public Safety? Safety { get; init; }
+
+    /// <summary>The collection secret; null if there is none.</summary>
+    public UniqueId? Secret { get; init; }
+
+    /// <summary>The capacity of a queue.</summary>
+    public ulong Capacity { get; init; }
+
+    /// <summary>What a member has announced under the name, if the command could not open that.</summary>
+    public string? Mismatch { get; private set; }
+
+    private GroupKey Key => CollectionKind.KeyOf(StoreId.From(name), Secret);
+
+    /// <summary>Waits until a member of the collection is known.</summary>
+    public async Task<(CollectionShape Shape, Safety Safety)> FindAsync(CancellationToken cancellation)
+    {
+        await foreach (var update in node.Network.Discovery.WatchCatalogAsync(cancellation).ConfigureAwait(false))
+        {
+            if (Find(update.Catalog) is { } found)
+                return found;
+        }
+
+        throw new ToolException("the node has stopped");
+    }
+
+    private (CollectionShape, Safety)? Find(Catalog catalog)
+    {
+        var context = node.Network.Collections.Context;
+        var definition = new GroupDefinition(BaseIdOf(assumed), GroupDefinition.FamilyOfCollection(Key), Safety ?? Safety.Available, "");
+        if (catalog.Peers.Any(peer => peer.Groups.Contains(definition.Id)))
+            return (assumed, definition.Safety);
+
+        context.Definitions.Peers.Refresh(() => context.Discovery.Driver.State);
+        List<(GroupId Id, CollectionShape Shape, Safety Safety)> found = [];
+        foreach (var group in context.Definitions.Peers.Find(definition, infers: true).DistinctBy(static group => (group.Id, group.Facts, group.Description)))
+        {
+            if (!group.Has(SightingFacts.Bootstrapped) || group.Has(SightingFacts.Suspended))
+                continue;
+            var shape = CollectionShape.Parse(group.Description, TextType.OfWireName) ?? assumed;
+            if ((group.Safety ?? Safety) is { } safety && Accepts(shape, safety) && GroupIdentity.WithSafety(BaseIdOf(shape), safety) == group.Id)
+                found.Add((group.Id, shape, safety));
+            else
+                Mismatch = $"{(group.Description is [_, ..] text ? text : "collection of other types")} with the safety mode {group.Safety?.Text ?? "Strict"}";
+        }
+
+        return found.DistinctBy(static group => group.Id).ToList() switch
+        {
+            [] => null,
+            [var (id, shape, safety)] => (Supported(shape, catalog, id), safety),
+            _ => throw new ToolException($"the members have several collections named '{name}'; choose one with --key, --value or --safety"),
+        };
+    }
+
+    // The number of voters that a group was bootstrapped with need not be the one that its members are configured with today.
+    private bool Accepts(CollectionShape shape, Safety safety) =>
+        shape.Kind == assumed.Kind && (Safety is null || Safety.GetType() == safety.GetType())
+        && Enumerable.Range(0, isGiven.Length).All(i => !isGiven[i] || shape.Types[i] == assumed.Types[i]);
+
+    private CollectionShape Supported(CollectionShape shape, Catalog catalog, GroupId id)
+    {
+        // The command's node is a replica, so it has to order and compare exactly as the members do.
+        if (shape.Kind == CollectionKind.PriorityQueue && shape.Types[0] is RawType priority)
+            throw new ToolException($"the priorities of the queue '{name}' are of type {priority.Name}; only string, bool and integer priorities are supported");
+        if (!shape.IsPlain && catalog.Peers.Any(peer => peer.Groups.Contains(id) && catalog.GetSigned(peer.Id)?.Entry.IsPlain == true))
+            throw new ToolException($"'{name}' has Rust members, so only the types that --key and --value list are supported");
+        return shape;
+    }
+
+    private GroupId BaseIdOf(CollectionShape shape)
+    {
+        var (kind, capacity) = (shape.Kind, shape.Kind == CollectionKind.PriorityQueue ? Capacity : default(ulong?));
+        return GroupIdentity.IdOf(
+            Key, new GroupOptions().Consensus, kind.SignatureOf(StoreId.From(name), shape.WireNames, capacity),
+            kind.SyncSignatureOf(shape.WireNames, capacity, new CollectionOptions().Sync), [], Safety.Available);
+    }
+}

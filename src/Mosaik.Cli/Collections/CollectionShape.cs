@@ -1,0 +1,53 @@
+using Mosaik.Cli.Values;
+using Mosaik.Collections.Protocol;
+using Mosaik.Postcard.Layouts;
+
+namespace Mosaik.Cli.Collections;
+
+/// <summary>The kind and the types of a collection.</summary>
+/// <param name="Kind">The kind.</param>
+/// <param name="Types">The types in the order of <see cref="Roles"/>.</param>
+internal sealed record CollectionShape(CollectionKind Kind, TextType[] Types)
+{
+    private static readonly CollectionKind[] Kinds =
+    [
+        CollectionKind.Map, CollectionKind.Set, CollectionKind.Vec, CollectionKind.Register, CollectionKind.Cell, CollectionKind.Once,
+        CollectionKind.PriorityQueue,
+    ];
+
+    /// <summary>The roles of the types in a layout.</summary>
+    public string[] Roles => RolesOf(Kind);
+
+    /// <summary>The names of the types in the collection's identity.</summary>
+    public string[] WireNames => Array.ConvertAll(Types, static type => type.WireName);
+
+    /// <summary>Whether the CLI has all the types itself.</summary>
+    public bool IsPlain => !Array.Exists(Types, static type => type is RawType);
+
+    /// <summary>The kind that a command works on.</summary>
+    public static CollectionKind KindOf(string command) => command == "queue" ? CollectionKind.PriorityQueue : Kinds.First(kind => kind.Name == command);
+
+    /// <summary>The roles of a kind's types in a layout.</summary>
+    public static string[] RolesOf(CollectionKind kind) =>
+        kind == CollectionKind.Map ? ["key", "value"]
+        : kind == CollectionKind.PriorityQueue ? ["priority", "key", "value"]
+        : kind == CollectionKind.Set ? ["element"]
+        : ["value"];
+
+    /// <summary>Reads a description such as "map of u64, shop::Order"; null if it is not that of a collection.</summary>
+    /// <param name="description">What a member announces, or what its directory records.</param>
+    /// <param name="typeOf">The type with a wire name.</param>
+    public static CollectionShape? Parse(string description, Func<string, TextType> typeOf) =>
+        description.Split(" of ", 2) is [var name, var types] && Array.Find(Kinds, kind => kind.Name == name) is { } kind
+        && NamedLayout.Split(types) is var names && names.Length == RolesOf(kind).Length
+            ? new CollectionShape(kind, Array.ConvertAll(names, wireName => typeOf(wireName)))
+            : null;
+
+    /// <summary>Gives the application's types their JSON forms.</summary>
+    /// <param name="layout">The layout of the collection; null if it has none.</param>
+    public void Describe(Layout? layout)
+    {
+        foreach (var (type, role) in Types.Zip(Roles))
+            (type as RawType)?.Form = JsonForm.Of(type.WireName, role, layout);
+    }
+}

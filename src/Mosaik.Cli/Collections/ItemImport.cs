@@ -1,0 +1,119 @@
+using System.Text;
+using System.Text.Json;
+using Mosaik.Cli.Values;
+using Mosaik.Collections;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli.Collections;
+
+/// <summary>Imports a file of JSON Lines. It checks every line before it writes the first one.</summary>
+/// <param name="source">The name of the file, for messages.</param>
+/// <param name="content">The text in UTF-8, without a byte order mark.</param>
+/// <param name="errors">Where the progress bar is drawn.</param>
+internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, TextWriter errors)
+{
+    /// <summary>The longest line. Its item fits into one command.</summary>
+    public const int MaxLineBytes = 32 * 1024 * 1024;
+
+    private const int BatchBytes = 1024 * 1024;
+
+    /// <summary>How many items have been written.</summary>
+    public int Count { get; private set; }
+
+    /// <summary>Reads a file, or stdin for "-", in UTF-8 or in UTF-16 with a byte order mark.</summary>
+    public static async Task<ItemImport> ReadAsync(string path, TextWriter errors, CancellationToken cancellation)
+    {
+        if (path != "-" && !File.Exists(path))
+            throw new ToolException($"the file '{path}' does not exist");
+        var source = path == "-" ? "stdin" : $"'{path}'";
+        using var buffer = new MemoryStream();
+        await using (var input = path == "-" ? Console.OpenStandardInput() : File.OpenRead(path))
+            await input.CopyToAsync(buffer, cancellation).ConfigureAwait(false);
+        var bytes = buffer.GetBuffer().AsMemory(0, (int)buffer.Length);
+        try
+        {
+            return new ItemImport(source, bytes.Span switch
+            {
+                [0xef, 0xbb, 0xbf, ..] => bytes[3..],
+                [0xff, 0xfe, ..] or [0xfe, 0xff, ..] => Encoding.UTF8.GetBytes(
+                    new UnicodeEncoding(bigEndian: bytes.Span[0] == 0xfe, byteOrderMark: false, throwOnInvalidBytes: true).GetString(bytes.Span[2..])),
+                _ => bytes,
+            }, errors);
+        }
+        catch (DecoderFallbackException)
+        {
+            throw new ToolException($"{source} starts with a UTF-16 byte order mark, but is not valid UTF-16; nothing was imported");
+        }
+    }
+
+    /// <summary>Checks all lines, and writes their items in order.</summary>
+    /// <param name="fields">The fields that an item may have.</param>
+    /// <param name="read">Converts an item, and throws <see cref="FormatException"/> if it is invalid.</param>
+    /// <param name="write">Writes some items as one command.</param>
+    /// <param name="cancellation">Stops the import.</param>
+    public async Task RunAsync<TItem>(
+        string[] fields, Func<JsonElement, TItem> read, Func<List<TItem>, ValueTask<Revision>> write, CancellationToken cancellation)
+    {
+        var batches = Parse(fields, read, cancellation);
+        using var progress = new ProgressBar(errors, batches.Sum(static batch => batch.Items.Count));
+        foreach (var (line, items) in batches)
+        {
+            try
+            {
+                await write(items).ConfigureAwait(false);
+            }
+            catch (MosaikException error)
+            {
+                throw new ToolException($"the import stopped at line {line} of {source}, and all earlier lines were imported: {error.Message}");
+            }
+
+            progress.Show(Count += items.Count);
+        }
+    }
+
+    private static TItem Convert<TItem>(ReadOnlyMemory<byte> line, string[] fields, Func<JsonElement, TItem> read)
+    {
+        if (line.Length > MaxLineBytes)
+            throw new FormatException("the line is longer than 32 MiB");
+        using var json = JsonText.Parse(line);
+        if (json.RootElement.ValueKind != JsonValueKind.Object)
+            throw new FormatException($"expected a JSON object with the fields {string.Join(", ", fields)}");
+        foreach (var property in json.RootElement.EnumerateObject())
+        {
+            if (!Array.Exists(fields, field => property.NameEquals(field) || property.NameEquals(field + RawType.Base64Suffix)))
+                throw new FormatException($"the field '{property.Name}' is unknown; expected {string.Join(", ", fields)}");
+        }
+
+        return read(json.RootElement);
+    }
+
+    private List<(int Line, List<TItem> Items)> Parse<TItem>(string[] fields, Func<JsonElement, TItem> read, CancellationToken cancellation)
+    {
+        List<(int Line, List<TItem> Items)> batches = [];
+        var (number, room) = (0, 0);
+        foreach (var range in content.Span.Split((byte)'\n'))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            var line = content[range];
+            number++;
+            if (!line.Span.ContainsAnyExcept(" \t\r"u8))
+                continue;
+            if ((room -= line.Length) < 0)
+            {
+                batches.Add((number, []));
+                room = BatchBytes - line.Length;
+            }
+
+            try
+            {
+                batches[^1].Items.Add(Convert(line, fields, read));
+            }
+            catch (FormatException error)
+            {
+                throw new ToolException($"line {number} of {source}: {error.Message}; nothing was imported");
+            }
+        }
+
+        return batches;
+    }
+}

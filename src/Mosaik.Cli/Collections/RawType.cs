@@ -1,0 +1,58 @@
+using System.Text.Json;
+using Mosaik.Cli.Values;
+
+namespace Mosaik.Cli.Collections;
+
+/// <summary>A type of the application, whose values are shown and given as JSON, or in Base64 where that is not possible.</summary>
+/// <param name="wireName">The name of the type in the collection's identity.</param>
+internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wireName)
+{
+    /// <summary>Ends the name of a JSON field that has the bytes of a key or value.</summary>
+    public const string Base64Suffix = "Base64";
+
+    private const string Base64Prefix = "base64:";
+
+    /// <summary>How the bytes are converted. It is set once the layout is known, which needs the open collection.</summary>
+    public JsonForm Form { get; set; } = JsonForm.Opaque;
+
+    /// <inheritdoc/>
+    public override RawBytes Parse(string text)
+    {
+        try
+        {
+            if (!Form.IsText && text.StartsWith(Base64Prefix, StringComparison.Ordinal))
+                return FromBase64(text[Base64Prefix.Length..]);
+            using var json = JsonText.Parse(Form.IsText || Form == JsonForm.Opaque ? JsonText.Quote(text) : text);
+            return new RawBytes(Form.FromJson(json.RootElement));
+        }
+        catch (FormatException error)
+        {
+            throw new ToolException($"'{text}' is not a valid {(JsonForm.IsFormat(Name) ? "value" : Name)}: {error.Message}");
+        }
+    }
+
+    /// <inheritdoc/>
+    public override TextPart Show(string field, RawBytes value)
+    {
+        if (Form.ToJson(value.Bytes) is not { } json)
+        {
+            var bytes = Convert.ToBase64String(value.Bytes.Span);
+            return new TextPart(field + Base64Suffix, Base64Prefix + bytes, $"\"{bytes}\"") { IsStructured = true };
+        }
+
+        using var text = Form.IsText ? JsonText.Parse(json) : null;
+        return new TextPart(field, text is null ? json : JsonText.Unquote(text.RootElement), json) { IsStructured = true };
+    }
+
+    /// <inheritdoc/>
+    public override RawBytes Read(JsonElement item, string field) =>
+        !item.TryGetProperty(field + Base64Suffix, out var bytes) ? base.Read(item, field)
+        : item.TryGetProperty(field, out _) ? throw new FormatException($"the item has both '{field}' and '{field}{Base64Suffix}'")
+        : FromBase64(JsonText.StringOf(bytes));
+
+    /// <inheritdoc/>
+    protected override RawBytes FromJson(JsonElement json) => new(Form.FromJson(json));
+
+    private static RawBytes FromBase64(string text) =>
+        System.Buffers.Text.Base64.IsValid(text) ? new(Convert.FromBase64String(text)) : throw new FormatException("the bytes are not valid Base64");
+}

@@ -1,0 +1,40 @@
+using Mosaik.Storage;
+using Mosaik.Storage.Driver;
+
+namespace Mosaik.Cli.Folders;
+
+/// <summary>Writes a file that only its owner can read, and that gets its name only when all of it is on the disk.</summary>
+internal static class NewFile
+{
+    /// <summary>Creates the file.</summary>
+    /// <param name="path">Its path, which must not exist.</param>
+    /// <param name="purpose">What it is, such as "a backup".</param>
+    /// <param name="write">Writes the content, and returns its size.</param>
+    /// <returns>The size.</returns>
+    public static long Write(string path, string purpose, Func<IDiskFile, long> write)
+    {
+        path = Path.GetFullPath(path);
+        if (Path.Exists(path))
+            throw new ToolException($"'{path}' already exists, and {purpose} never overwrites a file; choose another name");
+        if (Path.GetDirectoryName(path) is not { } parent || !Directory.Exists(parent))
+            throw new ToolException($"the parent directory of '{path}' does not exist");
+        var (disk, unfinished) = (new SystemDisk(parent), $"{Path.GetFileName(path)}.{Guid.NewGuid():N}.tmp");
+        try
+        {
+            long length;
+            using (var target = disk.CreateFile(unfinished))
+            {
+                length = write(target);
+                target.Flush();
+            }
+
+            disk.Rename(unfinished, Path.GetFileName(path));
+            disk.FlushNames();
+            return length;
+        }
+        finally
+        {
+            disk.Delete(unfinished);
+        }
+    }
+}
