@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Threading.Channels;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -169,7 +170,7 @@ public sealed class BroadcastTests : IDisposable
     public void What_cannot_be_read_is_a_gap_in_its_place_and_the_log_says_why() => _world.Run(async () =>
     {
         var log = new ListLogger();
-        var speaker = (await _world.StartAsync("net")).Streams.Broadcast<byte[]>("talk");
+        var speaker = (await _world.StartAsync("net")).Streams.Broadcast("talk", new WithoutLayout(), new BroadcastOptions());
         var node = await _world.StartAsync("net", new NetworkOptions { LoggerFactory = log, Streams = new() { MaxDatumBytes = 1000 } });
         var listener = node.Streams.Broadcast<string>("talk");
         await speaker.WaitForListenersAsync(1);
@@ -186,7 +187,7 @@ public sealed class BroadcastTests : IDisposable
     {
         var member = await JoinAsync();
         var other = await _world.StartAsync("net");
-        var producer = other.Streams.Produce<byte[]>("broadcast/talk");
+        var producer = other.Streams.Produce("broadcast/talk", new ProducerOptions<byte[]> { Codec = new WithoutLayout() });
         await producer.WriteAsync([]);
         await producer.WriteAsync(new byte[200]);
         await WaitAsync(1);
@@ -312,5 +313,13 @@ public sealed class BroadcastTests : IDisposable
             await foreach (var message in Talk)
                 _heard.Add(message);
         }
+    }
+
+    /// <summary>Postcard as Rust nodes and earlier versions send it. A sender with a layout would be refused before its first message.</summary>
+    private sealed class WithoutLayout : IDatumCodec<byte[]>
+    {
+        public void Encode(byte[] datum, IBufferWriter<byte> writer) => DatumCodec.Postcard<byte[]>().Encode(datum, writer);
+
+        public bool TryDecode(ReadOnlySpan<byte> payload, out byte[] datum) => throw new NotSupportedException();
     }
 }
