@@ -36,8 +36,8 @@ internal static partial class CollectionsLog
 
     [LoggerMessage(5005, LogLevel.Warning,
         "Collection {Store:N} is still offline: none of its {Members} members is the leader. If only readers are "
-        + "running, start a writer. With Safety.Majority(n), at least n writers must be running, and at most 2n - 1 "
-        + "unless you declare their number.")]
+        + "running, start a writer. A new collection with Replicas=n or Safety.Majority(n) elects its first leader "
+        + "when n replicas have opened it for writing.")]
     public static partial void Leaderless(ILogger logger, StoreId store, int members);
 
     [LoggerMessage(5006, LogLevel.Warning,
