@@ -21,6 +21,9 @@ internal sealed class WorldFacts(SimulationScheduler scheduler, NetworkId networ
     private readonly Dictionary<(PeerId, PeerVersion), UniqueId> _digests = [];
     private readonly Dictionary<(int Observer, PeerId Peer), (LocalEntry Of, TimeSpan At)> _heardFarewells = [];
 
+    // When an observer stored an entry that was dated beyond the tolerated skew, by its own clock.
+    private readonly Dictionary<(int Observer, PeerId Id, PeerVersion Version), long> _receivedEarly = [];
+
     private int _keepAlives;
     private int _keepAlivesOnTheBeat;
 
@@ -59,6 +62,8 @@ internal sealed class WorldFacts(SimulationScheduler scheduler, NetworkId networ
         if (!SignedPeerEntry.TryDecode(entry.Bytes.Span, out _))
             Fail("DI-4", $"n{observer.Index} stored an entry of n{index} that is not validly signed");
         var subject = _nodes[index];
+        if (entry.Version.Update - observer.Clock.GetUtcNow().ToUnixTimeMilliseconds() > _options.MaxTimeDrift.TotalMilliseconds)
+            _receivedEarly[(observer.Index, entry.Id, entry.Version)] = observer.Clock.GetTimestamp();
 
         // What a run signed while its clock was ahead is newer than its goodbye, and comes back from those who were cut off.
         if (_heardFarewells.TryGetValue((observer.Index, entry.Id), out var farewell)
@@ -83,6 +88,13 @@ internal sealed class WorldFacts(SimulationScheduler scheduler, NetworkId networ
             least = DiscoveryPlan.LongestPlainInterval;
         if (age > (long)least.TotalMilliseconds || age < -(long)_options.MaxTimeDrift.TotalMilliseconds)
             return; // purged, by its own time or by that of its receipt
+
+        // Such an entry expires PurgeAfter after its receipt, and by then its date may be within the tolerated skew.
+        if (_receivedEarly.TryGetValue((observer.Index, id, last), out var received)
+            && observer.Clock.GetElapsedTime(received) >= plan.DiscoveryOf(observer.Index).PurgeAfter)
+        {
+            return;
+        }
 
         // Where plain nodes pass entries on, the goodbye may be the first that is heard of a run. So it may where the clock of a node was
         // wrong for a while, and there an entry can also go stale by the time of its receipt, whatever time it names.
