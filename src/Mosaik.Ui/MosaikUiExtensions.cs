@@ -15,8 +15,8 @@ public static class MosaikUiExtensions
     /// <summary>Maps a dashboard that shows the health of the application's network and suggests fixes for its problems.</summary>
     /// <remarks>
     /// <para>The dashboard is read-only. It shows names, addresses and statistics, but never application data. With <c>RequireAuthorization</c>
-    /// or a fallback policy, authorized users can open it. With <c>AllowAnonymous</c>, everyone can. With neither, it serves only requests that
-    /// come from this host, are addressed to <c>localhost</c>, and have no proxy headers.</para>
+    /// or a fallback policy, authorized users can open it. With <c>AllowAnonymous</c>, everyone can. With neither, it responds with 403 to all
+    /// requests, except in the Development environment to direct requests from this host that are addressed to <c>localhost</c>.</para>
     /// <para>The node monitors the network from the first request until ten minutes after the last request.</para>
     /// </remarks>
     /// <example>

@@ -1,5 +1,3 @@
-using System.Net;
-using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.DependencyInjection;
@@ -16,9 +14,7 @@ internal sealed class PageEndpoints(string? key)
 {
     private static readonly TimeSpan FirstLook = TimeSpan.FromSeconds(5);
 
-    /// <summary>What a proxy on this machine adds: its clients are elsewhere.</summary>
-    private static readonly string[] OfProxies = ["Forwarded", "X-Forwarded-For", "X-Original-For", "X-Real-IP", "Via"];
-
+    private readonly PageGuard _guard = new();
     private readonly Page _page = new(typeof(PageEndpoints).Assembly);
     private int _open;
 
@@ -33,10 +29,9 @@ internal sealed class PageEndpoints(string? key)
     public RequestDelegate Guarded(Func<HttpContext, SharedWatcher, Task> answer) => async context =>
     {
         (context.Response.Headers.CacheControl, context.Response.Headers.XContentTypeOptions) = ("no-store", "nosniff");
-        if (!await IsDecidedAsync(context).ConfigureAwait(false) && !IsLocal(context))
+        if (await _guard.CheckAsync(context).ConfigureAwait(false) is { } refusal)
         {
-            await RefuseAsync(
-                context, StatusCodes.Status403Forbidden, "The dashboard is available only on localhost. To allow other hosts, add RequireAuthorization to MapMosaikUi.").ConfigureAwait(false);
+            await RefuseAsync(context, StatusCodes.Status403Forbidden, refusal).ConfigureAwait(false);
             return;
         }
 
@@ -91,19 +86,6 @@ internal sealed class PageEndpoints(string? key)
             Interlocked.Decrement(ref _open);
         }
     }
-
-    /// <summary>
-    /// Whether the application has said who may see it. ASP.NET Core refuses to run an endpoint with such a rule unless the rule was applied;
-    /// a fallback policy has no such guard, so a user must have signed in as well.
-    /// </summary>
-    private static async Task<bool> IsDecidedAsync(HttpContext context) =>
-        context.GetEndpoint()?.Metadata.Any(static item => item is IAuthorizeData or IAllowAnonymous) == true
-        || (context.User.Identity?.IsAuthenticated == true && context.RequestServices.GetService<IAuthorizationPolicyProvider>() is { } policies
-            && await policies.GetFallbackPolicyAsync().ConfigureAwait(false) is not null);
-
-    private static bool IsLocal(HttpContext context) =>
-        context.Connection.RemoteIpAddress is { } from && IPAddress.IsLoopback(from.IsIPv4MappedToIPv6 ? from.MapToIPv4() : from)
-        && Page.IsLoopback(context.Request.Host.Value ?? "") && !OfProxies.Any(context.Request.Headers.ContainsKey);
 
     private static Task RefuseAsync(HttpContext context, int status, string text)
     {
