@@ -149,8 +149,9 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
     /// value afterwards.
     /// </summary>
     /// <remarks>
-    /// An unresponsive node is waited for only once, for <see cref="CacheOptions.ResponseTimeout"/>. The call then
-    /// succeeds without it.
+    /// The call waits for a busy node as long as that node makes progress. After a node has been unresponsive for
+    /// <see cref="CacheOptions.ResponseTimeout"/>, calls succeed without it, which is logged and counted in
+    /// <c>mosaik.collections.cache.unconfirmed</c>.
     /// </remarks>
     /// <param name="key">The key.</param>
     /// <param name="value">The new value.</param>
@@ -184,12 +185,51 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
     public ValueTask RemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
         _driver.WriteAsync(EncodeKey(key), null, default, cancellationToken);
 
+    /// <summary>Removes all entries, including those that only other nodes have, and waits until all <see cref="Members"/> have done so.</summary>
+    /// <inheritdoc cref="SetAsync" path="/remarks"/>
+    /// <param name="cancellationToken">Cancels the wait. The removal still takes effect.</param>
+    /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
+    public ValueTask ClearAsync(CancellationToken cancellationToken = default) => RemoveByPrefixAsync([], cancellationToken);
+
+    /// <summary>
+    /// Enumerates the entries in this node's memory, in no particular order. Entries that change during the enumeration
+    /// may or may not be included. Enumerating does not extend a sliding expiration or protect an entry from eviction.
+    /// </summary>
+    /// <returns>The keys and values, which are deserialized as the enumeration advances.</returns>
+    public IEnumerable<KeyValuePair<TKey, TValue>> GetLocalEntries()
+    {
+        RequireOpen();
+        return Enumerate();
+
+        IEnumerable<KeyValuePair<TKey, TValue>> Enumerate()
+        {
+            foreach (var entry in _driver.Entries())
+            {
+                // Keys from other nodes are not validated on arrival. No caller can look up a key that this release cannot decode.
+                if (_keys.TryDecode(entry.Key, out var key).IsSuccess)
+                    yield return new(key!, _values.Decode(entry.Value)); // decoding succeeded
+            }
+        }
+    }
+
     /// <summary>Closes this handle. Other handles to the same cache stay open.</summary>
     /// <returns>
     /// A task that completes when the handle is closed. The last handle first sends pending writes and leaves the
     /// cache.
     /// </returns>
     public ValueTask DisposeAsync() => Interlocked.Exchange(ref _disposed, 1) == 0 ? _collections.ReleaseAsync(_driver) : default;
+
+    /// <inheritdoc cref="CacheDriver.IsOpenOn"/>
+    internal bool IsOpenOn(PeerId peer) => _driver.IsOpenOn(peer);
+
+    internal ValueTask RemoveByPrefixAsync(byte[] prefix, CancellationToken cancellationToken)
+    {
+        RequireOpen();
+        return _driver.RemoveByPrefixAsync(prefix, cancellationToken);
+    }
+
+    /// <summary>A lower bound of the serialized size, with which oversized input is refused before it is copied.</summary>
+    private static int MinBytesOf<T>(T part) => part switch { string text => text.Length, byte[] bytes => bytes.Length, _ => 0 };
 
     private static TimeSpan Bounded(TimeSpan time, string name) =>
         time == Timeout.InfiniteTimeSpan || time > CacheSettings.Forever ? CacheSettings.Forever
@@ -204,6 +244,8 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
     private byte[]? Find(TKey key)
     {
         Require(key);
+        if (key is string { Length: > CacheSettings.MaxKeyBytes })
+            return null;
         var writer = new PostcardWriter(stackalloc byte[StackBuffer]);
         try
         {
@@ -218,6 +260,8 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
 
     private async ValueTask<Optional<TValue>> FetchAsync(TKey key, CancellationToken cancellationToken)
     {
+        if (MinBytesOf(key) > CacheSettings.MaxKeyBytes)
+            return default;
         var bytes = _keys.Encode(in key);
         return bytes.Length <= CacheSettings.MaxKeyBytes && await _driver.FetchAsync(bytes, cancellationToken).ConfigureAwait(false) is { } value
             ? new Optional<TValue>(_values.Decode(value))
@@ -249,9 +293,11 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
     {
         try
         {
-            var bytes = encode(codec, part);
-            return bytes.Length <= limit ? bytes : throw new InvalidDataException(
-                $"The serialized size is {bytes.Length} bytes, but the limit is {limit}. A cache entry may use a "
+            // Another format may compress a value.
+            var isTooLarge = MinBytesOf(part) > limit && codec is not ValueCodec { Format.IsPostcard: false };
+            var bytes = isTooLarge ? null : encode(codec, part);
+            return bytes?.Length <= limit ? bytes : throw new InvalidDataException(
+                $"The serialized size is at least {bytes?.Length ?? MinBytesOf(part)} bytes, but the limit is {limit}. A cache entry may use a "
                     + "quarter of MaxBytes and at most 16 MiB, and its key at most 16 KiB.");
         }
         catch (Exception e) when (e is not OutOfMemoryException)
@@ -260,11 +306,16 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable
         }
     }
 
-    [SuppressMessage("Maintainability", "CA1513", Justification = "that would name the types with their assemblies, and not the cache")]
     private void Require(TKey key)
     {
         if (key is null)
             throw new ArgumentNullException(nameof(key));
+        RequireOpen();
+    }
+
+    [SuppressMessage("Maintainability", "CA1513", Justification = "that would name the types with their assemblies, and not the cache")]
+    private void RequireOpen()
+    {
         if (_disposed != 0)
             throw new ObjectDisposedException($"Cache {Name}");
     }

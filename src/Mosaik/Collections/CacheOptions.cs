@@ -28,8 +28,8 @@ public sealed record CacheOptions
     public TimeSpan Lifetime { get; init; } = Timeout.InfiniteTimeSpan;
 
     /// <summary>
-    /// How long the asynchronous methods wait for an unresponsive node before they continue without it. The default is
-    /// 1 s, and the resolution is 250 ms.
+    /// How long the asynchronous methods wait for a node that makes no progress before they continue without it. The
+    /// default is 1 s, and the resolution is 250 ms.
     /// </summary>
     public TimeSpan ResponseTimeout { get; init; } = TimeSpan.FromSeconds(1);
 

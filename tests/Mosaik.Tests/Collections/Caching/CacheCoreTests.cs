@@ -192,10 +192,42 @@ public sealed class CacheCoreTests
     }
 
     [Fact]
+    public void A_write_that_a_silent_member_has_not_acknowledged_is_unconfirmed_until_that_member_has_left()
+    {
+        var net = new CoreNet(CoreNet.Usual).With(2);
+        var first = net[0].Write(CoreNet.Key(1), null, default, net.Now, isAwaited: true);
+        net.Run(0.3);
+        net.Delays = static (_, _) => [];
+        var second = net[0].Write(CoreNet.Key(1), null, default, net.Now, isAwaited: true);
+        net.Run(2);
+        Assert.Equal((second, false, true), (net[0].Delivered, net[0].FindUnconfirmed(first) is not null, net[0].FindUnconfirmed(second) is not null));
+        net[0].Part(static _ => true, hasLeft: true, net.Now);
+        Assert.Null(net[0].FindUnconfirmed(second));
+    }
+
+    [Fact]
+    public void A_node_of_the_first_releases_gets_whole_values_and_obeys_a_clear()
+    {
+        var net = new CoreNet(CoreNet.Usual with { ChunkBytes = 1 }) { Legacy = { 2 } }.With(3);
+        net.Write(0, 1, 1_000_000);
+        net.Write(2, 2, 2);
+        net.Run(0.1);
+        Assert.Equal((1_000_000, 2, 2), (net.Peek(2, 1), net.Peek(0, 2), net[2].Members.Count()));
+
+        net[0].RemoveByPrefix([], net.Now);
+        net.Flush(0);
+        net.Run(0.1);
+        var lookup = net.Ask(1, 1);
+        net.Run(6);
+        Assert.Equal(LookupState.Missing, lookup.State);
+        Assert.All(net.Cores.Keys, place => Assert.Equal((null, null), (net.Peek(place, 1), net.Peek(place, 2))));
+    }
+
+    [Fact]
     public void No_bytes_make_a_core_fail()
     {
         var (random, samples) = (new SimulationRandom(1), new List<byte[]>());
-        var net = new CoreNet(CoreNet.Usual).With(1);
+        var net = new CoreNet(CoreNet.Usual with { ChunkBytes = 1 }).With(1);
         net.Received = (_, message) =>
         {
             var bytes = new ArrayBufferWriter<byte>();
@@ -207,7 +239,11 @@ public sealed class CacheCoreTests
         net.Ask(1, 1, makes: true);
         net.Run(3.1);
         net.Write(1, 2, null);
+        net.Write(1, 3, 1_000_000);
         net.Run(0.1);
+        net[1].RemoveByPrefix([1], net.Now);
+        net.Run(0.3);
+        var chunks = new ChunkAssembler(1, 1024);
 
         var (core, taken, node) = (net[0], 0, SecretKey.FromText("stranger").PeerId);
         for (var i = 0; i < 100_000; i++)
@@ -220,6 +256,7 @@ public sealed class CacheCoreTests
             var now = net.Now + TimeSpan.FromMilliseconds(i);
             if (++taken % 50 == 0)
                 core = new CacheCore(1, CoreNet.Usual, 0);
+            message.Assembled = chunks.Add(node, message);
             core.Receive(node, message, now);
             core.OnBeat(now);
             core.Write(CoreNet.Key(1), CoreNet.Value(1), CoreNet.Forever, now);

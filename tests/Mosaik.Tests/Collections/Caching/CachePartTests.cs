@@ -50,10 +50,11 @@ public sealed class CachePartTests
     [Fact]
     public void Sixteen_nodes_copy_at_a_time()
     {
-        var (copies, served) = (new Copies(Usual, new CacheTable(Usual.MaxBytes, _writers.OnDropped)), 0);
+        var (table, served) = (new CacheTable(Usual.MaxBytes, _writers.OnDropped), 0);
+        var copies = new Copies(Usual, table, new Transfers(Usual, table, _writers));
         for (var node = 0UL; node < 20; node++)
-            copies.OnRequest(node, 0, 0);
-        while (copies.TakeDue(default) is not null)
+            copies.OnRequest(_writers.Add(node), 0, 0);
+        while (copies.Recipient is { } to && copies.TakeDue(to, default) is not null)
             served++;
         Assert.Equal(16, served);
     }
@@ -67,12 +68,27 @@ public sealed class CachePartTests
     }
 
     [Fact]
-    public void Four_mebibytes_of_keys_can_be_repeated()
+    public void Long_keys_beyond_four_mebibytes_become_digests()
     {
         var (log, key) = (new WriteLog(1000), new byte[CacheSettings.MaxKeyBytes]);
         for (var number = 1; number <= 300; number++)
             log.Append(key, new CacheVersion(number, Self, number), number);
-        Assert.Equal(300 - 256, log.Lost.Number);
+        var digests = 0;
+        for (; log.NextMatch == KeyMatch.Digest; digests++)
+            Assert.Equal(CacheInvalidation.DigestOf(key), log.Take().Key);
+        Assert.Equal((0, 300 - 256), (log.Lost.Number, digests));
+    }
+
+    [Fact]
+    public void Awaited_writes_are_kept_until_they_are_acknowledged()
+    {
+        var (log, key) = (new WriteLog(10), new byte[CacheSettings.MaxKeyBytes]);
+        for (var number = 1; number <= 300; number++)
+            log.Append(key, new CacheVersion(number, Self, number), number, isAwaited: true);
+        Assert.Equal((0, KeyMatch.Exact), (log.Lost.Number, log.NextMatch));
+        log.Release(300);
+        log.Trim();
+        Assert.Equal(290, log.Lost.Number);
     }
 
     [Theory, InlineData(1, false), InlineData(2, true)]

@@ -65,6 +65,7 @@ public sealed class CacheSeedTests
                 MaxBytes = _hasRoom ? 1 << 20 : (2 + Below(5)) * (CacheEntry.Overhead + 8),
                 LoggedWrites = _hasRoom ? 65_536 : 1 << Below(6),
                 MessageBytes = 1 << (5 + Below(5)),
+                ChunkBytes = _hasRoom || Below(2) == 0 ? 1024 : 1,
                 ForgetWithin = TimeSpan.FromSeconds(Below(6)),
             };
             _net = new CoreNet(_settings) { Delays = Delays, Received = OnReceived, Stepped = Check };
@@ -110,14 +111,11 @@ public sealed class CacheSeedTests
             {
                 case < 9:
                     var value = Below(3) == 0 ? null : (long?)_versionOf.Count;
-                    core.Write(CoreNet.Key(key), value is { } number ? CoreNet.Value(number) : null, Expiry(), _net.Now);
+                    var isAwaited = Below(2) == 0;
+                    core.Write(CoreNet.Key(key), value is { } number ? CoreNet.Value(number) : null, Expiry(), _net.Now, isAwaited);
                     var version = OnWritten(core, key, value, _net.Now);
-                    if (Below(2) == 0)
-                    {
-                        core.AwaitReceipts();
+                    if (isAwaited)
                         _awaited.Add((core, key, version));
-                    }
-
                     _net.Flush(place);
                     break;
                 case < 15:

@@ -1,5 +1,6 @@
 using Mosaik.Collections;
 using Mosaik.Networking;
+using Mosaik.Testing;
 
 namespace Mosaik.Tests.Collections.Caching;
 
@@ -198,6 +199,103 @@ public sealed class CacheTests : IDisposable
             caches[0].Set("busy", i);
         await _world.DelayAsync(7);
         Assert.Equal((1, null, 69_999), (Peek(caches[1], "kept"), Peek(caches[1], "removed"), Peek(caches[1], "busy")));
+    });
+
+    [Theory]
+    [InlineData(300, 20_000), InlineData(8000, 2000), InlineData(8, 70_000)]
+    public void A_burst_of_awaited_writes_loses_nothing(int keyLength, int count) => _world.Run(async () =>
+    {
+        var caches = await OpenAsync(2);
+        await caches[0].SetAsync("session", 1);
+        await Task.WhenAll(Enumerable.Range(0, count).Select(i => caches[0].SetAsync($"{i}".PadLeft(keyLength), i).AsTask()));
+        await _world.DelayAsync(7);
+        Assert.All(caches, cache => Assert.Equal((1, count + 1), (Peek(cache, "session"), cache.Count)));
+    });
+
+    [Fact]
+    public void Long_keys_that_both_sides_of_a_partition_remove_cost_no_other_entry() => _world.Run(async () =>
+    {
+        var caches = await OpenAsync(2);
+        await caches[0].SetAsync("session", 1);
+        await Task.WhenAll(caches[0].SetAsync(LongKey(0), 1).AsTask(), caches[0].SetAsync(LongKey(5000), 1).AsTask());
+        _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
+        await _world.DelayAsync(40);
+        for (var i = 0; i < 2000; i++)
+            caches[i % 2].Remove(LongKey(i));
+        await _world.DelayAsync(1);
+        _world.Nodes.Transports.Links.Heal();
+        await _world.DelayAsync(40);
+        Assert.All(caches, static cache => Assert.Equal((1, null, 1), (Peek(cache, "session"), Peek(cache, LongKey(0)), Peek(cache, LongKey(5000)))));
+
+        static string LongKey(int i) => $"{i}".PadLeft(8000);
+    });
+
+    [Fact]
+    public void Removals_of_absent_keys_evict_nothing() => _world.Run(async () =>
+    {
+        var caches = await OpenAsync(2, new CacheOptions { MaxBytes = 1 << 20 });
+        for (var i = 0; i < 1000; i++)
+            caches[0].Set($"{i}", i);
+        await Task.WhenAll(Enumerable.Range(0, 1000).Select(i => caches[0].RemoveAsync($"{i}".PadLeft(8000)).AsTask()));
+        Assert.All(caches, static cache => Assert.Equal(1000, cache.Count));
+    });
+
+    [Fact]
+    public void A_prefix_or_all_is_removed_also_from_entries_that_the_caller_lacks() => _world.Run(async () =>
+    {
+        var large = (await OpenAsync(1))[0];
+        await using var small = (await _world.JoinAsync(_nodes)).Collections.Cache<string, int>("c", new CacheOptions { MaxBytes = 4096 });
+        await _world.Nodes.UntilAsync(() => large.Members.Count == 1 && small.IsWarm, 10, "they have met");
+        await large.SetAsync("ä/" + new string('x', 300), 0);
+        for (var i = 0; i < 100; i++)
+            await large.SetAsync($"{(i % 2 == 0 ? "ä" : "b")}/{i}", i);
+
+        await small.RemoveByPrefixAsync("ä/");
+        Assert.Equal(Enumerable.Range(0, 50).Select(static i => (2 * i) + 1), large.GetLocalEntries().Select(static e => e.Value).Order());
+        Assert.All(small.GetLocalEntries(), static entry => Assert.Equal($"b/{entry.Value}", entry.Key));
+        Assert.Equal(1, await small.GetAsync("b/1"));
+
+        await small.ClearAsync();
+        await small.SetAsync("ä/new", 1);
+        Assert.All([large, small], static cache => Assert.Equal("ä/new", Assert.Single(cache.GetLocalEntries()).Key));
+        await Assert.ThrowsAnyAsync<ArgumentException>(() => small.RemoveByPrefixAsync("").AsTask());
+    });
+
+    [Fact]
+    public void Large_values_on_a_slow_link_neither_delay_small_writes_nor_look_like_a_failure() => _world.Run(async () =>
+    {
+        _nodes = await _world.StartAsync(3);
+        var caches = Array.ConvertAll(_nodes, static node => node.Collections.Cache<string, byte[]>("c"));
+        await _world.Nodes.UntilAsync(() => caches.All(static cache => cache.IsWarm && cache.Members.Count == 2), 10, "all have met");
+        _world.Nodes.Transports.Links.Default = new LinkConditions { Bandwidth = 2_500_000 };
+        var value = Enumerable.Range(0, 10_000_000).Select(static i => (byte)(i % 251)).ToArray();
+        var large = Task.WhenAll(Enumerable.Range(0, 2).Select(i => caches[0].SetAsync($"report {i}", value).AsTask()));
+        await caches[0].SetAsync("cart", [0]);
+        var early = caches[2].GetAsync("report 1").AsTask();
+        for (byte i = 1; !large.IsCompleted; i++)
+        {
+            await _world.Nodes.WithinAsync(caches[0].SetAsync("cart", [i]), 0.5);
+            Assert.True(caches[1].TryGet("cart", out var cart) && cart[0] == i, "a member has the old value");
+        }
+
+        Assert.All(caches, cache => Assert.True(cache.TryGet("report 1", out var report) && report.AsSpan().SequenceEqual(value)));
+        Assert.True((await early).HasValue);
+
+        await using var joining = (await _world.JoinAsync(_nodes)).Collections.Cache<string, byte[]>("c");
+        await _world.Nodes.WithinAsync(joining.WaitUntilWarmAsync(), 30);
+        Assert.Equal(3, joining.Count);
+    });
+
+    [Fact]
+    public void A_write_behind_a_backlog_waits_for_a_member_that_makes_progress() => _world.Run(async () =>
+    {
+        var caches = await OpenAsync(2);
+        await caches[0].SetAsync("cart", 1);
+        _world.Nodes.Transports.Links.Default = new LinkConditions { Bandwidth = 500_000 };
+        for (var i = 0; i < 3000; i++)
+            caches[0].Set($"{i}".PadLeft(1000), i);
+        await caches[0].SetAsync("cart", 2);
+        Assert.Equal(2, Peek(caches[1], "cart"));
     });
 
     [Fact]

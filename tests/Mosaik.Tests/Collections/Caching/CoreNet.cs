@@ -15,6 +15,7 @@ internal sealed class CoreNet(CacheSettings settings)
     private static readonly long Epoch = new DateTimeOffset(2026, 1, 1, 0, 0, 0, TimeSpan.Zero).UtcTicks;
 
     private readonly System.Collections.Generic.PriorityQueue<Action, (TimeSpan At, long Order)> _events = new();
+    private readonly Dictionary<CacheCore, ChunkAssembler> _chunks = [];
     private long _order;
     private ulong _writers;
 
@@ -27,6 +28,9 @@ internal sealed class CoreNet(CacheSettings settings)
 
     /// <summary>After how many milliseconds each copy of a message from one place to another arrives.</summary>
     public Func<int, int, int[]> Delays { get; set; } = static (_, _) => [1];
+
+    /// <summary>The places whose cores neither send nor read the extension of a message, and receive the messages for all recipients.</summary>
+    public HashSet<int> Legacy { get; } = [];
 
     /// <summary>Told of each message that a core has taken.</summary>
     public Action<CacheCore, CacheMessage>? Received { get; set; }
@@ -51,6 +55,7 @@ internal sealed class CoreNet(CacheSettings settings)
     public CacheCore Start(int place, TimeSpan skew = default)
     {
         var core = Cores[place] = new CacheCore(++_writers * 0x9E3779B97F4A7C15, settings, Epoch + skew.Ticks);
+        _chunks[core] = new ChunkAssembler(core.Id, settings.MaxEntryBytes);
         Beat();
         return core;
 
@@ -110,10 +115,11 @@ internal sealed class CoreNet(CacheSettings settings)
         Stepped?.Invoke(this[from]);
         while (this[from].TakeMessage(Now) is { } message)
         {
-            var bytes = new ArrayBufferWriter<byte>();
-            CacheWire.Encode(message, bytes);
-            foreach (var to in Cores.Keys.Where(to => to != from))
+            foreach (var to in Cores.Keys.Where(to => to != from && (message.Recipient is null || message.Recipient == Ids[to] || Legacy.Contains(to))))
             {
+                var bytes = new ArrayBufferWriter<byte>();
+                message.IsExtended = !Legacy.Contains(from) && !Legacy.Contains(to);
+                CacheWire.Encode(message, bytes);
                 foreach (var delay in Delays(from, to))
                     Later(TimeSpan.FromMilliseconds(delay), () => Deliver(from, to, bytes));
             }
@@ -125,6 +131,7 @@ internal sealed class CoreNet(CacheSettings settings)
         if (!Cores.TryGetValue(to, out var core))
             return;
         Assert.True(CacheWire.TryDecode(bytes.WrittenSpan, Values, out var message, out _));
+        message.Assembled = _chunks[core].Add(Ids[from], message);
         core.Receive(Ids[from], message, Now);
         Received?.Invoke(core, message);
         Flush(to);

@@ -1,4 +1,5 @@
 using Mosaik.Collections.Protocol.Caching;
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Driver.Caching;
@@ -6,8 +7,9 @@ namespace Mosaik.Collections.Driver.Caching;
 /// <content>The calls of handles, and those that wait.</content>
 internal sealed partial class CacheDriver
 {
-    private readonly Queue<(long Number, Completion Delivered)> _writes = [];
+    private readonly Queue<(long Number, Completion Delivered, bool IsLarge)> _writes = [], _largeWrites = [];
     private readonly Dictionary<Lookup, Callers> _callers = [];
+    private (int Count, PeerId Peer) _unconfirmed;
 
     /// <summary>The value of a key, counted as a read. A node that has stopped hears of no removal, and so has nothing.</summary>
     public byte[]? Find(ReadOnlySpan<byte> key)
@@ -37,14 +39,30 @@ internal sealed partial class CacheDriver
         lock (_lock)
         {
             RequireOpen();
-            _writes.Enqueue((_core.Write(key, value, expiry, _context.Now), delivered));
-            _core.AwaitReceipts();
+            _writes.Enqueue((_core.Write(key, value, expiry, _context.Now, isAwaited: true), delivered, value?.Length > _chunkBytes));
             CarryOut();
         }
 
         Metrics.Wrote();
         return delivered.WaitAsync(cancellationToken);
     }
+
+    public ValueTask RemoveByPrefixAsync(byte[] prefix, CancellationToken cancellationToken)
+    {
+        var delivered = new Completion(_context.Scheduler);
+        lock (_lock)
+        {
+            RequireOpen();
+            _writes.Enqueue((_core.RemoveByPrefix(prefix, _context.Now), delivered, false));
+            CarryOut();
+        }
+
+        Metrics.Wrote();
+        return delivered.WaitAsync(cancellationToken);
+    }
+
+    /// <summary>The entries that have a value on this node. Enumerating them does not count as reading them.</summary>
+    public IEnumerable<CacheEntry> Entries() => _core.Table.Entries().Where(entry => !_isClosed && entry.IsLiveAt(_context.Now));
 
     /// <summary>The value that another node has; null = none.</summary>
     public async ValueTask<byte[]?> FetchAsync(byte[] key, CancellationToken cancellationToken)
@@ -174,8 +192,7 @@ internal sealed partial class CacheDriver
     {
         while (_core.Decided.TryDequeue(out var lookup))
             _callers.GetValueOrDefault(lookup)?.Decided.TrySetResult(lookup.Entry);
-        while (_writes.TryPeek(out var write) && write.Number <= _core.Delivered)
-            _writes.Dequeue().Delivered.TrySetResult();
+        CompleteWrites();
         if (_core.IsWarm && !Warm.IsCompleted)
             Warm.TrySetResult();
         if (_isSenderAwake || !_core.HasMessage)
@@ -184,12 +201,47 @@ internal sealed partial class CacheDriver
         _toSend.SetBehind();
     }
 
+    /// <summary>A large write also waits for its chunks, in a queue of its own so that it does not delay later writes.</summary>
+    private void CompleteWrites()
+    {
+        while (_writes.TryPeek(out var write) && write.Number <= _core.Delivered)
+        {
+            if (_writes.Dequeue().IsLarge)
+                _largeWrites.Enqueue(write);
+            else
+                Complete(write.Number, write.Delivered);
+        }
+
+        while (_largeWrites.TryPeek(out var write) && write.Number < _core.OldestTransfer)
+            Complete(write.Number, _largeWrites.Dequeue().Delivered);
+    }
+
+    private void Complete(long number, Completion delivered)
+    {
+        if (_core.FindUnconfirmed(number) is { } peer)
+            _unconfirmed = (_unconfirmed.Count + 1, peer);
+        delivered.TrySetResult();
+    }
+
+    /// <summary>Loggers and meter listeners are the application's code, so they are called outside the lock.</summary>
+    private void ReportUnconfirmed()
+    {
+        (int Count, PeerId Peer) unconfirmed;
+        lock (_lock)
+            (unconfirmed, _unconfirmed) = (_unconfirmed, default);
+        if (unconfirmed.Count == 0)
+            return;
+        Metrics.Unconfirmed(unconfirmed.Count);
+        if (_logLimiter.TryPass(nameof(CacheLog.Unconfirmed), out var suppressed))
+            CacheLog.Unconfirmed(_logger, _shownName, unconfirmed.Count, unconfirmed.Peer, suppressed);
+    }
+
     private void FailCalls()
     {
         Warm.TrySetException(Closed());
         foreach (var callers in _callers.Values)
             callers.Decided.TrySetException(Closed());
-        while (_writes.TryDequeue(out var write))
+        while (_writes.TryDequeue(out var write) || _largeWrites.TryDequeue(out write))
             write.Delivered.TrySetException(Closed());
     }
 

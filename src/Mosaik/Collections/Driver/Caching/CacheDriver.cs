@@ -28,6 +28,9 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private readonly TaskSet _loops;
     private readonly LogLimiter _logLimiter;
     private readonly JoiningPart _readiness;
+    private readonly ChunkAssembler _chunks;
+    private readonly int _chunkBytes;
+    private readonly string _shownName;
     private bool _isSenderAwake = true;
     private volatile bool _isClosed;
 
@@ -39,10 +42,11 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         var settings = options.ToSettings();
         MaxEntryBytes = settings.MaxEntryBytes;
         _core = new CacheCore(context.Random.NextUInt64(), settings, context.TimeProvider.GetUtcNow().UtcTicks - context.Now.Ticks);
+        (_chunks, _chunkBytes, _shownName) = (new ChunkAssembler(_core.Id, MaxEntryBytes), settings.ChunkBytes, SettingText.Visible(name));
         (_toSend, _ended) = (new Signal(context.Scheduler), new Signal(context.Scheduler, context.TimeProvider));
         (_loops, _logLimiter) = (new TaskSet(context.Scheduler), new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1)));
         Warm = new Completion(context.Scheduler);
-        Metrics = new CacheMetrics(context.Meter, context.NetworkId, name);
+        Metrics = new CacheMetrics(context.Meter, context.NetworkId, _shownName);
         var codec = new CacheCodec(keys, values, TellUndecodable, TellIncompatible);
         _others = streams.Broadcast(channel, codec, new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false });
         LookAround();
@@ -57,7 +61,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             HasData = () => Warm.IsCompletedSuccessfully,
         };
         context.Discovery.Driver.Readiness.Add(_readiness);
-        CacheLog.Opened(logger, name, channel);
+        CacheLog.Opened(logger, _shownName, channel.Replace(name, _shownName, StringComparison.Ordinal));
     }
 
     public string Name { get; }
@@ -91,6 +95,9 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
     }
 
+    /// <summary>Whether a peer's catalog entry says that it has opened this cache.</summary>
+    public bool IsOpenOn(PeerId peer) => _context.Discovery.Catalog.PeersOf(_others.StreamId).Any(p => p.Id == peer);
+
     /// <summary>The broadcast is given up before anything is awaited. What was written goes out first, as far as its buffer takes it.</summary>
     public async ValueTask DisposeAsync()
     {
@@ -103,6 +110,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             Close();
         }
 
+        ReportUnconfirmed();
         await _others.DisposeAsync().ConfigureAwait(false);
         await sending.ConfigureAwait(false);
         await _loops.WhenEmptyAsync().ConfigureAwait(false);
@@ -135,7 +143,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
         catch (Exception e)
         {
-            CacheLog.Failed(_logger, e, Name);
+            CacheLog.Failed(_logger, e, _shownName);
         }
         finally
         {
@@ -147,6 +155,10 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     {
         await foreach (var message in _others.WithCancellation(CancellationToken.None).ConfigureAwait(false))
         {
+            if (message.IsGap)
+                _chunks.Discard(message.From);
+            else
+                Assemble(message.From, message.Datum);
             lock (_lock)
             {
                 // A gap says that something may be lost. The numbers of writes say whether it is, and a killed node loses none as a rule.
@@ -159,6 +171,17 @@ internal sealed partial class CacheDriver : IAsyncDisposable
                 CarryOut();
             }
         }
+    }
+
+    /// <summary>Validates a reassembled value outside the lock, as the codec does with all other values.</summary>
+    private void Assemble(PeerId from, CacheMessage message)
+    {
+        if (_chunks.Add(from, message) is not { } record)
+            return;
+        if (Values.CanDecode(record.Value))
+            message.Assembled = record;
+        else
+            TellUndecodable();
     }
 
     private async Task SendAsync()
@@ -182,6 +205,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         lock (_lock)
         {
             message = _isClosed ? null : _core.TakeMessage(_context.Now);
+            CompleteWrites();
             _isSenderAwake = message is not null;
         }
 
@@ -202,7 +226,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         catch (DatumTooLargeException e)
         {
             if (_logLimiter.TryPass(nameof(CacheLog.TooLarge), out var suppressed))
-                CacheLog.TooLarge(_logger, e, Name, suppressed);
+                CacheLog.TooLarge(_logger, e, _shownName, suppressed);
         }
     }
 
@@ -219,9 +243,10 @@ internal sealed partial class CacheDriver : IAsyncDisposable
                 CarryOut();
             }
 
+            ReportUnconfirmed();
             Metrics.Record(Count, Bytes, members, _core.Table.Evictions, forgotten);
             if (forgotten > 0 && _logLimiter.TryPass(nameof(CacheLog.Forgets), out var suppressed))
-                CacheLog.Forgets(_logger, Name, forgotten, Options.InvalidationSpread, suppressed);
+                CacheLog.Forgets(_logger, _shownName, forgotten, Options.InvalidationSpread, suppressed);
         }
     }
 
@@ -229,7 +254,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private void LookAround()
     {
         var listed = _context.Discovery.Catalog.PeersOf(_others.StreamId).Select(static p => p.Id).ToHashSet();
-        _core.Part(node => !listed.Contains(node), _context.Now);
+        _core.Part(node => !listed.Contains(node), hasLeft: true, _context.Now);
         listed.Remove(_context.LocalId);
         if (_core.HasMetAll || !listed.IsSubsetOf(_core.Members))
             return;
@@ -239,7 +264,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             _core.Settle(hasMetAll: left == TimeSpan.Zero, _context.Now);
     }
 
-    private void Part(PeerId gone) => _core.Part(node => node == gone, _context.Now);
+    private void Part(PeerId gone) => _core.Part(node => node == gone, hasLeft: false, _context.Now);
 
     private void Close()
     {
@@ -258,13 +283,13 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private void TellUndecodable()
     {
         if (_logLimiter.TryPass(nameof(CacheLog.Undecodable), out var suppressed))
-            CacheLog.Undecodable(_logger, Name, suppressed);
+            CacheLog.Undecodable(_logger, _shownName, suppressed);
     }
 
     private void TellIncompatible(string conflict)
     {
         if (_logLimiter.TryPass(nameof(CacheLog.Incompatible), out _))
-            CacheLog.Incompatible(_logger, Name, conflict);
+            CacheLog.Incompatible(_logger, _shownName, conflict);
     }
 
     private CollectionClosedException Closed() => new(StoreId.From(Name));

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver.Caching;
 
@@ -34,4 +35,9 @@ internal static partial class CacheLog
         "The cache {Name} treats the values of a peer as misses, because that peer's release has an incompatible key or value type. "
         + "Writes and removals there still invalidate the entries here whose keys have the same bytes. {Conflict}")]
     public static partial void Incompatible(ILogger logger, string name, string conflict);
+
+    [LoggerMessage(5106, LogLevel.Warning,
+        "Cache {Name} completed {Count} writes without an acknowledgement from peer {Peer:N}, which does not respond. If that peer is "
+        + "still running, it serves the older values until it reconnects ({Suppressed} similar messages suppressed).")]
+    public static partial void Unconfirmed(ILogger logger, string name, int count, PeerId peer, int suppressed);
 }

@@ -9,7 +9,7 @@ namespace Mosaik.Collections.Driver.Caching;
 internal sealed class CacheMetrics
 {
     private readonly GuardedGauge _size, _bytes, _members;
-    private readonly GuardedCounter _reads, _writes, _evicted, _forgotten;
+    private readonly GuardedCounter _reads, _writes, _evicted, _forgotten, _unconfirmed;
     private readonly TagList _labels, _hit, _fetched, _miss;
     private long _evictions;
 
@@ -30,8 +30,10 @@ internal sealed class CacheMetrics
             "mosaik.collections.cache.evicted", null, "Values evicted to stay within the size limit.");
         _forgotten = meter.CreateCounter<long>(
             "mosaik.collections.cache.forgotten", null, "Values invalidated because this node missed writes.");
+        _unconfirmed = meter.CreateCounter<long>(
+            "mosaik.collections.cache.unconfirmed", null, "Awaited writes that completed without the acknowledgement of an unresponsive node.");
         (_hit, _fetched, _miss) = (Result("hit"), Result("fetched"), Result("miss"));
-        GuardedCounter.Begin(_labels, _writes, _evicted, _forgotten);
+        GuardedCounter.Begin(_labels, _writes, _evicted, _forgotten, _unconfirmed);
         _reads.Begin(_labels, "result", "hit", "fetched", "miss");
 
         TagList Result(string result) => [.. _labels, new("result", result)];
@@ -45,6 +47,8 @@ internal sealed class CacheMetrics
     public void Missed() => _reads.Add(1, _miss);
 
     public void Wrote() => _writes.Add(1, _labels);
+
+    public void Unconfirmed(int writes) => _unconfirmed.Add(writes, _labels);
 
     /// <summary>What a beat has found; called by one at a time.</summary>
     public void Record(int values, long bytes, int members, long evictions, int forgotten)

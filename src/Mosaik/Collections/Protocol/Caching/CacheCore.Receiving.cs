@@ -8,7 +8,7 @@ internal sealed partial class CacheCore
     /// <summary>Takes a message of another node.</summary>
     public void Receive(PeerId node, CacheMessage message, TimeSpan now)
     {
-        if (message.From == _id)
+        if (message.From == _id || (message.To != 0 && message.To != _id))
             return;
         var sentAt = now - _clock.Hear(message.Clock, now);
         var sender = Learn(message.From, message.Before);
@@ -21,11 +21,15 @@ internal sealed partial class CacheCore
         var arrival = new Arrival(message, sentAt, now);
         foreach (var record in message.Writes)
             Merge(record, arrival);
+        if (message.Invalidations.Count > 0)
+            Invalidate(message.Invalidations);
+        if (message.Assembled is { } assembled)
+            Merge(assembled, arrival);
         Follow(sender, message);
         foreach (var renewal in message.Renewals)
             Renew(renewal, arrival);
         TakeAnswers(sender, arrival);
-        TakeQuestions(message);
+        TakeQuestions(sender, message);
         if (isNewMember)
             _lookups.Review(now);
         Advance();
@@ -60,13 +64,27 @@ internal sealed partial class CacheCore
     {
         var wasMember = sender.IsMember;
         if (sender.Node is null)
-            _writers.Part(other => other == node); // it has started again
+            _writers.Part(other => other == node, hasLeft: true); // it has started again
         var us = message.KnownOf(_id);
-        _isDue |= sender.HeardAt is null || message.WantsReceipt;
-        (sender.Node, sender.HeardAt, sender.HearsUs, sender.Values) = (node, _beat, us.IsHeard, message.Values);
-        sender.Confirmed = Math.Max(sender.Confirmed, us.Known.Number);
-        if (sender.IsMember && !sender.WasMember && message.Values > Table.Values)
+        _isDue |= sender.HeardAt is null;
+
+        // After a long partition, its resent values may be rejected for being older than tombstones that have expired here.
+        sender.IsCompared &= message.Clock - sender.Clock <= TraceKeptFor;
+        (sender.Node, sender.HeardAt, sender.HasLeft, sender.Values) = (node, _beat, false, message.Values);
+        (sender.IsExtended, sender.IsTransferring, sender.Clock) = (message.IsExtended, message.IsTransferring, Math.Max(sender.Clock, message.Clock));
+        if (!message.IsBrief || message.To != 0)
+            sender.HearsUs = us.IsHeard;
+
+        // Either this node's messages are getting through, or the sender's replies may be queued behind the data that is arriving.
+        if (us.Known.Number > sender.Confirmed || message.Echo > sender.Echo || message.HasData)
+            sender.ProgressAt = _beat;
+        (sender.Confirmed, sender.Echo) = (Math.Max(sender.Confirmed, us.Known.Number), Math.Max(sender.Echo, message.Echo));
+        sender.HasUnacknowledged |= message.After != message.Before;
+        if (message.WantsReceipt || message.Questions.Count > 0)
+            Address(sender);
+        if (sender.IsMember && !sender.IsCompared && message.Values > Table.Values)
             _refill.Want();
+        sender.IsCompared |= sender.IsMember;
         sender.WasMember |= sender.IsMember;
         return sender.IsMember && !wasMember;
     }
@@ -106,13 +124,14 @@ internal sealed partial class CacheCore
             Merge(record, arrival);
     }
 
-    private void TakeQuestions(CacheMessage message)
+    private void TakeQuestions(Writer sender, CacheMessage message)
     {
         foreach (var question in message.Questions)
         {
-            if (_questions.Count < CacheSettings.MaxPending && _questionBytes < CacheSettings.MaxValueBytes)
+            if (_questionCount < CacheSettings.MaxPending && _questionBytes < CacheSettings.MaxValueBytes)
             {
-                _questions.Enqueue((message.From, question));
+                sender.Questions.Enqueue(question);
+                _questionCount++;
                 _questionBytes += question.Key.Length;
             }
         }
@@ -122,9 +141,12 @@ internal sealed partial class CacheCore
             if (request.To != _id)
                 continue;
             if (request.IsForPage)
-                _copies.OnRequest(message.From, request.Number, _beat);
-            else
-                _log.Rewind(request.Number);
+            {
+                _copies.OnRequest(sender, request.Number, _beat);
+                continue;
+            }
+
+            _log.Rewind(request.Number);
             _isDue = true;
         }
     }

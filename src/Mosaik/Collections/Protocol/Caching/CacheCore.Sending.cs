@@ -6,20 +6,25 @@ internal sealed partial class CacheCore
     /// <summary>Of writes that are repeated only the last ones bring their values; the others say which keys have changed.</summary>
     private const int RepeatedWithValues = 1024;
 
-    private readonly Queue<(ulong From, CacheQuestion Question)> _questions = [];
+    /// <summary>An older value may be behind writes that the receiver has dropped, which then needs the sender's marks to accept it.</summary>
+    private const long MaxBriefAge = 100 * TimeSpan.TicksPerMillisecond;
+
+    private readonly Queue<Writer> _addressed = [];
     private readonly Queue<CacheRenewal> _renewals = [];
-    private int _questionBytes;
+    private int _questionCount, _questionBytes;
     private bool _isDue = true;
     private bool _asksForReceipts;
+    private bool _prefersAddressed;
     private long _sentAt;
     private int _messages;
 
     /// <summary>Whether <see cref="TakeMessage"/> has one.</summary>
-    public bool HasMessage =>
-        _isDue || _log.HasUnsent || _lookups.HasDue || _questions.Count > 0 || _renewals.Count > 0 || _refill.Request is not null || _copies.HasDue;
+    public bool HasMessage => HasBroadcast || _addressed.Count > 0 || _transfers.HasDue || _copies.Recipient is not null;
 
     /// <summary>Whether there are writes that the others have not been told of.</summary>
     public bool HasUnsentWrites => _log.Furthest < _log.Written.Number;
+
+    private bool HasBroadcast => _isDue || _log.HasUnsent || _lookups.HasDue || _renewals.Count > 0 || _refill.Request is not null;
 
     /// <summary>A sliding entry was read, and <see cref="CacheEntry.Use"/> says that the others are to be told.</summary>
     public void OnUsed(CacheEntry entry, TimeSpan now)
@@ -30,33 +35,113 @@ internal sealed partial class CacheCore
         _renewals.Enqueue(new CacheRenewal(entry.Key, entry.Version));
     }
 
-    /// <summary>The next message for all others; null = there is nothing to say.</summary>
+    /// <summary>The next message, or null if there is nothing to send.</summary>
     public CacheMessage? TakeMessage(TimeSpan now)
     {
         if (!HasMessage)
             return null;
-        var message = new CacheMessage { From = _id, Clock = _clock.Read(now), Values = Table.Values, Lost = _log.Lost, Before = _log.Sent };
-        _writers.Tell(message.Writers, message.Clock);
-        AddWrites(message, now);
+        var message = new CacheMessage
+        {
+            From = _id,
+            Clock = _clock.Next(now),
+            Values = Table.Values,
+            Lost = _log.Lost,
+            Before = _log.Sent,
+            After = _log.Sent,
+            IsExtended = true,
+        };
+
+        // Broadcasts and replies take turns, so that a burst of this node's writes does not delay the callers on other nodes.
+        var hasOther = _addressed.Count > 0 || _transfers.HasDue || _copies.Recipient is not null;
+        _prefersAddressed = HasBroadcast && !(_prefersAddressed && hasOther);
+        var isHeartbeat = _prefersAddressed && _isDue;
+        Writer? to = null;
+        if (_prefersAddressed)
+        {
+            FillBroadcast(message, now);
+        }
+        else if (_addressed.Count == 0 && _transfers.HasDue)
+        {
+            to = _transfers.Recipient;
+            _transfers.AddChunk(message, _beat, now);
+            _transfers.Advance();
+        }
+        else
+        {
+            to = _addressed.TryDequeue(out var next) ? next : _copies.Recipient!; // nothing else is due
+            (to.IsDue, to.HasUnacknowledged) = (false, false);
+            AddAnswers(message, to, now);
+            message.Page = _copies.TakeDue(to, now);
+        }
+
+        if (to is not null)
+            (message.To, message.Recipient, message.Echo) = (to.Id, to.Node, to.Clock);
+        message.IsTransferring = !_transfers.IsIdle;
+        message.IsBrief = !isHeartbeat && !NeedsMarks(message) && _writers.AreAllExtended;
+        if (!message.IsBrief)
+            _writers.Tell(message.Writers, message.Clock);
+        else if (to is not null)
+            message.Writers.Add(new WriterNews(to.Id, to.Known, to.HeardAt is not null));
+        if (to is null && !message.IsBrief)
+            _sentAt = _beat;
+        return message;
+    }
+
+    /// <summary>Whether the receiver may have to check the values of a message with <see cref="WriterSet.IsVouchedFor"/>.</summary>
+    private static bool NeedsMarks(CacheMessage message)
+    {
+        foreach (var record in message.Writes)
+        {
+            if (record.Value is not null && message.Clock - record.Version.Stamp > MaxBriefAge)
+                return true;
+        }
+
+        return message.Page is not null || message.Chunk is not null || message.Answers.Exists(static a => a.Record is not null);
+    }
+
+    private void Address(Writer writer)
+    {
+        if (!writer.IsDue)
+            _addressed.Enqueue(writer);
+        writer.IsDue = true;
+    }
+
+    private void FillBroadcast(CacheMessage message, TimeSpan now)
+    {
+        AddInvalidations(message);
+        if (message.Invalidations.Count == 0)
+            AddWrites(message, now);
+        message.After = _log.Sent;
         for (var bytes = 0; bytes < _settings.MessageBytes && _renewals.TryDequeue(out var renewal); bytes += renewal.Key.Length + CacheRecord.Overhead)
             message.Renewals.Add(renewal);
         _lookups.TakeDue(message.Questions);
-        AddAnswers(message, now);
         AddRequests(message);
-        message.Page = _copies.TakeDue(now);
 
         // Not with every message: two nodes that wait for a third one would answer each other without end.
         message.WantsReceipt = _asksForReceipts || (_receipts.AreAwaited && message.After != message.Before);
-        (_isDue, _asksForReceipts, _sentAt) = (false, false, _beat);
-        return message;
+        (_isDue, _asksForReceipts) = (false, false);
+    }
+
+    private void AddInvalidations(CacheMessage message)
+    {
+        for (var bytes = 0; bytes < 4 * _settings.MessageBytes && _log.HasUnsent && message.Invalidations.Count < CacheInvalidation.MaxPerMessage;)
+        {
+            var match = _log.NextMatch;
+            if (match == KeyMatch.Exact)
+                break;
+            var (pattern, stamp, number) = _log.Take();
+            message.Invalidations.Add(new CacheInvalidation(match, pattern, new CacheVersion(stamp, _id, number)));
+            bytes += pattern.Length + CacheRecord.Overhead;
+        }
     }
 
     /// <summary>For each write what its key has now, which may be a later one.</summary>
     private void AddWrites(CacheMessage message, TimeSpan now)
     {
         _messages = _messages == int.MaxValue ? 1 : _messages + 1;
-        for (var bytes = 0; bytes < _settings.MessageBytes && _log.HasUnsent; bytes += CacheRecord.Overhead)
+        for (var bytes = 0; bytes < _settings.MessageBytes && _log.HasUnsent && _log.NextMatch == KeyMatch.Exact; bytes += CacheRecord.Overhead)
         {
+            var isRepeated = _log.Sent.Number < _log.Furthest;
             var (key, stamp, number) = _log.Take();
             var entry = Table.Find(key);
             if (entry?.SentIn == _messages)
@@ -65,6 +150,10 @@ internal sealed partial class CacheCore
             if (entry is not null && !record.Version.IsAfter(entry.Version))
             {
                 var hasValue = number > _log.Furthest - RepeatedWithValues && Table.IsSound(entry, now);
+
+                // The record invalidates the old value immediately, and a large value follows in chunks.
+                if (hasValue && entry.Value?.Length > _settings.ChunkBytes && _writers.AreAllExtended)
+                    hasValue = !_transfers.TryAdd(null, entry, write: isRepeated ? 0 : number);
                 record = hasValue ? CacheRecord.Of(entry, now) : new CacheRecord(key, entry.Version);
                 entry.SentIn = hasValue ? _messages : 0;
             }
@@ -72,20 +161,33 @@ internal sealed partial class CacheCore
             message.Writes.Add(record);
             bytes += record.Bytes;
         }
-
-        message.After = _log.Sent;
     }
 
-    private void AddAnswers(CacheMessage message, TimeSpan now)
+    private void AddAnswers(CacheMessage message, Writer to, TimeSpan now)
     {
-        for (var bytes = 0; bytes < _settings.MessageBytes && _questions.TryDequeue(out var asked); bytes += CacheRecord.Overhead)
+        for (var bytes = 0; bytes < _settings.MessageBytes && to.Questions.TryDequeue(out var question); bytes += CacheRecord.Overhead)
         {
-            var (from, (id, key, claim)) = asked;
-            CacheRecord? record = Table.Find(key) is { } entry && Table.IsSound(entry, now) ? CacheRecord.Of(entry, now) : null;
-            message.Answers.Add(new CacheAnswer(from, id, _lookups.ComesFirst(key, claim, from), record));
+            var (id, key, claim) = question;
+            (_questionCount, _questionBytes) = (_questionCount - 1, _questionBytes - key.Length);
+            CacheRecord? record = null;
+            if (Table.Find(key) is { } entry && Table.IsSound(entry, now))
+            {
+                // The asker repeats its question until the chunks have arrived.
+                if (entry.Value?.Length > _settings.ChunkBytes && to.IsExtended
+                    && (_transfers.Contains(to, entry.Version) || _transfers.TryAdd(to, entry, question: id)))
+                {
+                    continue;
+                }
+
+                record = CacheRecord.Of(entry, now);
+            }
+
+            message.Answers.Add(new CacheAnswer(to.Id, id, _lookups.ComesFirst(key, claim, to.Id), record));
             bytes += record?.Bytes ?? 0;
-            _questionBytes -= key.Length;
         }
+
+        if (to.Questions.Count > 0)
+            Address(to);
     }
 
     private void AddRequests(CacheMessage message)

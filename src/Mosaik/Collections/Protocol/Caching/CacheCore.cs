@@ -24,6 +24,7 @@ internal sealed partial class CacheCore
     private readonly Receipts _receipts;
     private readonly Refill _refill;
     private readonly Copies _copies;
+    private readonly Transfers _transfers;
     private long _beat;
 
     /// <summary>Makes an empty one.</summary>
@@ -38,10 +39,17 @@ internal sealed partial class CacheCore
         _lookups = new LookupSet(id, settings, _writers, _clock);
         _receipts = new Receipts(settings, _writers);
         _refill = new Refill(settings, _writers);
-        _copies = new Copies(settings, Table);
+        _transfers = new Transfers(settings, Table, _writers);
+        _copies = new Copies(settings, Table, _transfers);
     }
 
+    /// <summary>This node's id as a writer.</summary>
+    public ulong Id => _id;
+
     public CacheTable Table { get; }
+
+    /// <inheritdoc cref="Transfers.OldestWrite"/>
+    public long OldestTransfer => _transfers.OldestWrite;
 
     /// <summary>Lookups that have an outcome, for the driver to take.</summary>
     public Queue<Lookup> Decided => _lookups.Decided;
@@ -66,16 +74,23 @@ internal sealed partial class CacheCore
 
     /// <summary>Gives a key a value, or (null) removes it.</summary>
     /// <returns>The number of the write.</returns>
-    public long Write(byte[] key, byte[]? value, Expiry expiry, TimeSpan now) =>
-        Write(key, value, expiry, _clock.Next(now), now);
+    /// <remarks>If <paramref name="isAwaited"/> is true, the caller waits until <see cref="Delivered"/> reaches that number.</remarks>
+    public long Write(byte[] key, byte[]? value, Expiry expiry, TimeSpan now, bool isAwaited = false) =>
+        Write(key, value, expiry, _clock.Next(now), now, isAwaited);
 
-    /// <summary>Somebody waits until <see cref="Delivered"/> has reached all writes so far.</summary>
-    public void AwaitReceipts()
+    /// <summary>Removes all values whose keys match a <see cref="KeyMatch.Prefix">prefix</see>, also those that only other nodes have.</summary>
+    /// <returns>The number of the write, for which the caller waits.</returns>
+    public long RemoveByPrefix(byte[] prefix, TimeSpan now)
     {
-        _receipts.Await(_log.Written.Number);
-        if (IsSettled)
-            _receipts.Advance();
+        var version = new CacheVersion(_clock.Next(now), _id, _log.Written.Number + 1);
+        _log.Append(prefix, version, version.Stamp, KeyMatch.Prefix, isAwaited: true);
+        Invalidate([new CacheInvalidation(KeyMatch.Prefix, prefix, version)]);
+        AwaitReceipts();
+        return version.Number;
     }
+
+    /// <summary>Returns a node that may be running and has not acknowledged a delivered write, or null if all have.</summary>
+    public PeerId? FindUnconfirmed(long number) => _receipts.FindUnconfirmed(number)?.Node;
 
     /// <summary>Asks the others for a key that has no value here.</summary>
     /// <param name="key">The key.</param>
@@ -88,7 +103,7 @@ internal sealed partial class CacheCore
     {
         _lookups.End(lookup);
         if (lookup.State == LookupState.Making)
-            Write(lookup.Key, value, expiry, lookup.MakingSince, now);
+            Write(lookup.Key, value, expiry, lookup.MakingSince, now, isAwaited: false);
     }
 
     /// <summary>Nobody waits for a lookup any more, or its value could not be made.</summary>
@@ -110,9 +125,9 @@ internal sealed partial class CacheCore
     }
 
     /// <summary>Nodes that have said goodbye, or whose connection has ended, are not waited for until they say something.</summary>
-    public void Part(Func<PeerId, bool> isGone, TimeSpan now)
+    public void Part(Func<PeerId, bool> isGone, bool hasLeft, TimeSpan now)
     {
-        if (!_writers.Part(isGone))
+        if (!_writers.Part(isGone, hasLeft))
             return;
         _lookups.Review(now);
         Advance();
@@ -134,24 +149,51 @@ internal sealed partial class CacheCore
         Table.Sweep(now, clock - TraceKeptFor);
         if (IsSettled)
             _receipts.OnBeat(_beat);
+        _log.Trim();
+        _transfers.OnBeat(_beat);
         _lookups.OnBeat(_beat, now);
         _copies.OnBeat(_beat);
-        _asksForReceipts = _receipts.AreAwaited;
+        _asksForReceipts = _receipts.AreAwaited || !_transfers.IsIdle;
         _isDue |= !HasMetAll || _asksForReceipts || _beat - _sentAt >= CacheSettings.HeartbeatBeats;
         Advance();
         return forgotten;
     }
 
-    private long Write(byte[] key, byte[]? value, Expiry expiry, long stamp, TimeSpan now)
+    private long Write(byte[] key, byte[]? value, Expiry expiry, long stamp, TimeSpan now, bool isAwaited)
     {
         var current = Table.Find(key);
         var version = new CacheVersion(stamp, _id, _log.Written.Number + 1);
         Invariant.Holds(current is null || version.IsAfter(current.Version), "a local write has a later version than "
             + "the stored entry");
         key = current?.Key ?? key;
-        _log.Append(key, version, _clock.Read(now));
+        _log.Append(key, version, _clock.Read(now), KeyMatch.Exact, isAwaited);
         Put(new CacheEntry(key, version, value) { EndsAt = now + expiry.Lifetime, Sliding = expiry.Sliding, UsedAt = now, ToldUsedAt = now }, current, now);
+        if (isAwaited)
+            AwaitReceipts();
         return version.Number;
+    }
+
+    private void AwaitReceipts()
+    {
+        _receipts.Await(_log.Written.Number);
+        AdvanceReceipts();
+    }
+
+    private void AdvanceReceipts()
+    {
+        if (!IsSettled)
+            return;
+        _receipts.Advance();
+        _log.Release(_receipts.Delivered);
+    }
+
+    /// <summary>An invalidation leaves no tombstones, so older values are accepted afterwards only from nodes that know it.</summary>
+    private void Invalidate(List<CacheInvalidation> invalidations)
+    {
+        Table.DropAll(CacheInvalidation.MatcherOf(invalidations));
+        foreach (var invalidation in invalidations)
+            _writers.OnDropped(invalidation.Version);
+        _lookups.OnMissed(invalidations.Max(static i => i.Version.Stamp));
     }
 
     private void Put(CacheEntry entry, CacheEntry? replaced, TimeSpan now)
@@ -167,6 +209,10 @@ internal sealed partial class CacheCore
             writer.HeardAt = null;
         _isDue |= writer is { HeardAt: not null, HearsUs: false };
         writer.WasAsked = false;
+
+        // The writer may be waiting for a later write that is still queued, and has to see that this node makes progress.
+        if (writer.HasUnacknowledged)
+            Address(writer);
         if (writer.Announced.Number <= writer.Known.Number)
             return;
         if (++writer.StalledFor > _settings.SilenceBeats)
@@ -194,9 +240,10 @@ internal sealed partial class CacheCore
 
     private void Advance()
     {
+        _transfers.Advance();
         if (!IsSettled)
             return;
-        _receipts.Advance();
+        AdvanceReceipts();
         _refill.Advance(_beat);
         IsWarm |= (HasMetAll && _refill.IsIdle) || _beat >= CacheSettings.WarmingBeats;
     }

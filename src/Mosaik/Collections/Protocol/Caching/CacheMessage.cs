@@ -1,10 +1,11 @@
 using System.Runtime.InteropServices;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Caching;
 
 /// <summary>
-/// The only message of a cache: all that a node has to say at one moment, to all others. Its values and what it says of the writes that it
-/// knows are of that same moment.
+/// The only message of a cache, for all other nodes or for one. Its values and the marks of the writes that its sender knows are of the same
+/// moment.
 /// </summary>
 internal sealed class CacheMessage
 {
@@ -21,10 +22,10 @@ internal sealed class CacheMessage
     public bool WantsReceipt { get; set; }
 
     /// <summary>Its writes that it cannot repeat.</summary>
-    public WriteMark Lost { get; init; }
+    public WriteMark Lost { get; set; }
 
     /// <summary>Its writes before those of this message.</summary>
-    public WriteMark Before { get; init; }
+    public WriteMark Before { get; set; }
 
     /// <summary>Its writes with those of this message.</summary>
     public WriteMark After { get; set; }
@@ -44,6 +45,35 @@ internal sealed class CacheMessage
     public List<CacheRequest> Requests { get; } = [];
 
     public CachePage? Page { get; set; }
+
+    /// <summary>Whether the message has the properties below. Nodes of the first releases neither send nor read them.</summary>
+    public bool IsExtended { get; set; }
+
+    /// <summary>The writer that the message is for, or 0 if it is for all.</summary>
+    public ulong To { get; set; }
+
+    /// <summary>The node of <see cref="To"/>. It is not encoded.</summary>
+    public PeerId? Recipient { get; set; }
+
+    /// <summary>The clock of the latest message that the sender has received from <see cref="To"/>.</summary>
+    public long Echo { get; set; }
+
+    /// <summary>Whether <see cref="Writers"/> lists at most the recipient, so that the size does not depend on the number of nodes.</summary>
+    public bool IsBrief { get; set; }
+
+    /// <summary>Whether the sender has large values to send.</summary>
+    public bool IsTransferring { get; set; }
+
+    /// <summary>Writes that name no whole key. A message has either these or <see cref="Writes"/>.</summary>
+    public List<CacheInvalidation> Invalidations { get; } = [];
+
+    public CacheChunk? Chunk { get; set; }
+
+    /// <summary>The record that <see cref="Chunk"/> has completed, once it is reassembled and validated. It is not encoded.</summary>
+    public CacheRecord? Assembled { get; set; }
+
+    /// <summary>Whether it is more than a heartbeat or an acknowledgement.</summary>
+    public bool HasData => After != Before || Chunk is not null || Page is not null || Answers.Count > 0;
 
     /// <summary>What the sender says of a writer; the default if nothing.</summary>
     public WriterNews KnownOf(ulong writer)
@@ -86,6 +116,9 @@ internal readonly record struct CacheRecord(
         return new CacheRecord(entry.Key, entry.Version, entry.Value, entry.EndsAt - now, entry.Sliding, TimeSpan.FromTicks(idle));
     }
 }
+
+/// <summary>A record whose value is the part at <paramref name="Offset"/> of a value of <paramref name="Length"/> bytes.</summary>
+internal sealed record CacheChunk(CacheRecord Record, int Offset, int Length);
 
 /// <summary>A read of a sliding entry. It is no write: it cannot bring back what was removed.</summary>
 [StructLayout(LayoutKind.Auto)]

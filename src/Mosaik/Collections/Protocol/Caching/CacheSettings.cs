@@ -45,6 +45,9 @@ internal sealed record CacheSettings
     /// <summary>Where a message ends, if its last entry does not take it further.</summary>
     public int MessageBytes { get; init; } = 32 * 1024;
 
+    /// <summary>Larger values are sent in chunks of this size.</summary>
+    public int ChunkBytes { get; init; } = 64 * 1024;
+
     /// <summary>How long a node may say nothing, or missed writes stay away.</summary>
     public int SilenceBeats => AnswerBeats + (2 * HeartbeatBeats);
 

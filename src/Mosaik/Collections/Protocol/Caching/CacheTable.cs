@@ -5,20 +5,21 @@ namespace Mosaik.Collections.Protocol.Caching;
 
 /// <summary>
 /// The entries of one node within their bound. They stand in a line; when room is needed the oldest goes, unless it was read: then it goes
-/// to the back, with one use less (generalized CLOCK). So a read changes no structure.
+/// to the back, with one use less (generalized CLOCK). So a read changes no structure. Tombstones have their own queue, and displace values only
+/// up to a small share of the bound.
 /// </summary>
 /// <remarks><see cref="Find"/> may be called by any thread at any time; all else by one at a time.</remarks>
 internal sealed class CacheTable
 {
-    private const int BeatsPerSweep = 40, LeastSwept = 1024;
+    private const int BeatsPerSweep = 40, LeastSwept = 1024, TombstoneShare = 64;
 
     private readonly ConcurrentDictionary<byte[], CacheEntry> _entries = new(concurrencyLevel: 1, capacity: 31, KeyBytes.Comparer);
     private readonly ConcurrentDictionary<byte[], CacheEntry>.AlternateLookup<ReadOnlySpan<byte>> _bySpan;
     private readonly long _maxBytes;
     private readonly Action<CacheVersion> _dropped;
-    private Chain<CacheEntry> _line;
+    private Chain<CacheEntry> _line, _tombstones;
     private CacheEntry? _nextSwept;
-    private int _count;
+    private long _tombstoneBytes;
     private long _doubtedUpTo = -1;
 
     /// <summary>Makes an empty one.</summary>
@@ -52,8 +53,11 @@ internal sealed class CacheTable
             entry.Uses = entry.Value is null ? default : replaced.Uses;
         }
 
-        while (Bytes + entry.Bytes > _maxBytes && _line.First is { } oldest)
+        while (Bytes + entry.Bytes > _maxBytes)
         {
+            var hasTooManyTombstones = _tombstoneBytes + (entry.Value is null ? entry.Bytes : 0) > _maxBytes / TombstoneShare;
+            if ((hasTooManyTombstones ? _tombstones.First ?? _line.First : _line.First ?? _tombstones.First) is not { } oldest)
+                break;
             if (oldest.Uses > 0 && oldest.IsLiveAt(now))
             {
                 oldest.Uses--;
@@ -89,7 +93,7 @@ internal sealed class CacheTable
         var count = 0;
         for (var entry = _line.First; entry is not null; entry = entry.Next)
         {
-            if (entry.IsDoubted || entry.Version.Stamp > _doubtedUpTo || entry.Value is null)
+            if (entry.IsDoubted || entry.Version.Stamp > _doubtedUpTo)
                 continue;
             var end = now + (within * (++count * GoldenRatio % 1));
             (entry.IsDoubted, entry.EndsAt) = (true, end < entry.EndsAt ? end : entry.EndsAt);
@@ -102,15 +106,17 @@ internal sealed class CacheTable
     /// <summary>Looks at the next part of the line: frees what has expired, and drops entries without a value from before a stamp.</summary>
     public void Sweep(TimeSpan now, long keptFrom)
     {
+        while (_tombstones.First is { } tombstone && tombstone.Version.Stamp < keptFrom)
+            Drop(tombstone);
         _nextSwept ??= _line.First;
-        for (var left = Math.Max(LeastSwept, _count / BeatsPerSweep); left > 0 && _nextSwept is { } entry; left--)
+        for (var left = Math.Max(LeastSwept, Values / BeatsPerSweep); left > 0 && _nextSwept is { } entry; left--)
         {
             _nextSwept = entry.Next;
             if (entry.IsLiveAt(now))
                 continue;
             if (entry.Version.Stamp < keptFrom)
                 Drop(entry);
-            else if (entry.Value is not null)
+            else
                 Put(new CacheEntry(entry.Key, entry.Version, null), entry, now);
         }
     }
@@ -120,12 +126,22 @@ internal sealed class CacheTable
     {
         var keys = new Queue<byte[]>(Values);
         for (var entry = _line.First; entry is not null; entry = entry.Next)
-        {
-            if (entry.Value is not null)
-                keys.Enqueue(entry.Key);
-        }
-
+            keys.Enqueue(entry.Key);
         return keys;
+    }
+
+    /// <summary>All entries, including tombstones. Any thread may enumerate them while the table changes.</summary>
+    public IEnumerable<CacheEntry> Entries() => _entries.Select(static pair => pair.Value);
+
+    /// <summary>Drops the values that match a condition, without leaving tombstones.</summary>
+    public void DropAll(Predicate<CacheEntry> matches)
+    {
+        for (CacheEntry? entry = _line.First, next; entry is not null; entry = next)
+        {
+            next = entry.Next;
+            if (matches(entry))
+                Drop(entry);
+        }
     }
 
     private void Drop(CacheEntry entry)
@@ -137,7 +153,7 @@ internal sealed class CacheTable
 
     private void Link(CacheEntry entry)
     {
-        _line.Add(entry);
+        QueueOf(entry).Add(entry);
         Count(entry, 1);
     }
 
@@ -145,13 +161,15 @@ internal sealed class CacheTable
     {
         if (_nextSwept == entry)
             _nextSwept = entry.Next;
-        _line.Remove(entry);
+        QueueOf(entry).Remove(entry);
         Count(entry, -1);
     }
 
+    private ref Chain<CacheEntry> QueueOf(CacheEntry entry) => ref entry.Value is null ? ref _tombstones : ref _line;
+
     private void Count(CacheEntry entry, int sign)
     {
-        _count += sign;
+        _tombstoneBytes += entry.Value is null ? sign * entry.Bytes : 0;
         Bytes += sign * entry.Bytes;
         Values += entry.Value is null ? 0 : sign;
     }

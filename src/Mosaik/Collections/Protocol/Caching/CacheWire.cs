@@ -26,8 +26,11 @@ internal static class CacheWire
             output.Number(message.Clock);
             output.Number(message.Values);
             output.Flag(message.WantsReceipt);
-            output.Mark(message.Lost);
-            output.Mark(message.Before);
+
+            // A node that cannot read invalidations is told that these writes are lost, so that it doubts the entries that they may cover.
+            var hasInvalidations = message.Invalidations.Count > 0;
+            output.Mark(hasInvalidations ? message.After : message.Lost);
+            output.Mark(hasInvalidations ? message.After : message.Before);
             output.Mark(message.After);
             output.List(message.Writers, static (ref o, news) =>
             {
@@ -71,6 +74,8 @@ internal static class CacheWire
                 output.List(page.Records, static (ref o, record) => o.Record(record));
             }
 
+            if (message.IsExtended)
+                WriteExtension(ref output, message);
             writer.Write(output.Written);
         }
         finally
@@ -109,10 +114,61 @@ internal static class CacheWire
             input.List(message.Page.Records, static (ref i) => i.Record());
         }
 
+        if (!input.IsAtEnd)
+            ReadExtension(ref input, message);
         refused = input.Refused;
         if (input.IsBad || message.Lost.Number > message.Before.Number || message.Before.Number > message.After.Number)
             message = null;
         return message is not null;
+    }
+
+    private static void WriteExtension(ref Output output, CacheMessage message)
+    {
+        output.Flag(message.IsBrief);
+        output.Flag(message.IsTransferring);
+        output.Flag(message.To != 0);
+        if (message.To != 0)
+        {
+            output.Id(message.To);
+            output.Stamp(message.Echo);
+        }
+
+        output.List(message.Invalidations, static (ref o, invalidation) =>
+        {
+            o.Flag(invalidation.Match == KeyMatch.Prefix);
+            o.Bytes(invalidation.Pattern);
+            o.Version(invalidation.Version);
+        });
+        if (message.Invalidations.Count > 0)
+        {
+            output.Mark(message.Lost);
+            output.Mark(message.Before);
+        }
+
+        output.Flag(message.Chunk is not null);
+        if (message.Chunk is not { } chunk)
+            return;
+        output.Record(chunk.Record);
+        output.Number(chunk.Offset);
+        output.Number(chunk.Length);
+    }
+
+    private static void ReadExtension(ref Input input, CacheMessage message)
+    {
+        (message.IsExtended, message.IsBrief, message.IsTransferring) = (true, input.Flag(), input.Flag());
+        if (input.Flag())
+            (message.To, message.Echo) = (input.Id(), input.Stamp());
+        input.List(
+            message.Invalidations,
+            static (ref i) => new CacheInvalidation(i.Flag() ? KeyMatch.Prefix : KeyMatch.Digest, i.Key(), i.Version()),
+            CacheInvalidation.MaxPerMessage);
+        if (message.Invalidations.Count > 0)
+            (message.Lost, message.Before) = (input.Mark(), input.Mark());
+        if (!input.Flag())
+            return;
+        var chunk = message.Chunk = new CacheChunk(
+            input.Record(isChunk: true), (int)input.Number(CacheSettings.MaxValueBytes), (int)input.Number(CacheSettings.MaxValueBytes));
+        input.Check(chunk.Offset + (chunk.Record.Value?.Length ?? 0) <= chunk.Length);
     }
 
     /// <summary>Stamps are written as their age, which is short, and cannot be later than the clock.</summary>
@@ -178,6 +234,8 @@ internal static class CacheWire
 
         public bool IsBad { get; private set; }
 
+        public readonly bool IsAtEnd => _reader.IsAtEnd;
+
         public int Refused { get; private set; }
 
         public ulong Id() => Check(_reader.TryReadRaw(sizeof(ulong), out var id)) ? BinaryPrimitives.ReadUInt64LittleEndian(id) : 0;
@@ -196,13 +254,13 @@ internal static class CacheWire
 
         public CacheVersion Version() => new(Stamp(), Id(), Number());
 
-        public CacheRecord Record()
+        public CacheRecord Record(bool isChunk = false)
         {
             var bare = new CacheRecord(Key(), Version());
             if (!Flag() || !Check(_reader.TryReadBytes(CacheSettings.MaxValueBytes, out var value)))
                 return bare;
             var (lifetime, sliding, idle) = (Time(), Time(), Time());
-            if (values?.CanDecode(value) == true)
+            if (values is not null && (isChunk || values.CanDecode(value)))
                 return bare with { Value = value.ToArray(), Lifetime = lifetime, Sliding = sliding, Idle = idle };
             Refused++;
             return bare;
@@ -214,8 +272,8 @@ internal static class CacheWire
                 items.Add(read(ref this));
         }
 
-        private TimeSpan Time() => TimeSpan.FromTicks(Number(CacheSettings.Forever.Ticks));
+        public bool Check(bool isGood) => !(IsBad |= !isGood);
 
-        private bool Check(bool isGood) => !(IsBad |= !isGood);
+        private TimeSpan Time() => TimeSpan.FromTicks(Number(CacheSettings.Forever.Ticks));
     }
 }

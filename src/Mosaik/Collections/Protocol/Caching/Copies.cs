@@ -1,7 +1,7 @@
 namespace Mosaik.Collections.Protocol.Caching;
 
 /// <summary>The other side of <see cref="Refill"/>: the copies that this node gives. Each has the keys of its first moment.</summary>
-internal sealed class Copies(CacheSettings settings, CacheTable table)
+internal sealed class Copies(CacheSettings settings, CacheTable table, Transfers transfers)
 {
     /// <summary>Further nodes ask again.</summary>
     private const int MaxCopies = 16;
@@ -10,9 +10,10 @@ internal sealed class Copies(CacheSettings settings, CacheTable table)
 
     private readonly List<Copy> _copies = [];
 
-    public bool HasDue => _copies.Exists(static c => c.IsDue);
+    /// <summary>The writer to which the next page is due, if any. A page waits for the large values of the previous page.</summary>
+    public Writer? Recipient => _copies.Find(static c => c.IsDue && c.To.Transfers == 0)?.To;
 
-    public void OnRequest(ulong from, long page, long beat)
+    public void OnRequest(Writer from, long page, long beat)
     {
         if (page == 0)
         {
@@ -25,33 +26,45 @@ internal sealed class Copies(CacheSettings settings, CacheTable table)
             (copy.IsDue, copy.AskedAt) = (true, beat);
     }
 
-    public void OnBeat(long beat) => _copies.RemoveAll(c => beat - c.AskedAt > settings.SilenceBeats);
-
-    /// <summary>The next page that was asked for, if any.</summary>
-    public CachePage? TakeDue(TimeSpan now)
+    public void OnBeat(long beat)
     {
-        if (_copies.Find(static c => c.IsDue) is not { } copy)
+        foreach (var copy in _copies)
+        {
+            if (copy.To.Transfers > 0)
+                copy.AskedAt = beat;
+        }
+
+        _copies.RemoveAll(c => beat - c.AskedAt > settings.SilenceBeats);
+    }
+
+    /// <summary>The next page that a writer has asked for, if any.</summary>
+    public CachePage? TakeDue(Writer to, TimeSpan now)
+    {
+        if (_copies.Count == 0 || to.Transfers > 0 || _copies.Find(c => c.IsDue && c.To == to) is not { } copy)
             return null;
         var (keys, records) = (copy.Keys ??= table.Keys(), new List<CacheRecord>());
         for (var bytes = 0; bytes < MessagesPerPage * settings.MessageBytes && keys.TryDequeue(out var key); bytes += CacheRecord.Overhead)
         {
             if (table.Find(key) is not { } entry || !table.IsSound(entry, now))
                 continue;
-            records.Add(CacheRecord.Of(entry, now));
-            bytes += records[^1].Bytes;
+            var record = CacheRecord.Of(entry, now);
+            if (!to.IsExtended || entry.Value?.Length <= settings.ChunkBytes || !transfers.TryAdd(to, entry))
+                records.Add(record);
+            bytes += record.Bytes;
         }
 
         // To the back, so that several take turns.
         copy.IsDue = false;
         _copies.Remove(copy);
-        if (keys.Count > 0)
+        var isLast = keys.Count == 0 && to.Transfers == 0;
+        if (!isLast)
             _copies.Add(copy);
-        return new CachePage(copy.To, copy.Page++, keys.Count == 0, records);
+        return new CachePage(to.Id, copy.Page++, isLast, records);
     }
 
-    private sealed class Copy(ulong to)
+    private sealed class Copy(Writer to)
     {
-        public ulong To => to;
+        public Writer To => to;
 
         public Queue<byte[]>? Keys { get; set; }
 

@@ -129,7 +129,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         foreach (var writer in writers.All)
         {
             if (writer.IsMember && !lookup.Declined.Contains(writer.Id) && !lookup.Busy.Contains(writer.Id))
-                writer.HeardAt = null;
+                writer.SuspectIfStalled(beat, settings.AnswerBeats);
         }
 
         lookup.Busy.Clear();

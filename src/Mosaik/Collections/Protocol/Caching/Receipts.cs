@@ -13,6 +13,18 @@ internal sealed class Receipts(CacheSettings settings, WriterSet writers)
 
     public void Await(long number) => _wanted = number;
 
+    /// <summary>Returns a former member that may still be running and has not acknowledged a write, or null if there is none.</summary>
+    public Writer? FindUnconfirmed(long number)
+    {
+        for (var i = 0; i < writers.All.Count; i++)
+        {
+            if (writers.All[i] is { WasMember: true, HasLeft: false } writer && writer.Confirmed < number)
+                return writer;
+        }
+
+        return null;
+    }
+
     /// <summary>Looks at what the members have confirmed.</summary>
     public void Advance()
     {
@@ -26,7 +38,7 @@ internal sealed class Receipts(CacheSettings settings, WriterSet writers)
         Delivered = Math.Max(Delivered, least);
     }
 
-    /// <summary>Who has let a write wait for too long is no member until it says something.</summary>
+    /// <summary>Suspects the members that have delayed a write for too long without making progress.</summary>
     public void OnBeat(long beat)
     {
         if (AreAwaited)
@@ -37,7 +49,7 @@ internal sealed class Receipts(CacheSettings settings, WriterSet writers)
             foreach (var writer in writers.All)
             {
                 if (writer.IsMember && writer.Confirmed < wait.Number && Delivered < wait.Number)
-                    writer.HeardAt = null;
+                    writer.SuspectIfStalled(beat, settings.AnswerBeats);
             }
         }
     }

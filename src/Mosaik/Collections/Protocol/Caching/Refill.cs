@@ -22,6 +22,8 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers)
     /// <summary>Begins a copy that is wanted, and again one whose source has failed.</summary>
     public void Advance(long beat)
     {
+        if (_source is { IsTransferring: true })
+            _askedAt = beat;
         if (_source is not null && (!_source.IsMember || beat - _askedAt > settings.SilenceBeats))
             (_source, _isWanted) = (null, true);
         if (_source is not null || !_isWanted)

@@ -45,4 +45,44 @@ internal sealed class Writer(ulong id)
 
     /// <summary>Whether it can answer, and is waited for.</summary>
     public bool IsMember => HeardAt is not null && HearsUs;
+
+    /// <summary>Whether this node has decided whether to copy its values, since it first appeared or returned from a long silence.</summary>
+    public bool IsCompared { get; set; }
+
+    /// <summary>Whether it is known to have closed, so that it serves no stale values.</summary>
+    public bool HasLeft { get; set; }
+
+    /// <summary>Whether it reads <see cref="CacheMessage.IsExtended">extended</see> messages.</summary>
+    public bool IsExtended { get; set; }
+
+    /// <summary>The clock of its latest message.</summary>
+    public long Clock { get; set; }
+
+    /// <summary>The clock of the latest message of this node that it has received.</summary>
+    public long Echo { get; set; }
+
+    /// <summary>The beat at which <see cref="Echo"/> or <see cref="Confirmed"/> last advanced, or its data last arrived.</summary>
+    public long ProgressAt { get; set; }
+
+    /// <summary>Whether it has sent writes since this node's last message to it.</summary>
+    public bool HasUnacknowledged { get; set; }
+
+    /// <summary>Whether a message to it is queued.</summary>
+    public bool IsDue { get; set; }
+
+    /// <summary>Its questions that await an answer.</summary>
+    public Queue<CacheQuestion> Questions { get; } = [];
+
+    /// <summary>The number of large values that are queued for it alone.</summary>
+    public int Transfers { get; set; }
+
+    /// <summary>Whether it has large values to send, which may delay the pages of a copy.</summary>
+    public bool IsTransferring { get; set; }
+
+    /// <summary>Stops waiting for it until its next message, unless it is merely busy and still works through this node's messages.</summary>
+    public void SuspectIfStalled(long beat, int timeoutBeats)
+    {
+        if (beat - ProgressAt > timeoutBeats)
+            HeardAt = null;
+    }
 }

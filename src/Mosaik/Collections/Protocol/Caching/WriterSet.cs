@@ -37,15 +37,22 @@ internal sealed class WriterSet(ulong self)
         return writer;
     }
 
-    /// <summary>Whatever writer a node has had is not waited for any more.</summary>
-    /// <returns>Whether there was one.</returns>
-    public bool Part(Func<PeerId, bool> isGone)
+    /// <summary>Whether all writers that this node receives from read extended messages.</summary>
+    public bool AreAllExtended => _all.TrueForAll(static w => w.IsExtended || w.HeardAt is null);
+
+    /// <summary>Stops waiting for the writers of some nodes.</summary>
+    /// <param name="isGone">Selects the nodes.</param>
+    /// <param name="hasLeft">Whether those writers are known to have closed.</param>
+    /// <returns>Whether this node was waiting for one of them.</returns>
+    public bool Part(Func<PeerId, bool> isGone, bool hasLeft)
     {
         var any = false;
         foreach (var writer in _all)
         {
-            if (writer is { HeardAt: not null, Node: { } node } && isGone(node))
-                (writer.HeardAt, any) = (null, true);
+            if (writer is not { HasLeft: false, Node: { } node } || !isGone(node))
+                continue;
+            any |= writer.HeardAt is not null;
+            (writer.HeardAt, writer.HasLeft) = (null, hasLeft);
         }
 
         return any;
@@ -56,7 +63,8 @@ internal sealed class WriterSet(ulong self)
     {
         for (var i = _all.Count - 1; i >= 0; i--)
         {
-            if (_all[i] is { HeardAt: null } writer && clock - writer.Announced.Stamp > 2 * ToldFor)
+            // A writer that is merely silent is kept even if it never wrote, so that the writes that it misses are reported.
+            if (_all[i] is { HeardAt: null } writer && clock - Math.Max(writer.Announced.Stamp, writer.HasLeft ? 0 : writer.Clock) > 2 * ToldFor)
                 Remove(writer);
         }
     }
