@@ -2,10 +2,10 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
-using Microsoft.Extensions.Caching.Memory;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Mosaik.AspNetCore;
 using Mosaik.AspNetCore.Caching;
+using Mosaik.AspNetCore.Caching.Hybrid;
 using Mosaik.Collections;
 using Mosaik.Hosting.Driver;
 using Mosaik.Primitives;
@@ -65,8 +65,9 @@ public static class MosaikCachingExtensions
     }
 
     /// <summary>
-    /// Enables <c>HybridCache</c> invalidation across servers. When one server sets or removes an entry, by key or by
-    /// tag, all other servers invalidate their copy. Only keys and tags are sent.
+    /// Replaces the <c>HybridCache</c> implementation with one whose invalidations apply to all servers. When a call
+    /// that sets or removes an entry, by key or by tag, has completed, no connected server returns the old value.
+    /// The options, the serializers and the L2 cache of <c>AddHybridCache</c> still apply.
     /// </summary>
     /// <remarks>
     /// If a key or tag is removed while the value factory runs, the value is returned to the caller but is not cached.
@@ -87,10 +88,13 @@ public static class MosaikCachingExtensions
         const string Method = "AddHybridCache().AddMosaik";
         ArgumentNullException.ThrowIfNull(cache);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        cache.Services.Decorate<HybridCache, MosaikHybridCache>(
-            Method,
-            (provider, inner) => new MosaikHybridCache(inner, provider.GetRequiredService<IMemoryCache>(), new Removals(provider, Method, $"hybrid-cache/1/{name}")),
-            GuardedSecondLevel.Among);
+        if (cache.Services.Any(static s => s.ServiceType == typeof(MosaikHybridCache)))
+            throw new InvalidOperationException($"{Method} was called twice.");
+        if (!cache.Services.Any(static s => s.ServiceType == typeof(HybridCache) && !s.IsKeyedService))
+            throw new InvalidOperationException($"{Method} requires a HybridCache that is registered without a key.");
+        cache.Services.AddSingleton(provider => new MosaikHybridCache(provider, provider.RequireNode(Method), name));
+        cache.Services.RemoveAll<HybridCache>();
+        cache.Services.AddSingleton<HybridCache>(static provider => provider.GetRequiredService<MosaikHybridCache>());
         cache.Services.AddHostedService<Opening<MosaikHybridCache>>();
         return cache;
     }

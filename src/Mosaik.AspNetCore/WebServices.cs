@@ -17,10 +17,8 @@ internal static class WebServices
     /// <param name="services">The services.</param>
     /// <param name="method">Who wants that, for errors.</param>
     /// <param name="decorate">Makes the new one.</param>
-    /// <param name="around">Changes the services that the one behind is made from; null = it gets the host's.</param>
     public static void Decorate<TService, TDecorator>(
-        this IServiceCollection services, string method, Func<IServiceProvider, TService, TDecorator> decorate,
-        Func<IServiceProvider, IServiceProvider>? around = null)
+        this IServiceCollection services, string method, Func<IServiceProvider, TService, TDecorator> decorate)
         where TService : class
         where TDecorator : class, TService
     {
@@ -33,14 +31,12 @@ internal static class WebServices
         services.Add(inner switch
         {
             { ImplementationInstance: { } instance } => new ServiceDescriptor(typeof(TService), key, instance),
-            { ImplementationFactory: { } make } => new ServiceDescriptor(typeof(TService), key, (provider, _) => make(Around(provider)), inner.Lifetime),
+            { ImplementationFactory: { } make } => new ServiceDescriptor(typeof(TService), key, (provider, _) => make(provider), inner.Lifetime),
             _ => new ServiceDescriptor( // the third of three ways
-                typeof(TService), key, (provider, _) => ActivatorUtilities.CreateInstance(Around(provider), inner.ImplementationType!), inner.Lifetime),
+                typeof(TService), key, (provider, _) => ActivatorUtilities.CreateInstance(provider, inner.ImplementationType!), inner.Lifetime),
         });
         services.AddSingleton(provider => decorate(provider, provider.GetRequiredKeyedService<TService>(key)));
         services.AddSingleton<TService>(static provider => provider.GetRequiredService<TDecorator>());
-
-        IServiceProvider Around(IServiceProvider provider) => around?.Invoke(provider) ?? provider;
     }
 }
 

@@ -10,12 +10,12 @@ namespace Mosaik.AspNetCore.Caching;
 [SuppressMessage("Usage", "VSTHRD002", Justification = "the interface has them, and the node needs no synchronization context")]
 internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimeProvider time) : IBufferDistributedCache, IAsyncDisposable
 {
-    public byte[]? Get(string key) => Wait(cache.GetAsync(key)).Value;
+    public byte[]? Get(string key) => Wait(cache.GetAsync(KeyOf(key))).Value;
 
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {
         token.ThrowIfCancellationRequested();
-        return (await cache.GetAsync(key, token).ConfigureAwait(false)).Value;
+        return (await cache.GetAsync(KeyOf(key), token).ConfigureAwait(false)).Value;
     }
 
     public bool TryGet(string key, IBufferWriter<byte> destination) => Wait(TryGetAsync(key, destination));
@@ -24,7 +24,7 @@ internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimePr
     {
         ArgumentNullException.ThrowIfNull(destination);
         token.ThrowIfCancellationRequested();
-        var found = await cache.GetAsync(key, token).ConfigureAwait(false);
+        var found = await cache.GetAsync(KeyOf(key), token).ConfigureAwait(false);
         destination.Write(found.Value);
         return found.HasValue;
     }
@@ -44,7 +44,7 @@ internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimePr
             lifetime = untilEnd;
 
         // A value that has expired already still replaces the one before it.
-        return (lifetime <= TimeSpan.Zero ? cache.RemoveAsync(key, token) : cache.SetAsync(key, value, lifetime, options.SlidingExpiration, token)).AsTask();
+        return (lifetime <= TimeSpan.Zero ? cache.RemoveAsync(KeyOf(key), token) : cache.SetAsync(KeyOf(key), value, lifetime, options.SlidingExpiration, token)).AsTask();
     }
 
     public ValueTask SetAsync(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options, CancellationToken token = default) =>
@@ -57,9 +57,17 @@ internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimePr
     public void Remove(string key) => RemoveAsync(key).GetAwaiter().GetResult();
 
     public Task RemoveAsync(string key, CancellationToken token = default) =>
-        token.IsCancellationRequested ? Task.FromCanceled(token) : cache.RemoveAsync(key, token).AsTask();
+        token.IsCancellationRequested ? Task.FromCanceled(token) : cache.RemoveAsync(KeyOf(key), token).AsTask();
 
     public ValueTask DisposeAsync() => cache.DisposeAsync();
+
+    /// <summary>Keys that a cache would refuse are replaced by their digests, because the interface accepts any string.</summary>
+    private static string KeyOf(string key)
+    {
+        const int MaxKeyBytes = (16 * 1024) - 2; // an encoded key starts with its length
+        ArgumentNullException.ThrowIfNull(key);
+        return CacheText.Bounded(key, MaxKeyBytes);
+    }
 
     private static T Wait<T>(ValueTask<T> task) => task.IsCompleted ? task.GetAwaiter().GetResult() : task.AsTask().GetAwaiter().GetResult();
 }

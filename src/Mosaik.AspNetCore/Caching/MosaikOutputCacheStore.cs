@@ -8,6 +8,9 @@ namespace Mosaik.AspNetCore.Caching;
 /// <remarks>A store is not told when the request of a response began, so it notes that itself, first of all middleware.</remarks>
 internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter, IAsyncDisposable
 {
+    /// <summary>Longer tags are replaced by their digests.</summary>
+    private const int MaxTagBytes = 16 * 1024;
+
     private readonly AsyncLocal<long?> _requestBegan = new();
     private readonly IOutputCacheStore _inner;
     private readonly Removals _removals;
@@ -15,7 +18,7 @@ internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter
     public MosaikOutputCacheStore(IOutputCacheStore inner, Removals removals)
     {
         (_inner, _removals) = (inner, removals);
-        removals.Start((_, tag) => inner.EvictByTagAsync(tag, CancellationToken.None));
+        removals.Start(tag => inner.EvictByTagAsync(tag, CancellationToken.None));
     }
 
     public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app => next(app.Use(rest => async context =>
@@ -28,20 +31,21 @@ internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter
 
     public async ValueTask SetAsync(string key, byte[] value, string[]? tags, TimeSpan validFor, CancellationToken cancellationToken)
     {
-        var (since, all) = (_requestBegan.Value ?? _removals.Book.Now, Removals.WithPart(key, tags));
-        if (_removals.Book.IsRemovedSince(since, key, all))
+        var (since, all) = (_requestBegan.Value ?? _removals.Book.Now, Removals.WithPart(key, tags?.Select(static tag => CacheText.Bounded(tag, MaxTagBytes))));
+        if (_removals.Book.IsRemovedSince(since, all))
             return;
         await _inner.SetAsync(key, value, all, validFor, cancellationToken).ConfigureAwait(false);
 
         // An eviction between these two lines has not found the entry. A store removes by tag only: the last one is that of its part.
-        if (_removals.Book.IsRemovedSince(since, key, all))
+        if (_removals.Book.IsRemovedSince(since, all))
             await _inner.EvictByTagAsync(all[^1], CancellationToken.None).ConfigureAwait(false);
     }
 
     public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(tag);
-        return _removals.MakeAsync(Removal.Tag, tag, () => _inner.EvictByTagAsync(tag, cancellationToken));
+        var bounded = CacheText.Bounded(tag, MaxTagBytes);
+        return _removals.MakeAsync(bounded, () => _inner.EvictByTagAsync(bounded, cancellationToken));
     }
 
     public ValueTask DisposeAsync() => _removals.DisposeAsync();

@@ -23,7 +23,7 @@ internal enum Removal
 }
 
 /// <summary>
-/// What the servers of a cache remove: tells the others, hears them, and remembers what was removed lately. Each entry has one of 16 tags of
+/// The tags that the servers of an output cache remove: tells the others, hears them, and remembers what was removed lately. Each entry has one of 16 tags of
 /// this class; after a gap they are removed one after the other, so that not all values are made anew at once.
 /// </summary>
 internal sealed partial class Removals : IAsyncDisposable
@@ -35,7 +35,7 @@ internal sealed partial class Removals : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly Signal _gap, _pause;
     private readonly CancellationTokenSource _end = new();
-    private Func<Removal, string, ValueTask> _forget = static (_, _) => default;
+    private Func<string, ValueTask> _forget = static _ => default;
     private Task _loops = Task.CompletedTask;
     private int _partsLeft;
 
@@ -45,22 +45,16 @@ internal sealed partial class Removals : IAsyncDisposable
     /// <param name="channel">The name of the broadcast.</param>
     public Removals(IServiceProvider provider, string method, string channel)
     {
-        Time = provider.GetService<TimeProvider>() ?? TimeProvider.System;
+        var time = provider.GetService<TimeProvider>() ?? TimeProvider.System;
         _logger = provider.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.AspNetCore.Caching") ?? NullLogger.Instance;
-        (_gap, _pause) = (new Signal(), new Signal(timeProvider: Time));
+        (_gap, _pause) = (new Signal(), new Signal(timeProvider: time));
         _others = provider.RequireNode(method).Streams.Broadcast<string>(channel, new BroadcastOptions { Format = DatumFormat.Postcard });
     }
-
-    public TimeProvider Time { get; }
 
     /// <summary>The removals of all servers.</summary>
     public RemovalBook Book { get; } = new();
 
     /// <summary>The tags of an entry, and that of its part. Not to be changed: it may be shared.</summary>
-    /// <remarks>
-    /// A key is in the same part on all servers. Else one that has forgotten it would take it back from the second level, where it has the tag
-    /// of a part whose turn is yet to come, and keep it.
-    /// </remarks>
     public static string[] WithPart(string? key, IEnumerable<string>? tags)
     {
         var hash = 0u;
@@ -72,23 +66,23 @@ internal sealed partial class Removals : IAsyncDisposable
 
     /// <summary>Begins to listen.</summary>
     /// <param name="forget">Carries out on this server what another one has done.</param>
-    public void Start(Func<Removal, string, ValueTask> forget)
+    public void Start(Func<string, ValueTask> forget)
     {
         _forget = forget;
         _loops = Task.WhenAll(TaskScheduler.Default.Start(ListenAsync), TaskScheduler.Default.Start(ForgetPartsAsync));
     }
 
     /// <summary>Changes something here, and tells the others: also if it fails, for it may have been done in part.</summary>
-    public async ValueTask MakeAsync(Removal kind, string name, Func<ValueTask> change)
+    public async ValueTask MakeAsync(string tag, Func<ValueTask> change)
     {
-        Book.Note(kind, name);
+        Book.Note(tag);
         try
         {
             await change().ConfigureAwait(false);
         }
         finally
         {
-            await _others.SendAsync((char)kind + name, CancellationToken.None).ConfigureAwait(false);
+            await SendAsync(tag).ConfigureAwait(false);
         }
     }
 
@@ -99,15 +93,28 @@ internal sealed partial class Removals : IAsyncDisposable
         await _loops.ConfigureAwait(false);
     }
 
+    /// <summary>A stopped node must neither fail a local eviction nor hide that eviction's own error.</summary>
+    private async ValueTask SendAsync(string tag)
+    {
+        try
+        {
+            await _others.SendAsync((char)Removal.Tag + tag, CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (ChannelClosedException)
+        {
+            NotSent(_logger, _others.Name);
+        }
+    }
+
     private async Task ListenAsync()
     {
         try
         {
             await foreach (var message in _others.WithCancellation(CancellationToken.None).ConfigureAwait(false))
             {
-                if (!message.IsGap && message.Datum is [var kind, .. var name] && Enum.IsDefined((Removal)kind))
+                if (!message.IsGap && message.Datum is [(char)Removal.Tag, .. var tag])
                 {
-                    await ForgetAsync((Removal)kind, name).ConfigureAwait(false);
+                    await ForgetAsync(tag).ConfigureAwait(false);
                     continue;
                 }
 
@@ -132,7 +139,7 @@ internal sealed partial class Removals : IAsyncDisposable
             {
                 for (; Interlocked.Decrement(ref _partsLeft) >= 0; part = (part + 1) % Parts.Length)
                 {
-                    await ForgetAsync(Removal.Tag, Parts[part][0]).ConfigureAwait(false);
+                    await ForgetAsync(Parts[part][0]).ConfigureAwait(false);
                     await _pause.WaitAsync(ForgetWithin / Parts.Length, _end.Token).ConfigureAwait(false);
                 }
             }
@@ -143,13 +150,13 @@ internal sealed partial class Removals : IAsyncDisposable
         }
     }
 
-    private async ValueTask ForgetAsync(Removal kind, string name)
+    private async ValueTask ForgetAsync(string tag)
     {
-        Book.Note(kind, name);
+        Book.Note(tag);
         try
         {
-            // A second level that does not answer must not hold up the end of the host.
-            await _forget(kind, name).AsTask().WaitAsync(_end.Token).ConfigureAwait(false);
+            // A store that does not answer must not hold up the end of the host.
+            await _forget(tag).AsTask().WaitAsync(_end.Token).ConfigureAwait(false);
         }
         catch (Exception e)
         {
@@ -164,7 +171,10 @@ internal sealed partial class Removals : IAsyncDisposable
     private static partial void Forgets(ILogger logger, string cache, Primitives.PeerId peer, TimeSpan time);
 
     [LoggerMessage(7202, LogLevel.Warning,
-        "{Cache} failed to apply an invalidation from another server. Its L2 (distributed) cache may hold a stale "
-        + "value.")]
+        "{Cache} failed to apply an invalidation from another server. Its store may hold a stale response.")]
     private static partial void Failed(ILogger logger, Exception error, string cache);
+
+    [LoggerMessage(7207, LogLevel.Warning,
+        "{Cache} could not send an eviction, because the node has stopped. Other servers may serve the old response until it expires.")]
+    private static partial void NotSent(ILogger logger, string cache);
 }

@@ -1,13 +1,17 @@
+using System.Buffers;
 using System.Collections.Concurrent;
+using System.ComponentModel;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Time.Testing;
-using Mosaik.AspNetCore.Caching;
+using Microsoft.Extensions.Hosting;
+using Mosaik.Collections;
+using Mosaik.Primitives;
+using Mosaik.Streams;
 
 namespace Mosaik.Hosting.Tests.Web.Caching;
 
-/// <summary>.NET's own <see cref="HybridCache"/> on three servers.</summary>
+/// <summary><see cref="HybridCache"/> on one server and on three.</summary>
 public sealed class HybridCacheTests
 {
     [Theory, InlineData(false), InlineData(true)]
@@ -28,7 +32,6 @@ public sealed class HybridCacheTests
         await caches[0].RemoveAsync("removed");
         await caches[1].RemoveByTagAsync("of tagged");
         await caches[2].SetAsync("set", "given");
-        await HearAsync(caches);
 
         foreach (var cache in caches)
         {
@@ -39,7 +42,7 @@ public sealed class HybridCacheTests
         }
 
         await caches[0].RemoveByTagAsync("*");
-        await BusyMachine.UntilAsync(async () => await ReadAsync(caches[1], "kept", "new") == "new");
+        Assert.Equal("new", await ReadAsync(caches[1], "kept", "new"));
     }
 
     [Theory, InlineData(false, false), InlineData(true, false), InlineData(false, true)]
@@ -57,7 +60,6 @@ public sealed class HybridCacheTests
             tags: ["of k"]).AsTask();
         await began.Task;
         await (byTag ? caches[1].RemoveByTagAsync("of k") : caches[1].RemoveAsync("k"));
-        await HearAsync(caches);
         var late = ReadAsync(caches[0], "k", "new");
         read.SetResult("old");
 
@@ -85,49 +87,16 @@ public sealed class HybridCacheTests
     }
 
     [Fact]
-    public async Task One_that_has_not_begun_is_left_out_and_no_other()
+    public async Task A_late_write_that_servers_have_read_before_it_was_taken_back_is_forgotten()
     {
         var level = new HeldCache();
-        level.GoesOn.SetResult();
-        GuardedSecondLevel.Expect(new Overtaken("k"));
-        await new GuardedSecondLevel(level).SetAsync("k", [1]);
-        Assert.False(level.HasBegun.Task.IsCompleted);
-        await new GuardedSecondLevel(level).SetAsync("other", [1]);
-        Assert.NotNull(level.Get("other"));
-    }
-
-    [Fact]
-    public async Task A_server_that_has_just_written_a_value_repeats_the_removal_of_another()
-    {
-        // With a level each, it is as if the removal had reached a common one before the write.
-        var stands = new FakeTimeProvider(DateTimeOffset.UtcNow);
-        await using var farm = await new Farm(b =>
-            b.Services.AddSingleton<TimeProvider>(stands).AddSingleton<IDistributedCache>(new HeldCache()).AddHybridCache().AddMosaik()).StartAsync();
-        var (caches, level) = (farm.All<HybridCache>(), (HeldCache)farm.Service<IDistributedCache>(1));
-        Assert.All(farm.All<IDistributedCache>(), static each => ((HeldCache)each).GoesOn.SetResult());
-        await ReadAsync(caches[1], "k", "old");
-        await level.HasWritten.Task.WaitAsync(BusyMachine.Patience);
-        await caches[0].RemoveAsync("k");
-        await BusyMachine.UntilAsync(() => level.Get("k") is null);
-    }
-
-    [Theory, InlineData(false), InlineData(true)]
-    public async Task A_late_write_that_servers_have_read_before_it_was_taken_back_is_forgotten(bool isWrittenBeforeHearing)
-    {
-        var (level, stands) = (new HeldCache(), new FakeTimeProvider(DateTimeOffset.UtcNow));
-        await using var farm = await new Farm(b =>
-            b.Services.AddSingleton<TimeProvider>(stands).AddSingleton<IDistributedCache>(level).AddHybridCache().AddMosaik()).StartAsync();
+        await using var farm = await StartAsync(level);
         var caches = farm.All<HybridCache>();
-        await HearAsync(caches);
         await ReadAsync(caches[1], "k", "old");
         await level.HasBegun.Task.WaitAsync(BusyMachine.Patience);
-        farm.Cut(1, isWrittenBeforeHearing);
         await caches[0].RemoveAsync("k");
-        await HearAsync(isWrittenBeforeHearing ? [caches[0], caches[2]] : caches);
         var reading = level.BeforeNextRemoval(() => Task.WhenAll(caches.Select(static cache => ReadAsync(cache, "k", "new"))));
         level.GoesOn.SetResult();
-        await level.HasWritten.Task.WaitAsync(BusyMachine.Patience);
-        farm.Cut(1, false);
 
         Assert.Equal(["old", "old", "old"], await reading.WaitAsync(BusyMachine.Patience));
         foreach (var cache in caches)
@@ -150,104 +119,275 @@ public sealed class HybridCacheTests
     }
 
     [Fact]
-    public async Task A_second_level_that_does_not_answer_does_not_hold_up_the_end_of_a_server()
+    public async Task A_stalled_second_level_delays_neither_invalidations_nor_the_shutdown()
     {
-        await using var farm = await new Farm(static b => b.Services.AddSingleton<IDistributedCache>(new HeldCache()).AddHybridCache().AddMosaik()).StartAsync();
-        ((HeldCache)farm.Service<IDistributedCache>(0)).GoesOn.SetResult();
-        await farm.All<HybridCache>()[0].RemoveByTagAsync("prices"); // each listens from when it is first needed
-        await ((HeldCache)farm.Service<IDistributedCache>(1)).HasBegun.Task.WaitAsync(BusyMachine.Patience);
+        await using var farm = await StartAsync(new HeldCache());
+        var caches = farm.All<HybridCache>();
+        await Task.WhenAll(ReadAsync(caches[1], "tagged", "old"), ReadAsync(caches[1], "removed", "old"));
+        var stalled = caches[0].RemoveByTagAsync("of tagged").AsTask();
+        await caches[0].RemoveAsync("removed");
+        Assert.Equal(("new", "new", false), (await ReadAsync(caches[1], "tagged", "new"), await ReadAsync(caches[1], "removed", "new"), stalled.IsCompleted));
         await farm.StopAsync(1).WaitAsync(BusyMachine.Patience);
     }
 
-    [Theory, InlineData("", '0'), InlineData("price/apple", '1'), InlineData("price/pear", 'c'), InlineData("größe", 'd')]
-    public void A_key_is_in_the_same_part_in_every_process(string key, char part) => Assert.Equal([$"mosaik/part/{part}"], Removals.WithPart(key, null));
-
     [Fact]
-    public void The_tag_of_all_overtakes_every_value_that_was_asked_for_before()
+    public async Task A_server_that_leaves_or_is_killed_invalidates_nothing()
     {
-        var book = new RemovalBook();
-        book.Note(Removal.Tag, "*");
-        Assert.Equal((true, false), (book.IsRemovedSince(0, "k", []), book.IsRemovedSince(book.Now, "k", [])));
+        await using var farm = await StartAsync(hasSecondLevel: false, isPatient: false);
+        var cache = farm.Service<HybridCache>(0);
+        await ReadAsync(cache, "k", "old");
+        await farm.StopAsync(1);
+        await farm.StopAsync(2, isKilled: true);
+        await cache.RemoveAsync("other");
+        await farm.Lines.UntilAsync("without an acknowledgement");
+        Assert.Equal("old", await ReadAsync(cache, "k", "new"));
     }
 
     [Fact]
-    public async Task A_server_that_leaves_costs_nothing_and_one_that_is_killed_everything_bit_by_bit()
+    public async Task The_second_level_outlives_all_servers_and_removals_reach_both_implementations()
     {
-        var clock = new FakeTimeProvider(DateTimeOffset.UtcNow);
-        await using var farm = await new Farm(b => b.Services.AddSingleton<TimeProvider>(clock).AddHybridCache().AddMosaik()).StartAsync();
-        var caches = farm.All<HybridCache>();
-        await HearAsync(caches);
-        Assert.Equal(320, await CountAsync("old"));
-        await farm.StopAsync(1);
-        await HearAsync([caches[0], caches[2]]);
-        Assert.Equal(320, await CountAsync("new"));
-
-        await farm.StopAsync(2, isKilled: true);
-        await BusyMachine.UntilAsync(async () => await CountAsync("new") < 320);
-        Assert.InRange(await CountAsync("new"), 260, 319);
-        await BusyMachine.UntilAsync(async () =>
+        var level = new HeldCache();
+        level.GoesOn.SetResult();
+        using (var first = await StartOneAsync(level))
         {
-            clock.Advance(TimeSpan.FromSeconds(0.4));
-            return await CountAsync("new") == 0;
-        });
+            var cache = first.Services.GetRequiredService<HybridCache>();
+            foreach (var key in new[] { "kept", "tag removed here", "tag removed there", "key removed there" })
+                await cache.SetAsync(key, "old", tags: [$"of {key}"]);
+            foreach (var key in new[] { "their tag", "their key", "theirs" })
+                await Stock().SetAsync(key, "old", tags: [$"of {key}"]);
+            await cache.RemoveByTagAsync(["of tag removed here", "of their tag"]);
+            await cache.RemoveAsync("their key");
+            await Hosts.EndAsync(first);
+        }
 
-        async Task<int> CountAsync(string source) =>
-            (await Task.WhenAll(Enumerable.Range(0, 320).Select(i => ReadAsync(caches[0], $"{i}", source)))).Count(static v => v == "old");
+        await Stock().RemoveByTagAsync("of tag removed there");
+        await Stock().RemoveAsync("key removed there");
+        Assert.Equal(("new", "new"), (await ReadAsync(Stock(), "their tag", "new"), await ReadAsync(Stock(), "their key", "new")));
+        using var second = await StartOneAsync(level);
+        foreach (var key in new[] { "kept", "tag removed here", "tag removed there", "key removed there", "theirs" })
+            Assert.Equal(key == "kept" ? "old" : "new", await second.Services.GetRequiredService<HybridCache>().GetOrCreateAsync(key, static _ => new ValueTask<string>("new")));
+        await Hosts.EndAsync(second);
+
+        // The first releases used .NET's implementation for the second level.
+        HybridCache Stock() => new ServiceCollection().AddSingleton<IDistributedCache>(level).AddHybridCache().Services.BuildServiceProvider().GetRequiredService<HybridCache>();
+    }
+
+    [Fact]
+    public async Task Invalidations_are_exchanged_with_a_server_of_the_first_releases()
+    {
+        var started = 0;
+        await using var farm = new Farm(b => _ = started++ == 0 ? b.Services.AddHybridCache().AddMosaik() : null);
+        await farm.LaunchAsync(0);
+        await farm.LaunchAsync(1);
+        await using var legacy = farm.Service<Network>(1).Streams.Broadcast<string>("hybrid-cache/1/default", new BroadcastOptions { Format = DatumFormat.Postcard });
+        await legacy.WaitForListenersAsync(1).AsTask().WaitAsync(BusyMachine.Patience);
+        var cache = farm.Service<HybridCache>(0);
+        foreach (var (key, message) in new[] { ("a", "ka"), ("b", "rb"), ("c", "tof c"), ("d", "t*") })
+        {
+            await ReadAsync(cache, key, "old");
+            await legacy.SendAsync(message);
+            await BusyMachine.UntilAsync(async () => await ReadAsync(cache, key, "new") == "new");
+        }
+
+        await cache.RemoveAsync("a");
+        await cache.SetAsync("b", "given");
+        await cache.RemoveByTagAsync("c");
+        Assert.Equal(["ka", "rb", "tc"], await legacy.Take(3).Select(static m => m.Datum).ToArrayAsync().AsTask().WaitAsync(BusyMachine.Patience));
+    }
+
+    [Fact]
+    public async Task Concurrent_callers_share_one_factory_that_only_the_last_of_them_cancels()
+    {
+        using var host = await StartOneAsync();
+        var (cache, calls) = (host.Services.GetRequiredService<HybridCache>(), 0);
+        var (started, source) = (new TaskCompletionSource<CancellationToken>(), new TaskCompletionSource<List<int>>());
+        using var cancel = new CancellationTokenSource();
+        var (first, second, third) = (LoadAsync("k", cancel.Token), LoadAsync("k", default), LoadAsync("k", default));
+        var token = await started.Task;
+        await cancel.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => first);
+        source.SetResult([1]);
+        (await second).Add(2);
+        Assert.Equal((1, 1, 1, false), ((await third).Count, (await LoadAsync("k", default)).Count, calls, token.IsCancellationRequested));
+
+        (started, source) = (new(), new());
+        using var alone = new CancellationTokenSource();
+        var only = LoadAsync("other", alone.Token);
+        token = await started.Task;
+        await alone.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => only);
+        Assert.True(token.IsCancellationRequested);
+        await Assert.ThrowsAsync<InvalidDataException>(() => cache.GetOrCreateAsync<List<int>>("other", static _ => throw new InvalidDataException()).AsTask());
+        await Hosts.EndAsync(host);
+
+        Task<List<int>> LoadAsync(string key, CancellationToken caller) => cache.GetOrCreateAsync(
+            key,
+            shared =>
+            {
+                calls++;
+                started.SetResult(shared);
+                return new ValueTask<List<int>>(source.Task);
+            },
+            cancellationToken: caller).AsTask();
+    }
+
+    [Theory]
+    [InlineData(HybridCacheEntryFlags.None, HybridCacheEntryFlags.DisableDistributedCacheRead, "old")]
+    [InlineData(HybridCacheEntryFlags.None, HybridCacheEntryFlags.DisableLocalCacheRead, "old")]
+    [InlineData(HybridCacheEntryFlags.DisableLocalCacheWrite, HybridCacheEntryFlags.DisableDistributedCacheRead, "new")]
+    [InlineData(HybridCacheEntryFlags.DisableDistributedCacheWrite, HybridCacheEntryFlags.DisableLocalCacheRead, "new")]
+    [InlineData(HybridCacheEntryFlags.DisableLocalCacheWrite, HybridCacheEntryFlags.DisableUnderlyingData, "old")]
+    [InlineData(HybridCacheEntryFlags.DisableLocalCacheWrite | HybridCacheEntryFlags.DisableDistributedCacheWrite, HybridCacheEntryFlags.DisableUnderlyingData, null)]
+    public async Task Flags_select_the_levels(HybridCacheEntryFlags written, HybridCacheEntryFlags read, string? expected)
+    {
+        var level = new HeldCache();
+        level.GoesOn.SetResult();
+        using var host = await StartOneAsync(level);
+        var cache = host.Services.GetRequiredService<HybridCache>();
+        await cache.SetAsync("k", "old", new() { Flags = written });
+        Assert.Equal(expected, await cache.GetOrCreateAsync("k", static _ => new ValueTask<string>("new"), new() { Flags = read }));
+        await Hosts.EndAsync(host);
+    }
+
+    [Fact]
+    public async Task Serializers_immutable_types_nulls_and_expiration_apply()
+    {
+        var (level, serializer) = (new HeldCache(), new TokenSerializer());
+        level.GoesOn.SetResult();
+        using var host = await StartOneAsync(level, builder => builder.AddSerializer<Token>(serializer));
+        var (cache, token) = (host.Services.GetRequiredService<HybridCache>(), new Token(7));
+        var fromSecondLevel = new HybridCacheEntryOptions { Flags = HybridCacheEntryFlags.DisableLocalCacheRead };
+        await cache.SetAsync("k", token);
+        Assert.Same(token, await cache.GetOrCreateAsync<Token>("k", static _ => default));
+        Assert.Equal((token, 1), (await cache.GetOrCreateAsync<Token>("k", static _ => default, fromSecondLevel), serializer.Reads));
+
+        await cache.SetAsync<string?>("null", null);
+        Assert.Null(await cache.GetOrCreateAsync("null", static _ => new ValueTask<string?>("new"), fromSecondLevel));
+        await cache.SetAsync("brief", "old", new() { Expiration = TimeSpan.FromMilliseconds(50) });
+        await BusyMachine.UntilAsync(async () => await ReadAsync(cache, "brief", "new") == "new");
+        await Hosts.EndAsync(host);
+    }
+
+    [Fact]
+    public async Task Long_or_malformed_keys_and_tags_work_and_are_not_stored()
+    {
+        await using var farm = await StartAsync(hasSecondLevel: true);
+        var caches = farm.All<HybridCache>();
+        foreach (var name in new[] { "cut \uD83D", new string('x', 1_000_000) })
+        {
+            var key = name[..5];
+            await caches[1].SetAsync(key, "old", tags: [name]);
+            await caches[0].RemoveByTagAsync(name);
+            Assert.Equal("new", await ReadAsync(caches[1], key, "new"));
+            await caches[0].RemoveAsync(key);
+            Assert.Equal("newer", await ReadAsync(caches[1], key, "newer"));
+
+            await farm.Service<IDistributedCache>(0).SetStringAsync(name, "value");
+            Assert.Equal(("value", null), (await farm.Service<IDistributedCache>(1).GetStringAsync(name), await farm.Service<IDistributedCache>(1).GetStringAsync(name + "y")));
+        }
+
+        await caches[0].SetAsync("large", "old");
+        await caches[0].SetAsync("large", new string('x', 2 << 20));
+        Assert.Equal("new", await ReadAsync(caches[0], "large", "new"));
+        await using var generations = Generations(farm, 1);
+        Assert.InRange(generations.Bytes, 1, 10_000);
+    }
+
+    [Fact]
+    public async Task Calls_that_outlive_the_node_still_reach_the_factory_and_the_second_level()
+    {
+        var level = new HeldCache();
+        level.GoesOn.SetResult();
+        using var host = await StartOneAsync(level);
+        var cache = host.Services.GetRequiredService<HybridCache>();
+        await cache.SetAsync("k", "old");
+        await host.StopAsync();
+        await cache.RemoveAsync("k");
+        Assert.Equal((null, "new"), (level.Get("k"), await ReadAsync(cache, "k", "new")));
     }
 
     [Fact]
     public async Task A_server_that_was_cut_off_gets_what_it_has_missed()
     {
-        await using var farm = await StartAsync(hasSecondLevel: false);
+        await using var farm = await StartAsync(hasSecondLevel: false, isPatient: false);
         var caches = farm.All<HybridCache>();
         await ReadAsync(caches[2], "k", "old");
         farm.Cut(2, true);
         await caches[0].RemoveAsync("k");
-        await HearAsync(caches[..2]);
         Assert.Equal("old", await ReadAsync(caches[2], "k", "new"));
         farm.Cut(2, false);
         await BusyMachine.UntilAsync(async () => await ReadAsync(caches[2], "k", "new") == "new");
     }
 
-    private static async Task<Farm> StartAsync(bool hasSecondLevel)
+    private static Task<Farm> StartAsync(HeldCache level) => StartAsync(services => services.AddSingleton<IDistributedCache>(level), isPatient: true);
+
+    private static async Task<Farm> StartAsync(bool hasSecondLevel, bool isPatient = true)
+    {
+        var farm = await StartAsync(services => _ = hasSecondLevel ? services.AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Patience }) : null, isPatient);
+        if (hasSecondLevel)
+            await SessionTests.MeetAsync(farm);
+        return farm;
+    }
+
+    private static async Task<Farm> StartAsync(Action<IServiceCollection> add, bool isPatient)
     {
         var farm = await new Farm(builder =>
         {
-            builder.Services.AddHybridCache().AddMosaik();
-            if (hasSecondLevel)
-                builder.Services.AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Patience });
+            // The first handle of a cache sets its options. A busy machine must not make a server look unresponsive.
+            if (isPatient)
+                builder.Services.AddHostedService(static services => new PatientGenerations(services.GetRequiredService<Network>()));
+            add(builder.Services.AddHybridCache().AddMosaik().Services);
         }).StartAsync();
-        if (hasSecondLevel)
-            await SessionTests.MeetAsync(farm);
-        await HearAsync(farm.All<HybridCache>());
+        for (var replica = 0; replica < 3; replica++)
+        {
+            await using var generations = Generations(farm, replica);
+            await BusyMachine.UntilAsync(() => generations.Members.Count == 2);
+        }
+
         return farm;
     }
+
+    private static async Task<IHost> StartOneAsync(HeldCache? level = null, Action<IHybridCacheBuilder>? configure = null)
+    {
+        var host = Hosts.Build(services =>
+        {
+            if (level is not null)
+                services.AddSingleton<IDistributedCache>(level);
+            var builder = services.AddMosaik("shop", Hosts.Curt).Services.AddHybridCache().AddMosaik();
+            configure?.Invoke(builder);
+        });
+        await host.StartAsync();
+        return host;
+    }
+
+    private static Cache<ulong, ulong> Generations(Farm farm, int replica) => farm.Service<Network>(replica).Collections.Cache<ulong, ulong>("hybrid-cache/default");
 
     private static Task<string> ReadAsync(HybridCache cache, string key, string source) =>
         cache.GetOrCreateAsync(key, _ => ValueTask.FromResult(source), tags: [$"of {key}"]).AsTask();
 
-    /// <summary>Each has heard what the others have said so far: it forgets a mark that they remove now.</summary>
-    private static async Task HearAsync(HybridCache[] caches)
+    [ImmutableObject(true)]
+    private sealed record Token(byte Id);
+
+    private sealed class TokenSerializer : IHybridCacheSerializer<Token>
     {
-        var hereOnly = new HybridCacheEntryOptions { Flags = HybridCacheEntryFlags.DisableDistributedCache };
-        foreach (var speaker in caches)
+        public int Reads { get; private set; }
+
+        public Token Deserialize(ReadOnlySequence<byte> source)
         {
-            var mark = Guid.NewGuid().ToString();
-            await Task.WhenAll(caches.Select(cache => MarkAsync(cache, mark, false)));
-            await speaker.RemoveAsync(mark);
-            await BusyMachine.UntilAsync(async () => (await Task.WhenAll(caches.Select(cache => MarkAsync(cache, mark, true)))).All(static isNew => isNew));
+            Reads++;
+            return new(source.FirstSpan[0]);
         }
 
-        Task<bool> MarkAsync(HybridCache cache, string mark, bool isNew) => cache.GetOrCreateAsync(mark, _ => ValueTask.FromResult(isNew), hereOnly).AsTask();
+        public void Serialize(Token value, IBufferWriter<byte> target) => target.Write([value.Id]);
     }
 
-    private sealed record Overtaken(string Key) : IWriteBehind
+    private sealed class PatientGenerations(Network node) : IHostedService
     {
-        public bool IsOvertaken => true;
+        private readonly Cache<ulong, ulong> _cache = node.Collections.Cache<ulong, ulong>("hybrid-cache/default", new() { ResponseTimeout = BusyMachine.Patience });
 
-        public void OnWritten() => Assert.Fail("it is written");
+        public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-        public ValueTask OnTakenBackAsync() => throw new InvalidOperationException("it is taken back");
+        public Task StopAsync(CancellationToken cancellationToken) => _cache.DisposeAsync().AsTask();
     }
 
     /// <summary>A second level whose writes take until the test lets them end.</summary>

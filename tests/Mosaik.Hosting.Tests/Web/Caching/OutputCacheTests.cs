@@ -27,6 +27,7 @@ public sealed class OutputCacheTests
             Assert.Equal("1", await farm.GetAsync(replica, "/other"));
         }
 
+        await stores[0].EvictByTagAsync("cut \uD83D", default);
         _afterReading = async () =>
         {
             (_price, _afterReading) = (3, static () => Task.CompletedTask);
@@ -38,6 +39,9 @@ public sealed class OutputCacheTests
 
         await farm.StopAsync(0, isKilled: true);
         await BusyMachine.UntilAsync(async () => await farm.GetAsync(1, "/other") == "3");
+
+        farm.Service<Network>(2).Abort();
+        await stores[2].EvictByTagAsync("price", default);
     }
 
     private Farm Shop() => new(

@@ -1,0 +1,35 @@
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+using System.Text;
+
+namespace Mosaik.AspNetCore.Caching;
+
+/// <summary>Keys and tags often contain end users' input, which may be very long or cut in the middle of a surrogate pair.</summary>
+internal static class CacheText
+{
+    /// <summary>Whether a string can be encoded as UTF-8 without loss.</summary>
+    public static bool IsWellFormed(ReadOnlySpan<char> text)
+    {
+        for (int i; (i = text.IndexOfAnyInRange('\uD800', '\uDFFF')) >= 0; text = text[(i + 2)..])
+        {
+            if (i + 1 == text.Length || !char.IsSurrogatePair(text[i], text[i + 1]))
+                return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>Returns the string itself if it is well-formed and within a size in UTF-8, and otherwise a short digest of it.</summary>
+    public static string Bounded(string text, int maxBytes) =>
+        text.Length <= maxBytes && IsWellFormed(text) && (text.Length <= maxBytes / 3 || Encoding.UTF8.GetByteCount(text) <= maxBytes)
+            ? text
+            : "\0sha256:" + Convert.ToHexStringLower(SHA256.HashData(MemoryMarshal.AsBytes(text.AsSpan())));
+
+    /// <summary>Returns a 64-bit digest that is the same in every process.</summary>
+    public static ulong Digest(string text)
+    {
+        Span<byte> hash = stackalloc byte[SHA256.HashSizeInBytes];
+        SHA256.HashData(MemoryMarshal.AsBytes(text.AsSpan()), hash);
+        return MemoryMarshal.Read<ulong>(hash);
+    }
+}

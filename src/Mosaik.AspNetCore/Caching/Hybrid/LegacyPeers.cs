@@ -1,0 +1,63 @@
+using System.Threading.Channels;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+using Mosaik.Streams;
+using Mosaik.Waiting;
+
+namespace Mosaik.AspNetCore.Caching.Hybrid;
+
+/// <summary>
+/// Exchanges invalidations with servers of the first releases, which have no <see cref="Generations"/>, during a rolling update or a rollback.
+/// </summary>
+internal sealed class LegacyPeers : IAsyncDisposable
+{
+    private const int MaxNameLength = 16 * 1024;
+
+    /// <summary>Those servers clear their caches when they receive a message that they do not understand.</summary>
+    private const string Unknown = "?";
+
+    private readonly Broadcast<string> _channel;
+    private readonly Generations _generations;
+    private readonly Task _receiving;
+
+    /// <summary>Starts to receive.</summary>
+    /// <param name="channel">The broadcast of those releases.</param>
+    /// <param name="generations">Identifies the servers whose messages are redundant.</param>
+    /// <param name="invalidate">Applies an invalidation. It must not wait.</param>
+    /// <param name="missed">Is called when invalidations of a server may have been lost.</param>
+    public LegacyPeers(Broadcast<string> channel, Generations generations, Action<Removal, string> invalidate, Action<PeerId> missed)
+    {
+        (_channel, _generations) = (channel, generations);
+        _receiving = TaskScheduler.Default.Start(() => ReceiveAsync(invalidate, missed));
+    }
+
+    /// <summary>Sends an invalidation, even if no such server is known: one that is just starting receives the latest messages.</summary>
+    public async Task SendAsync(Removal kind, string name) => await _channel
+        .SendAsync(name.Length <= MaxNameLength && CacheText.IsWellFormed(name) ? (char)kind + name : Unknown, CancellationToken.None).ConfigureAwait(false);
+
+    public async ValueTask DisposeAsync()
+    {
+        await _channel.DisposeAsync().ConfigureAwait(false);
+        await _receiving.ConfigureAwait(false);
+    }
+
+    private async Task ReceiveAsync(Action<Removal, string> invalidate, Action<PeerId> missed)
+    {
+        try
+        {
+            await foreach (var message in _channel.WithCancellation(CancellationToken.None).ConfigureAwait(false))
+            {
+                if (_generations.AreSharedWith(message.From) || message.Datum == Unknown)
+                    continue;
+                if (!message.IsGap && message.Datum is [var kind, .. var name] && Enum.IsDefined((Removal)kind))
+                    invalidate((Removal)kind, name);
+                else
+                    missed(message.From);
+            }
+        }
+        catch (Exception e) when (e is ChannelClosedException or NetworkClosedException)
+        {
+            // The node has stopped, so no cached value is valid any more.
+        }
+    }
+}

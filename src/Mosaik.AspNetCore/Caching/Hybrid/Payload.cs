@@ -1,0 +1,57 @@
+using System.Buffers;
+using System.Collections.Concurrent;
+using System.ComponentModel;
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace Mosaik.AspNetCore.Caching.Hybrid;
+
+/// <summary>A value for many callers. Each caller gets its own copy, unless the type is immutable.</summary>
+internal sealed class Payload<T>
+{
+    private static readonly bool IsImmutable = typeof(T) == typeof(string) || !RuntimeHelpers.IsReferenceOrContainsReferences<T>()
+        || ((Nullable.GetUnderlyingType(typeof(T)) ?? typeof(T)) is { IsSealed: true } type
+            && Attribute.GetCustomAttribute(type, typeof(ImmutableObjectAttribute)) is ImmutableObjectAttribute { Immutable: true });
+
+    private readonly T _shared = default!; // only read if there is no serializer
+    private readonly byte[]? _bytes;
+    private readonly IHybridCacheSerializer<T>? _serializer;
+
+    /// <summary>Creates a payload whose callers share one object.</summary>
+    public Payload(T value) => _shared = value;
+
+    /// <summary>Creates a payload from a value and its serialized form.</summary>
+    public Payload(T value, byte[] bytes, IHybridCacheSerializer<T> serializer)
+    {
+        // Null is not serialized: the serializers of strings and byte arrays reject it.
+        if (IsImmutable || value is null)
+            _shared = value;
+        else
+            (_bytes, _serializer) = (bytes, serializer);
+    }
+
+    public T Read() => _serializer is null ? _shared : _serializer.Deserialize(new ReadOnlySequence<byte>(_bytes!)); // both are set
+}
+
+/// <summary>Finds the serializer of a type as <c>AddSerializer</c> and <c>AddSerializerFactory</c> promise: the last registration wins.</summary>
+internal sealed class Serializers(IServiceProvider services)
+{
+    private readonly IHybridCacheSerializerFactory[] _factories = [.. services.GetServices<IHybridCacheSerializerFactory>().Reverse()];
+    private readonly ConcurrentDictionary<Type, object> _byType = new();
+
+    public IHybridCacheSerializer<T> Get<T>() => (IHybridCacheSerializer<T>)_byType.GetOrAdd(typeof(T), static (_, self) => self.Create<T>(), this);
+
+    private IHybridCacheSerializer<T> Create<T>()
+    {
+        if (services.GetService<IHybridCacheSerializer<T>>() is { } registered)
+            return registered;
+        foreach (var factory in _factories)
+        {
+            if (factory.TryCreateSerializer<T>(out var serializer))
+                return serializer;
+        }
+
+        throw new InvalidOperationException($"HybridCache has no serializer for {typeof(T).Name}. Register one with AddSerializer.");
+    }
+}
