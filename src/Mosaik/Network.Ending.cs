@@ -8,7 +8,7 @@ namespace Mosaik;
 public sealed partial class Network
 {
     /// <summary>Parts of <see cref="NetworkOptions.ShutdownTimeout"/> after which the next step begins anyway.</summary>
-    private const double VoteHandoverShare = 0.5, FarewellShare = 0.8, EndingShare = 0.95;
+    private const double LingerShare = 0.4, VoteHandoverShare = 0.5, FarewellShare = 0.8, EndingShare = 0.95;
 
     private void Fail(string what, Exception cause)
     {
@@ -43,6 +43,13 @@ public sealed partial class Network
     private async Task StopAsync(bool isGraceful, Exception? cause)
     {
         var startedAt = _options.TimeProvider.GetTimestamp();
+        if (isGraceful && _streams is { } streams && streams.MustLinger())
+        {
+            // Listeners connect to the sender, so this wait precedes the end of accepting.
+            using var lingering = Until(VoteHandoverShare, _abort.Token);
+            await Bounded(Guard("broadcasts", () => streams.LingerAsync(_options.ShutdownTimeout * LingerShare)), lingering.Token).ConfigureAwait(false);
+        }
+
         Local.Router.StopAccepting();
         if (isGraceful)
         {
@@ -52,7 +59,7 @@ public sealed partial class Network
 
             // Peers hang up when they hear the farewell: it waits until producers have sent what they had accepted.
             var farewell = _subsystems.OfType<DiscoveryDriver>().ToArray();
-            var total = _options.ShutdownTimeout * FarewellShare;
+            var total = (_options.ShutdownTimeout * FarewellShare) - _options.TimeProvider.GetElapsedTime(startedAt);
             var window = farewell.Length == 0 ? TimeSpan.Zero : _options.Discovery.GracefulDepartureWindow;
             var patience = window < total / 2 ? total - window : total / 2;
             using (var drained = new Deadline(_options.TimeProvider, patience, "Draining", null, null, leaving.Token))

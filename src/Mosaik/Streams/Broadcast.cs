@@ -18,30 +18,38 @@ namespace Mosaik.Streams;
 /// behind.</para>
 /// </remarks>
 /// <typeparam name="T">The message type.</typeparam>
-public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsyncDisposable
+public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsyncDisposable
 {
     private readonly Speaker<T> _speaker;
     private readonly Listener<T> _listener;
     private readonly StreamContext _context;
     private readonly JoiningPart _readiness;
+    private readonly NetworkStreams _streams;
+    private readonly Router _router;
+    private readonly Roster _roster;
+    private volatile bool _isDisposed;
 
     internal Broadcast(
         NetworkStreams streams, StreamContext context, string name, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch)
     {
-        (Name, _context) = (name, context);
-        _speaker = new Speaker<T>(streams, context, stream, codec, options);
+        (Name, _context, _streams) = (name, context, streams);
+        streams.ReleaseDisposedBroadcast(stream);
+        _router = new Router(context, options.HasTopics);
+        _roster = new Roster(context, stream, new PeerRules(context, stream.Describe(), options.AcceptIf, options.Tickets));
+        _speaker = new Speaker<T>(streams, context, stream, codec, options, _router, _roster);
         try
         {
-            _listener = new Listener<T>(streams, context, stream, codec, options, mismatch);
+            _listener = new Listener<T>(streams, context, stream, codec, options, mismatch, _router, _roster);
         }
         catch
         {
-            _speaker.Producer.TryComplete();
+            _speaker.Complete();
             throw;
         }
 
         _readiness = new JoiningPart(context.TimeProvider, () => IsJoining) { Kind = "broadcast", Name = name, AffectsReadiness = options.AffectsReadiness };
         context.Discovery.Driver.Readiness.Add(_readiness);
+        streams.AddBroadcast(stream, this);
     }
 
     /// <summary>The name of the broadcast.</summary>
@@ -79,13 +87,7 @@ public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsync
     /// <exception cref="DatumTooLargeException">
     /// The serialized message exceeds <see cref="StreamsOptions.MaxDatumBytes"/>.
     /// </exception>
-    public ValueTask SendAsync(T datum, CancellationToken cancellationToken = default)
-    {
-        if (cancellationToken.IsCancellationRequested)
-            return ValueTask.FromCanceled(cancellationToken);
-        var sending = _speaker.SendAsync(datum);
-        return sending.IsCompleted || !cancellationToken.CanBeCanceled ? sending : new(sending.AsTask().WaitAsync(cancellationToken));
-    }
+    public ValueTask SendAsync(T datum, CancellationToken cancellationToken = default) => SendAsync(datum, peers: null, topics: null, cancellationToken);
 
     /// <summary>
     /// Yields the messages that other nodes have sent since this node joined the broadcast, until the broadcast or the
@@ -104,13 +106,17 @@ public sealed class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>, IAsync
     }
 
     /// <summary>
-    /// Leaves the broadcast. Waits up to <see cref="StreamsOptions.DrainTimeout"/> for queued messages to be sent, and
-    /// discards unread messages.
+    /// Leaves the broadcast and discards unread messages. If this node has sent messages while other nodes are still
+    /// connecting, it waits up to 2 s for those nodes. It then waits up to <see cref="StreamsOptions.DrainTimeout"/>
+    /// for queued messages to be sent.
     /// </summary>
     public async ValueTask DisposeAsync()
     {
         _context.Discovery.Driver.Readiness.Remove(_readiness);
-        _speaker.Producer.TryComplete();
+        _isDisposed = true;
+        await LingerAsync(MaxLingerTime).ConfigureAwait(false);
+        ((ILingering)this).Release();
+        _streams.RemoveBroadcast(StreamId, this);
         await _listener.DisposeAsync().ConfigureAwait(false);
         await _speaker.Producer.DisposeAsync().ConfigureAwait(false);
     }

@@ -50,6 +50,9 @@ public sealed record BroadcastOptions
     /// </summary>
     public DatumFormat? Format { get; init; }
 
+    /// <summary>Whether the node announces the topics to which it subscribes, and can publish to those of other nodes.</summary>
+    internal bool HasTopics { get; init; }
+
     /// <summary>
     /// Validates the options. Throws a <see cref="MosaikConfigurationException"/> that names the option if a value is
     /// invalid.

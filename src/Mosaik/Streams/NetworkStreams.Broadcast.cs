@@ -1,12 +1,18 @@
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Streams.Driver;
+using Mosaik.Streams.Driver.Broadcasting;
 
 namespace Mosaik.Streams;
 
 /// <content>Broadcasts.</content>
 public sealed partial class NetworkStreams
 {
+    private readonly OrderedDictionary<StreamId, ILingering> _broadcasts = [];
+
+    /// <summary>The failure detector that all users of broadcasts on this node share.</summary>
+    internal FailureDetector FailureDetector => _context.FailureDetector;
+
     /// <summary>
     /// Joins a broadcast, in which each node's messages are delivered to all other nodes that have joined under the
     /// same name.
@@ -52,6 +58,48 @@ public sealed partial class NetworkStreams
         options.Validate();
         OptionCheck.Require(options.Format is null, nameof(options.Format), "must not be set together with a codec");
         return new Broadcast<T>(this, _context, name, BroadcastIdOf(name), codec, options, mismatch: null);
+    }
+
+    internal void AddBroadcast(StreamId stream, ILingering broadcast)
+    {
+        lock (_lock)
+            _broadcasts[stream] = broadcast;
+    }
+
+    internal void RemoveBroadcast(StreamId stream, ILingering broadcast)
+    {
+        lock (_lock)
+        {
+            if (_broadcasts.GetValueOrDefault(stream) == broadcast)
+                _broadcasts.Remove(stream);
+        }
+    }
+
+    /// <summary>A disposed broadcast that still waits for listeners yields its name to a successor.</summary>
+    internal void ReleaseDisposedBroadcast(StreamId stream)
+    {
+        ILingering? previous;
+        lock (_lock)
+            previous = _broadcasts.GetValueOrDefault(stream);
+        if (previous is { IsDisposed: true })
+            previous.Release();
+    }
+
+    /// <summary>Before a graceful shutdown, gives peers that are still connecting the time to receive what the broadcasts have sent.</summary>
+    internal async ValueTask LingerAsync(TimeSpan limit)
+    {
+        var until = _context.Now + limit;
+        foreach (var broadcast in Broadcasts())
+            await broadcast.LingerAsync(until - _context.Now).ConfigureAwait(false);
+    }
+
+    /// <summary>Whether <see cref="LingerAsync"/> would wait.</summary>
+    internal bool MustLinger() => Array.Exists(Broadcasts(), static broadcast => broadcast.MustLinger);
+
+    private ILingering[] Broadcasts()
+    {
+        lock (_lock)
+            return [.. _broadcasts.Values];
     }
 
     private static StreamId BroadcastIdOf(string name) => StreamId.From($"broadcast/{name}");

@@ -263,6 +263,8 @@ public sealed partial class NetworkStreams
     {
         IConsumerWorker[] consumers;
         Task[] closing;
+        foreach (var broadcast in Broadcasts())
+            broadcast.End();
         lock (_lock)
         {
             _context.IsStopping = true;

@@ -2,6 +2,7 @@ using System.Threading.Channels;
 using Mosaik.Diagnostics;
 using Mosaik.Primitives;
 using Mosaik.Streams.Driver;
+using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams;
 
@@ -74,7 +75,7 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
     /// <exception cref="DatumEncodingException">The message could not be serialized.</exception>
     /// <exception cref="DatumTooLargeException">The serialized message exceeds the stream's size limit.</exception>
     public override ValueTask WriteAsync(T item, CancellationToken cancellationToken = default) =>
-        Tracing.IsOn ? SendTracedAsync(item, cancellationToken) : _driver.SendAsync(item, _handle, cancellationToken);
+        Tracing.IsOn ? SendTracedAsync(item, null, cancellationToken) : _driver.SendAsync(item, _handle, cancellationToken);
 
     /// <inheritdoc/>
     public override async ValueTask<bool> WaitToWriteAsync(CancellationToken cancellationToken = default)
@@ -132,6 +133,15 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
             await _driver.WhenClosedAsync().ConfigureAwait(false);
     }
 
+    /// <summary>Queues a message for some subscriptions, or for all if <paramref name="recipients"/> is null.</summary>
+    internal ValueTask WriteToAsync(List<Backlog>? recipients, T datum) =>
+        Tracing.IsOn ? SendTracedAsync(datum, recipients, CancellationToken.None) : QueueAsync(datum, recipients, CancellationToken.None);
+
+    internal ChannelClosedException ClosedException() => _driver.ClosedException();
+
+    private ValueTask QueueAsync(T datum, List<Backlog>? recipients, CancellationToken cancellationToken) =>
+        recipients is null ? _driver.SendAsync(datum, _handle, cancellationToken) : _driver.SendToAsync(recipients, datum, _handle);
+
     private SendResult TrySendTraced(T datum)
     {
         var span = StreamTrace.Publish(_driver);
@@ -154,13 +164,13 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable
     }
 
     /// <summary>What the call itself throws it goes on throwing.</summary>
-    private ValueTask SendTracedAsync(T datum, CancellationToken cancellationToken)
+    private ValueTask SendTracedAsync(T datum, List<Backlog>? recipients, CancellationToken cancellationToken)
     {
         var span = StreamTrace.Publish(_driver);
         ValueTask sending;
         try
         {
-            sending = _driver.SendAsync(datum, _handle, cancellationToken);
+            sending = QueueAsync(datum, recipients, cancellationToken);
         }
         catch (Exception error)
         {

@@ -36,8 +36,8 @@ public sealed class BroadcastCoreTests
                 continue;
             read++;
             Assert.Equal(bytes, header.Encode(rest));
-            if (listener.OnMessage(Speaker, header, isOld: false) == Hearing.GapFirst)
-                Assert.Equal(Hearing.Datum, listener.OnMessage(Speaker, header, isOld: false));
+            if (listener.OnMessage(Speaker, header, isOld: false) == Hearing.Datum)
+                Assert.Equal(Hearing.Nothing, listener.OnMessage(Speaker, header, isOld: false));
         }
 
         Assert.InRange(read, 10_000, 90_000);

@@ -46,7 +46,7 @@ public sealed class BroadcastTests : IDisposable
     });
 
     [Theory]
-    [InlineData(10, 0), InlineData(5000, 5000 - 4096)]
+    [InlineData(10, 0), InlineData(5000, 0), InlineData(17_000, 17_000 - 16_384)]
     public void What_a_newcomer_says_before_it_is_found_is_repeated_or_a_gap(int count, int lost) => _world.Run(async () =>
     {
         var first = await JoinAsync();

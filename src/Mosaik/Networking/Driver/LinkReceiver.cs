@@ -18,6 +18,7 @@ internal sealed class LinkReceiver : IDisposable
     private FrameBudget.Permit? _permit;
     private long _received;
     private long _lastReadAt;
+    private long _readBytes;
     private int _busy;
 
     internal LinkReceiver(LinkState state, int maxPayload)
@@ -44,6 +45,9 @@ internal sealed class LinkReceiver : IDisposable
     /// When bytes came last, also in the middle of a message: a timestamp of the node's clock; 0 before the first.
     /// </summary>
     public long LastReadAt => Volatile.Read(ref _lastReadAt);
+
+    /// <summary>All bytes that have been read, including parts of messages.</summary>
+    public long ReadBytes => Volatile.Read(ref _readBytes);
 
     /// <summary>Bytes received that were not taken yet, parts of messages included.</summary>
     public int Buffered => _frames.Buffered;
@@ -199,6 +203,7 @@ internal sealed class LinkReceiver : IDisposable
                 if (read == 0)
                     throw Finished();
                 _frames.Advance(read);
+                Volatile.Write(ref _readBytes, _readBytes + read);
                 Volatile.Write(ref _lastReadAt, State.Context.TimeProvider.GetTimestamp());
                 deadline?.OnProgress(read);
                 if (PartReceived is { } told && _frames.Claim > _frames.Buffered - FrameBuffer.HeaderLength)

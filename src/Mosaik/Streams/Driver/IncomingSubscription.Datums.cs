@@ -21,6 +21,7 @@ internal sealed partial class IncomingSubscription<T>
 
     private readonly Signal _word; // there is something to say to the producer
     private int _isInDoubt;
+    private int _owesEmptyFrame;
     private long _refused;
     private int _waits; // beginnings and ends of waits for the application: odd while it waits
     private int _toldWaits;
@@ -35,6 +36,7 @@ internal sealed partial class IncomingSubscription<T>
         if (!_isHeard || (waits == _toldWaits && waits % 2 == 0))
             return; // it does not want to know, or had not to wait since the last time
         _toldWaits = waits;
+        Volatile.Write(ref _owesEmptyFrame, 1);
         _word.Set();
     }
 
@@ -55,7 +57,8 @@ internal sealed partial class IncomingSubscription<T>
     private async ValueTask ReceiveAsync(Link link, ChannelInfo channel)
     {
         using var ended = new CancellationTokenSource();
-        var speaking = _context.Scheduler.Start(() => SpeakAsync(link, ended.Token));
+        var back = _consumer.Options.Reading?.OnConnected(link, _word);
+        var speaking = _context.Scheduler.Start(() => SpeakAsync(link, back, ended.Token));
         var watching = WatchAsync(link, channel, ended.Token);
         try
         {
@@ -63,6 +66,7 @@ internal sealed partial class IncomingSubscription<T>
         }
         finally
         {
+            back?.OnEnded();
             ended.Cancel();
             await speaking.ConfigureAwait(false);
             await watching.ConfigureAwait(false);
@@ -86,14 +90,18 @@ internal sealed partial class IncomingSubscription<T>
         }
     }
 
-    private async Task SpeakAsync(Link link, CancellationToken ended)
+    private async Task SpeakAsync(Link link, IBackChannel? back, CancellationToken ended)
     {
         var inDoubt = false;
         try
         {
             while (await _word.WaitAsync(ended).ConfigureAwait(false))
             {
+                while (back?.TakeMessage() is { } message)
+                    await link.SendRawAsync(message, ended).ConfigureAwait(false);
                 inDoubt = Interlocked.Exchange(ref _isInDoubt, 0) != 0;
+                if (Interlocked.Exchange(ref _owesEmptyFrame, 0) == 0 && !inDoubt)
+                    continue;
                 await link.SendRawAsync(ReadOnlyMemory<byte>.Empty, ended).ConfigureAwait(false);
                 if (!inDoubt)
                     continue;

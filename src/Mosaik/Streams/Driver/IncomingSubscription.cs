@@ -196,7 +196,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
             _asked = _consumer.IdAt(Volatile.Read(ref _entry));
             var handshake = StreamHandshake.Encode(
-                _context.NetworkId, _asked, _consumer.Options.Criteria.Encoded.Span);
+                _context.NetworkId, _asked,
+                _consumer.Options.Reading is null || _context.Options.IsPlain ? _consumer.Options.Criteria.Encoded.Span : StreamHandshake.AddressedMark);
             await link.SendRawAsync(handshake, _stop.Token).ConfigureAwait(false);
             if (await ReadStartAsync(link).ConfigureAwait(false) is { } wrong)
             {

@@ -38,6 +38,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private ValueTask _begun;
     private volatile bool _hasBegun;
 
+    private IFramedConnection? _framed;
     private int _startBytes;
     private int _ending;
     private volatile bool _draining;
@@ -153,31 +154,34 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     public ValueTask EndedAsync(CancellationToken cancellationToken = default) => _ended.WaitAsync(cancellationToken);
 
     /// <summary>Serves the consumer until one side ends.</summary>
-    public async Task RunAsync()
+    public async Task RunAsync(bool isAddressable)
     {
         try
         {
-            await ServeAsync().ConfigureAwait(false);
+            Queue<byte[]> first = [];
+            _framed = _producer.Options.Framing?.Open(_link, Backlog, isAddressable, first);
+            await ServeAsync(first).ConfigureAwait(false);
         }
         finally
         {
+            _framed?.OnEnded(_link.Connection.CloseInfo?.RemoteCode);
             _producer.Entries.Remove(_channel);
             _ended.TrySetResult();
         }
     }
 
-    private async Task ServeAsync()
+    private async Task ServeAsync(Queue<byte[]> first)
     {
         var watch = _producer.Context.Scheduler.Start(WatchConnectionAsync);
         try
         {
             _producer.Entries.Add(_channel);
             _producer.Channels.Add(_channel);
-            await WriteAsync().ConfigureAwait(false);
+            await WriteAsync(first).ConfigureAwait(false);
             if (!IsEnding)
             {
-                if (_producer.Options.Framing is { } framing)
-                    await _link.SendRawAsync(framing.Close(), CancellationToken.None).ConfigureAwait(false);
+                if (_framed is not null)
+                    await _link.SendRawAsync(_framed.Close(_producer.HasWithdrawn), CancellationToken.None).ConfigureAwait(false);
 
                 // Everything is written: wait until the consumer has acknowledged it. The end of the drain time ends that too.
                 await _link.WaitAllAcknowledgedAsync().ConfigureAwait(false);
@@ -199,7 +203,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
     }
 
-    private async Task WriteAsync()
+    private async Task WriteAsync(Queue<byte[]> first)
     {
         var context = _producer.Context;
         var start = StreamHandshake.Encode(
@@ -209,13 +213,14 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
                     .. StreamHandshake.HearsMark, .. _producer.LayoutBlock]);
         _startBytes = SharedFrame.HeaderLength + start.Length;
         await _link.SendRawAsync(start, CancellationToken.None).ConfigureAwait(false);
-        foreach (var message in _producer.Options.Framing?.Open() ?? [])
+        while (first.TryDequeue(out var message))
         {
             _startBytes += SharedFrame.HeaderLength + message.Length;
             await _link.SendRawAsync(message, CancellationToken.None).ConfigureAwait(false);
         }
 
         _producer.Connected(_channel);
+        _framed?.OnConnected();
         StreamsLog.ConsumerConnected(context.Logger, _producer.Name, _link.RemoteId);
         while (true)
         {
@@ -293,9 +298,12 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         {
             while (true)
             {
-                // An empty frame says that the application takes datums. Others are for later versions to say something.
-                if ((await _link.ReceiveAsync().ConfigureAwait(false)).IsEmpty)
+                // An empty frame says that the application takes datums. Others are for the layer above.
+                var message = await _link.ReceiveAsync().ConfigureAwait(false);
+                if (message.IsEmpty)
                     _producer.Taken(this);
+                else
+                    _framed?.OnMessage(message.Span);
             }
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)

@@ -1,4 +1,5 @@
 using Mosaik.Networking.Frames;
+using Mosaik.Streams.Protocol;
 using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
@@ -27,6 +28,9 @@ internal sealed class PendingSend<T>
 
     /// <summary>The encoded datum; null if there is none to publish.</summary>
     public SharedFrame? Frame { get; set; }
+
+    /// <summary>The subscriptions that the datum is for; null for all.</summary>
+    public List<Backlog>? Recipients { get; init; }
 
     /// <summary>The producer handle it came from.</summary>
     public ProducerHandle Handle { get; }

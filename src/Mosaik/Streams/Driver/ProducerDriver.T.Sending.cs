@@ -114,6 +114,8 @@ internal sealed partial class ProducerDriver<T>
                     ended.Add(Withdraw(node.Value));
                 node = next;
             }
+
+            HasWithdrawn |= ended.Count > 0;
         }
 
         foreach (var pending in ended)
@@ -143,7 +145,9 @@ internal sealed partial class ProducerDriver<T>
                 frame = pending.Frame;
                 pending.Frame = null;
                 Withdraw(pending);
-                if (frame is not null)
+                if (frame is not null && pending.Recipients is { } recipients)
+                    _core.PublishTo(recipients, frame, ref effects);
+                else if (frame is not null)
                     Publish(pending.Datum!, frame, ref effects); // who has a frame has its datum
             }
 
@@ -279,7 +283,11 @@ internal sealed partial class ProducerDriver<T>
     private PendingSend<T> Withdraw(PendingSend<T> pending)
     {
         if (pending.Node is { } node)
+        {
             _line.Remove(node);
+            NoteLine(pending.Recipients, -1);
+        }
+
         pending.Node = null;
         pending.Frame?.Release();
         pending.Frame = null;

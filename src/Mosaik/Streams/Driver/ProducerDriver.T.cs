@@ -143,14 +143,14 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     }
 
     /// <inheritdoc/>
-    public override async Task ServeAsync(Link link, PeerInfo peer, StreamId asked, Criteria criteria)
+    public override async Task ServeAsync(Link link, PeerInfo peer, StreamId asked, Criteria criteria, bool isAddressable)
     {
         CriteriaMatcher<T>? matcher = null;
         var refusal = _core.ActiveCount >= _options.MaxConsumers ? CloseCode.NoCapacity : Prepare(criteria, out matcher);
         if (refusal is null && _gate?.Enter(peer) == false)
             refusal = CloseCode.NotAllowed;
         else if (refusal is null)
-            refusal = await ServeAllowedAsync(link, peer.Entry, asked, criteria, matcher).ConfigureAwait(false);
+            refusal = await ServeAllowedAsync(link, peer.Entry, asked, criteria, matcher, isAddressable).ConfigureAwait(false);
         if (refusal is not { } code)
             return;
         _context.Metrics.SubscriptionRejected(Labels);
@@ -164,6 +164,9 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
     /// <summary>How long consumers have to take what was accepted, once the stream is closed.</summary>
     public TimeSpan DrainTimeout => _options.DrainTimeout ?? _context.Options.DrainTimeout;
+
+    /// <summary>Whether datums that waited for buffer space were discarded when the stream or a handle was closed.</summary>
+    public bool HasWithdrawn { get; private set; }
 
     /// <summary>Whether the last handle was disposed or the network has stopped.</summary>
     public bool IsClosed => _closed;
@@ -204,6 +207,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _online = false;
             _onlineSource.Set(false);
             _onlineSource.Fail(ClosedException);
+            HasWithdrawn |= _line.Count > 0;
             while (_line.First is { } first)
                 waiting.Add(Withdraw(first.Value));
         }
@@ -373,7 +377,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
     /// <summary>Step 9 and the whole subscription; a code if it was refused for good.</summary>
     private async Task<CloseCode?> ServeAllowedAsync(
-        Link link, PeerEntry peer, StreamId asked, Criteria criteria, CriteriaMatcher<T>? matcher)
+        Link link, PeerEntry peer, StreamId asked, Criteria criteria, CriteriaMatcher<T>? matcher, bool isAddressable)
     {
         OutgoingSubscription<T> subscription;
         lock (_lock)
@@ -396,7 +400,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         if (_gate?.IsRevoked(link.RemoteId) == true)
             subscription.Revoke(); // the rules have said no since they said yes
         ServeLine(); // the newcomer has room
-        await subscription.RunAsync().ConfigureAwait(false);
+        await subscription.RunAsync(isAddressable).ConfigureAwait(false);
         return null;
     }
 

@@ -37,7 +37,8 @@ internal abstract class ProducerDriver
     /// <param name="peer">The consumer's node.</param>
     /// <param name="asked">The id that it asked for, which the answer has to name.</param>
     /// <param name="criteria">What it asks for.</param>
-    public abstract Task ServeAsync(Link link, PeerInfo peer, StreamId asked, Criteria criteria);
+    /// <param name="isAddressable">Whether it has announced <see cref="StreamHandshake.AddressedMark"/>.</param>
+    public abstract Task ServeAsync(Link link, PeerInfo peer, StreamId asked, Criteria criteria, bool isAddressable);
 
     /// <summary>Accepts nothing from now on, neither datums nor consumers; ends all waits of senders.</summary>
     public abstract void MarkClosed();

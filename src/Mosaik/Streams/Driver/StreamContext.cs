@@ -5,6 +5,7 @@ using Mosaik.Networking.Frames;
 using Mosaik.Networking.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using Mosaik.Streams.Driver.Broadcasting;
 using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
@@ -24,6 +25,8 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
 
     /// <summary>Where the producers' encoded datums come from.</summary>
     public FramePool Frames { get; } = new();
+
+    public FailureDetector FailureDetector => LazyInitializer.EnsureInitialized(ref field, () => new FailureDetector(this));
 
     /// <summary>Why the node has failed; null if it has not.</summary>
     public required Func<Exception?> Failure { get; init; }

@@ -68,7 +68,8 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         {
             context.Metrics.ConnectionAccepted();
             peer = new PeerInfo(peer.Entry, context.Discovery.RttWith(peer.Id, inbound.Connection.Rtt));
-            await producer.ServeAsync(link, peer, asked, criteria).ConfigureAwait(false);
+            var isAddressable = payload.Span[StreamHandshake.Size..].StartsWith(StreamHandshake.AddressedMark);
+            await producer.ServeAsync(link, peer, asked, criteria, isAddressable).ConfigureAwait(false);
         }
         else
         {

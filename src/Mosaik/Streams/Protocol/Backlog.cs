@@ -80,6 +80,9 @@ internal sealed class Backlog
     /// <summary>Datums that no writer has taken yet.</summary>
     public int Waiting => _waiting;
 
+    /// <summary>The addressed datums for this subscription whose senders wait for buffer space.</summary>
+    public int InLine { get; set; }
+
     /// <summary>Datums given and not handed over.</summary>
     public int Count => _waiting + _taken;
 

@@ -35,6 +35,7 @@ internal sealed class FanOutCore
 
     private TimeSpan? _blockedSince;
     private bool _stalled;
+    private List<Backlog>? _awaited;
 
     /// <summary>An empty fan-out.</summary>
     public FanOutCore(int bufferSize, long maxBufferedBytes, LagPolicy policy, TimeSpan stallTimeout)
@@ -59,6 +60,8 @@ internal sealed class FanOutCore
         {
             if (_stalled)
                 return true;
+            if (_awaited is not null)
+                return HasRoomFor(_awaited);
             if (_policy == LagPolicy.SlowProducer)
                 return AllHaveRoom;
 
@@ -87,7 +90,7 @@ internal sealed class FanOutCore
             TimeSpan? deadline = null;
             foreach (var backlog in _active)
             {
-                if (RoomFor(backlog))
+                if (RoomFor(backlog) || _awaited?.Contains(backlog) == false)
                     continue;
                 var own = StalledAt(backlog, since);
 
@@ -174,6 +177,55 @@ internal sealed class FanOutCore
 
         Check();
         return matched;
+    }
+
+    /// <summary>Whether a datum for these subscriptions may be published: one of them has room, or all have ended.</summary>
+    public bool HasRoomFor(List<Backlog> recipients)
+    {
+        var isHeldUp = false;
+        foreach (var backlog in recipients)
+        {
+            if (!_active.Contains(backlog))
+                continue;
+            if (RoomFor(backlog))
+                return true;
+            isHeldUp = true;
+        }
+
+        return !isHeldUp;
+    }
+
+    /// <summary>Names the recipients of the first waiting datum, which then set the pace; null for all subscriptions.</summary>
+    public void Await(List<Backlog>? recipients)
+    {
+        if (_awaited == recipients)
+            return;
+        _awaited = recipients;
+        NoteRoom();
+    }
+
+    /// <summary>Gives the frame to some subscriptions. One that lags is dropped, which requires <see cref="LagPolicy.Disconnect"/>.</summary>
+    public void PublishTo(List<Backlog> recipients, SharedFrame frame, ref PublishEffects effects)
+    {
+        Invariant.Holds(_policy == LagPolicy.Disconnect);
+        foreach (var recipient in recipients)
+        {
+            if (!_active.Contains(recipient))
+                continue;
+            if (IsLagging(recipient))
+            {
+                recipient.NoteMissed();
+                _active.Remove(recipient);
+                effects.Drop(recipient.Owner);
+                continue;
+            }
+
+            frame.AddReference();
+            if (recipient.Push(frame))
+                effects.Wake(recipient);
+        }
+
+        Check();
     }
 
     /// <summary>The transport has accepted everything that was taken; the caller has released the batch.</summary>

@@ -26,6 +26,9 @@ internal readonly record struct StreamHandshake(NetworkId Network, StreamId Stre
     /// </summary>
     public static ReadOnlySpan<byte> HearsMark => "took\x01"u8;
 
+    /// <summary>Ends the message of a broadcast's listener: it accepts skipped numbers, so it need not be sent what is for other nodes.</summary>
+    public static ReadOnlySpan<byte> AddressedMark => "addr\x01"u8;
+
     /// <summary>Writes the 64 bytes.</summary>
     public byte[] Encode() => Encode(Network, Stream, []);
 

@@ -49,6 +49,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         Metrics = new CacheMetrics(context.Meter, context.NetworkId, _shownName);
         var codec = new CacheCodec(keys, values, TellUndecodable, TellIncompatible);
         _others = streams.Broadcast(channel, codec, new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false });
+        _others.HasDataToDeliver = HasWritten;
         LookAround();
         CarryOut();
         foreach (var loop in (Func<Task>[])[ReceiveAsync, SendAsync, BeatAsync])
@@ -122,6 +123,12 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         var listed = _context.Discovery.Catalog.PeersOf(_others.StreamId).Select(static p => p.Id).Where(peer => peer != _context.LocalId).ToHashSet();
         lock (_lock)
             return _core.IsRefilling || !listed.IsSubsetOf(_core.Members);
+    }
+
+    private bool HasWritten()
+    {
+        lock (_lock)
+            return _core.HasWritten;
     }
 
     private bool HasUnsentWrites()

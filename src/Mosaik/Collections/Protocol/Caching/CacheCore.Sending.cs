@@ -24,6 +24,9 @@ internal sealed partial class CacheCore
     /// <summary>Whether there are writes that the others have not been told of.</summary>
     public bool HasUnsentWrites => _log.Furthest < _log.Written.Number;
 
+    /// <summary>Whether this node has written or removed any entry.</summary>
+    public bool HasWritten => _log.Written.Number > 0;
+
     private bool HasBroadcast => _isDue || _log.HasUnsent || _lookups.HasDue || _renewals.Count > 0 || _refill.Request is not null;
 
     /// <summary>A sliding entry was read, and <see cref="CacheEntry.Use"/> says that the others are to be told.</summary>

@@ -4,6 +4,7 @@ using Mosaik.Networking.Driver;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 using Mosaik.Streams.Protocol.Broadcasting;
+using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver.Broadcasting;
 
@@ -18,11 +19,15 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
     private readonly LogLimiter _undecodableLog;
     private readonly ListenerCore _core = new();
     private readonly Consumer<Speech<T>> _consumer;
-    private Speech<T>? _behindGap;
+    private readonly Router _router;
+    private readonly Roster _roster;
     private volatile bool _isDisposed;
 
-    public Listener(NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch)
+    public Listener(
+        NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch,
+        Router router, Roster roster)
     {
+        (_router, _roster) = (router, roster);
         (_context, _codec, _name, _openedAt) = (context, codec, stream.Describe(), context.Now);
         _undecodableLog = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
         _consumer = streams.Consume(new ConsumerOptions<Speech<T>>
@@ -30,7 +35,7 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
             StreamId = stream,
             SubscribeIf = options.AcceptIf,
             Tickets = options.Tickets,
-            Codec = CodecOf(context.LocalId),
+            Codec = new Decoder(this, context.LocalId, codec),
             Reading = this,
             Mismatch = mismatch,
 
@@ -45,7 +50,7 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
     /// <summary>Takes the next message, if one waits.</summary>
     public bool TryRead(out BroadcastMessage<T> message)
     {
-        while (TryTake(out var speech))
+        while (_consumer.TryRead(out var speech))
         {
             var hearing = speech.Header is { } header ? _core.OnMessage(speech.From, header, speech.IsOld)
                 : !speech.IsEnd ? Hearing.Gap
@@ -53,8 +58,6 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
                 : _core.OnEnded(speech.From);
             if (hearing == Hearing.Nothing)
                 continue;
-            if (hearing == Hearing.GapFirst)
-                _behindGap = speech;
             var isGap = hearing != Hearing.Datum || !speech.HasDatum;
             message = new(speech.From, (isGap ? default : speech.Datum)!, isGap); // who has no gap has a datum
             return true;
@@ -68,7 +71,14 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
     public ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken) => _consumer.WaitToReadAsync(cancellationToken);
 
     /// <inheritdoc/>
-    public IDatumCodec<Speech<T>> CodecOf(PeerId producer) => new Decoder(this, producer, _codec);
+    public IDatumCodec<Speech<T>> CodecOf(PeerId producer)
+    {
+        _roster.OnListed(producer); // the consumer asks once for each run of a peer
+        return new Decoder(this, producer, _codec);
+    }
+
+    /// <inheritdoc/>
+    public IBackChannel OnConnected(Link link, Signal wake) => _router.AddInlet(link, wake);
 
     /// <inheritdoc/>
     public Speech<T> EndOf(PeerId producer) => new(producer, null) { IsEnd = true };
@@ -81,14 +91,6 @@ internal sealed class Listener<T> : IConnectionReading<Speech<T>>, IAsyncDisposa
     {
         _isDisposed = true;
         return _consumer.DisposeAsync();
-    }
-
-    private bool TryTake(out Speech<T> speech)
-    {
-        if (_behindGap is not { } waiting)
-            return _consumer.TryRead(out speech);
-        (speech, _behindGap) = (waiting, null);
-        return true;
     }
 
     /// <summary>Never refuses: what cannot be read keeps its place in the queue, as a gap.</summary>
@@ -150,4 +152,14 @@ internal static partial class BroadcastLog
         "Stream {Stream}: a message from {Peer:N} was dropped and reported as a gap, because {Problem} ({Suppressed} "
         + "similar messages suppressed)")]
     public static partial void Undecodable(ILogger logger, string stream, PeerId peer, string problem, int suppressed);
+
+    [LoggerMessage(3042, LogLevel.Warning,
+        "Broadcast {Name} was closed before {Count} of its peers had connected, among them {Peer:N}. Those peers have not received its "
+        + "recent messages. If they are still running, check that they can reach this node.")]
+    public static partial void Undelivered(ILogger logger, string name, int count, PeerId peer);
+
+    [LoggerMessage(3043, LogLevel.Warning,
+        "Broadcast {Name} was closed before this node had reached any of its peers, so no other node has received its messages. "
+        + "Check the addresses in Peers and the network key.")]
+    public static partial void UndeliveredInIsolation(ILogger logger, string name);
 }

@@ -1,8 +1,12 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
+using Mosaik.Streams.Protocol;
 using Mosaik.Streams.Protocol.Broadcasting;
+using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver.Broadcasting;
 
@@ -19,10 +23,15 @@ internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>, ILay
     private readonly StreamContext _context;
     private readonly IDatumCodec<T> _codec;
     private readonly SpeakerCore _core;
+    private readonly Router _router;
+    private readonly Roster _roster;
+    private readonly ITimer _joined;
 
-    public Speaker(NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options)
+    public Speaker(
+        NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, Router router, Roster roster)
     {
-        (_context, _codec, _core) = (context, codec, new SpeakerCore(context.Random.NextUInt64()));
+        (_context, _codec, _router, _roster) = (context, codec, router, roster);
+        _core = new SpeakerCore(context.Random.NextUInt64()) { Joining = (roster.JoinsUntil, options.BufferSize, options.MaxBufferedBytes) };
         var settings = new ProducerOptions<byte[]>
         {
             StreamId = stream,
@@ -44,6 +53,8 @@ internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>, ILay
         }
 
         Producer = producer;
+        _joined = context.TimeProvider.StartTimer(
+            static self => ((Speaker<T>)self!).OnJoined(), this, context.TimeUntil(roster.JoinsUntil) + TimeSpan.FromSeconds(1), Timeout.InfiniteTimeSpan);
     }
 
     public Producer<byte[]> Producer { get; }
@@ -51,29 +62,44 @@ internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>, ILay
     /// <inheritdoc/>
     public Layout? Layout => (_codec as ILayoutSource)?.Layout;
 
-    /// <summary>The wait cannot be cancelled: a number that was withdrawn would be a gap for all.</summary>
-    public ValueTask SendAsync(T datum)
+    /// <summary>Whether a message was sent recently enough to be replayed to a new listener.</summary>
+    public bool HasRecent
+    {
+        get
+        {
+            lock (_lock)
+                return _core.HasRecent(_context.Now);
+        }
+    }
+
+    /// <summary>Sends to some peers, to the subscribers of some topics, or to all nodes if both are null.</summary>
+    /// <remarks>The wait cannot be cancelled, because a withdrawn number would be a gap for listeners of earlier releases.</remarks>
+    public ValueTask SendAsync(T datum, PeerId[]? peers, Topic[]? topics)
     {
         var message = MessageOf(datum);
         lock (_lock)
         {
-            _core.Say(message, _context.Now);
-            return Producer.WriteAsync(message, CancellationToken.None);
+            // A connection that opens later is not among the recipients, and receives the message as a replay.
+            _core.Say(message, _context.Now, peers);
+            return Producer.WriteToAsync(peers is not null ? _router.RecipientsOf(peers) : topics is null ? null : _router.RecipientsOf(topics), message);
         }
     }
 
-    /// <inheritdoc/>
-    public IReadOnlyList<byte[]> Open()
+    /// <summary>Closes the producer, which drains in the background.</summary>
+    public void Complete()
     {
-        lock (_lock)
-            return _core.Open(_context.Now);
+        _joined.Dispose();
+        Producer.TryComplete();
     }
 
     /// <inheritdoc/>
-    public byte[] Close()
+    public IFramedConnection Open(Link link, Backlog backlog, bool isAddressable, Queue<byte[]> first)
     {
         lock (_lock)
-            return _core.Close();
+        {
+            _core.Open(_context.Now, isAddressable ? link.RemoteId : default(PeerId?)).ForEach(first.Enqueue);
+            return new Connection(this, _router.AddOutlet(link, backlog, isAddressable));
+        }
     }
 
     /// <inheritdoc/>
@@ -84,6 +110,13 @@ internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>, ILay
     {
         datum = payload.ToArray();
         return true;
+    }
+
+    /// <summary>Frees the larger replay buffer of the first seconds, even if nothing more is sent.</summary>
+    private void OnJoined()
+    {
+        lock (_lock)
+            _core.Forget(_context.Now);
     }
 
     private byte[] MessageOf(T datum)
@@ -109,5 +142,33 @@ internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>, ILay
         if (writer.Capacity <= KeptScratchBytes)
             Scratch = writer;
         return message;
+    }
+
+    private byte[] Close(bool isComplete)
+    {
+        lock (_lock)
+            return _core.Close(isComplete);
+    }
+
+    private sealed class Connection(Speaker<T> speaker, Router.Outlet outlet) : IFramedConnection
+    {
+        private bool _isConnected;
+
+        public void OnConnected()
+        {
+            _isConnected = true;
+            speaker._roster.OnConnected(outlet.Link.RemoteId);
+        }
+
+        public void OnMessage(ReadOnlySpan<byte> message) => speaker._router.OnMessage(outlet, message);
+
+        public byte[] Close(bool hasWithdrawn) => speaker.Close(isComplete: outlet.IsAddressable && !hasWithdrawn);
+
+        public void OnEnded(CloseCode? remoteCode)
+        {
+            speaker._router.Remove(outlet);
+            if (_isConnected)
+                speaker._roster.OnDisconnected(outlet.Link.RemoteId, hasLeft: remoteCode is not null);
+        }
     }
 }

@@ -9,9 +9,6 @@ internal enum Hearing
     Nothing,
     Datum,
     Gap,
-
-    /// <summary>A gap comes before it: ask again.</summary>
-    GapFirst,
 }
 
 /// <summary>
@@ -44,12 +41,8 @@ internal sealed class ListenerCore
 
         if (header.Number <= position.Heard)
             return Hearing.Nothing;
-        if (header.Number - 1 > position.Heard)
-        {
-            position.Heard = header.Number - 1;
-            return Hearing.GapFirst;
-        }
 
+        // A connection loses nothing, so skipped numbers belong to messages for other nodes.
         position.Heard = header.Number;
         return isOld ? Hearing.Nothing : Hearing.Datum;
     }

@@ -1,3 +1,4 @@
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Protocol.Broadcasting;
@@ -15,46 +16,66 @@ internal sealed class SpeakerCore(ulong session)
     /// <summary>What is older is no news any more.</summary>
     public static readonly TimeSpan MaxRecentAge = TimeSpan.FromSeconds(30);
 
-    private readonly Queue<(byte[] Message, TimeSpan SaidAt)> _recent = new();
+    private readonly Queue<(byte[] Message, TimeSpan SaidAt, PeerId[]? To)> _recent = new();
     private long _recentBytes;
     private ulong _last;
-    private TimeSpan _forgottenSaidAt;
+    private TimeSpan _forgottenSaidAt, _lastSaidAt;
+
+    /// <summary>Higher limits that apply until a given time, because the first listeners may not have connected before it.</summary>
+    public (TimeSpan Until, int Datums, long Bytes) Joining { get; init; }
+
+    /// <summary>Whether a datum was sent within <see cref="MaxRecentAge"/>.</summary>
+    public bool HasRecent(TimeSpan now) => _last > 0 && now - _lastSaidAt <= MaxRecentAge;
 
     /// <summary>Gives a datum its number.</summary>
     /// <param name="message">Room for the header, and the datum. It is kept.</param>
     /// <param name="now">The time.</param>
-    public void Say(byte[] message, TimeSpan now)
+    /// <param name="to">The peers to which it is replayed; null for all.</param>
+    public void Say(byte[] message, TimeSpan now, PeerId[]? to = null)
     {
+        _lastSaidAt = now;
         new SpeechHeader(SpeechKind.Datum, ++_last).Write(message);
-        _recent.Enqueue((message, now));
+        _recent.Enqueue((message, now, to));
         _recentBytes += message.Length;
         Forget(now);
     }
 
     /// <summary>What a new connection begins with.</summary>
-    public List<byte[]> Open(TimeSpan now)
+    /// <param name="now">The time.</param>
+    /// <param name="listener">The listener if it is addressable. Null replays every message, because earlier releases report skipped numbers as gaps.</param>
+    public List<byte[]> Open(TimeSpan now, PeerId? listener = null)
     {
         Forget(now);
         var number = _last - (ulong)_recent.Count;
         List<byte[]> messages = [new SpeechHeader(SpeechKind.Opening, number, number == 0 ? default : now - _forgottenSaidAt, session).Encode()];
-        foreach (var (message, saidAt) in _recent)
-            messages.Add(new SpeechHeader(SpeechKind.Repetition, ++number, now - saidAt).Encode(message.AsSpan(SpeechHeader.DatumLength)));
+        foreach (var (message, saidAt, to) in _recent)
+        {
+            number++;
+            if (listener is not { } peer || to is null || to.Contains(peer))
+                messages.Add(new SpeechHeader(SpeechKind.Repetition, number, now - saidAt).Encode(message.AsSpan(SpeechHeader.DatumLength)));
+        }
+
         return messages;
     }
 
     /// <summary>What a connection ends with when nothing more is said.</summary>
-    public byte[] Close() => new SpeechHeader(SpeechKind.Farewell, _last).Encode();
+    /// <param name="isComplete">Whether the listener is addressable and was sent all its messages, so that it has no number to compare.</param>
+    public byte[] Close(bool isComplete = false) => new SpeechHeader(SpeechKind.Farewell, isComplete ? 0 : _last).Encode();
 
-    private void Forget(TimeSpan now)
+    /// <summary>Discards the messages that exceed the limits.</summary>
+    public void Forget(TimeSpan now)
     {
+        var (maxDatums, maxBytes) = now < Joining.Until
+            ? (Math.Max(Joining.Datums, MaxRecentDatums), Math.Max(Joining.Bytes, MaxRecentBytes))
+            : (MaxRecentDatums, MaxRecentBytes);
         while (_recent.TryPeek(out var oldest)
-            && (_recent.Count > MaxRecentDatums || _recentBytes > MaxRecentBytes || now - oldest.SaidAt > MaxRecentAge))
+            && (_recent.Count > maxDatums || _recentBytes > maxBytes || now - oldest.SaidAt > MaxRecentAge))
         {
             _recent.Dequeue();
             _recentBytes -= oldest.Message.Length;
             _forgottenSaidAt = oldest.SaidAt;
         }
 
-        Invariant.Holds((ulong)_recent.Count <= _last && _recentBytes is >= 0 and <= MaxRecentBytes);
+        Invariant.Holds((ulong)_recent.Count <= _last && _recentBytes >= 0 && _recentBytes <= maxBytes);
     }
 }

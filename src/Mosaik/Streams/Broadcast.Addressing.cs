@@ -1,0 +1,45 @@
+using Mosaik.Primitives;
+using Mosaik.Streams.Protocol.Broadcasting;
+
+namespace Mosaik.Streams;
+
+/// <content>
+/// Messages for some of the nodes. They keep their order with the sender's other messages. Nodes of earlier releases receive all of them,
+/// so a receiver must be able to tell from a message whether it is meant for it.
+/// </content>
+public sealed partial class Broadcast<T>
+{
+    /// <summary>Sends a message to one peer. Waits only while that peer's buffer is full, or behind an earlier message for it.</summary>
+    internal ValueTask SendToAsync(PeerId peer, T datum, CancellationToken cancellationToken = default) =>
+        SendAsync(datum, [peer], topics: null, cancellationToken);
+
+    /// <summary>Sends a message to several peers. The fastest of them sets the pace.</summary>
+    internal ValueTask SendToAsync(IReadOnlyCollection<PeerId> peers, T datum, CancellationToken cancellationToken = default) =>
+        SendAsync(datum, [.. peers], topics: null, cancellationToken);
+
+    /// <summary>Sends a message once to each node that subscribes to one of the topics, or whose subscriptions are not known to be current.</summary>
+    internal ValueTask PublishAsync(Topic[] topics, T datum, CancellationToken cancellationToken = default) =>
+        SendAsync(datum, peers: null, topics, cancellationToken);
+
+    /// <summary>
+    /// Counts a subscription. No node omits a message that it publishes to the topic after the task has completed. That takes one round
+    /// trip, or up to <see cref="SubscriberCore.HoldTime"/> if a publisher does not respond. Requires <see cref="BroadcastOptions.HasTopics"/>.
+    /// </summary>
+    internal ValueTask SubscribeAsync(Topic topic) => _router.SubscribeAsync(topic);
+
+    /// <summary>Reverses one <see cref="SubscribeAsync"/>.</summary>
+    internal void Unsubscribe(Topic topic) => _router.Unsubscribe(topic);
+
+    /// <inheritdoc cref="Driver.Broadcasting.Router.SubscribersOf"/>
+    internal List<(PeerId Peer, bool IsLikely)> SubscribersOf(Topic topic) => _router.SubscribersOf(topic);
+
+    private ValueTask SendAsync(T datum, PeerId[]? peers, Topic[]? topics, CancellationToken cancellationToken)
+    {
+        if (cancellationToken.IsCancellationRequested)
+            return ValueTask.FromCanceled(cancellationToken);
+        if (_isDisposed)
+            return ValueTask.FromException(_speaker.Producer.ClosedException());
+        var sending = _speaker.SendAsync(datum, peers, topics);
+        return sending.IsCompleted || !cancellationToken.CanBeCanceled ? sending : new(sending.AsTask().WaitAsync(cancellationToken));
+    }
+}

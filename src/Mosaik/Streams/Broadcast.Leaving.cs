@@ -1,0 +1,81 @@
+using Mosaik.Primitives;
+using Mosaik.Streams.Driver.Broadcasting;
+using Mosaik.Waiting;
+
+namespace Mosaik.Streams;
+
+/// <content>The peers that are still connecting, and the wait for them before the node leaves.</content>
+public sealed partial class Broadcast<T> : ILingering
+{
+    private static readonly TimeSpan MaxLingerTime = TimeSpan.FromSeconds(2), PollInterval = TimeSpan.FromMilliseconds(20);
+
+    private int _hasEnded;
+
+    /// <summary>
+    /// Whether anything was sent that other nodes must receive. An owner that also sends greetings or heartbeats sets it. Null counts
+    /// every message.
+    /// </summary>
+    internal Func<bool>? HasDataToDeliver { get; set; }
+
+    /// <inheritdoc cref="Roster.Expected"/>
+    internal List<PeerId> ExpectedPeers => _roster.Expected();
+
+    /// <inheritdoc cref="Roster.Unreachable"/>
+    internal List<PeerId> UnreachablePeers => _roster.Unreachable();
+
+    /// <inheritdoc cref="Roster.IsIsolated"/>
+    internal bool IsIsolated => _roster.IsIsolated;
+
+    bool ILingering.IsDisposed => _isDisposed;
+
+    bool ILingering.MustLinger => MustLinger;
+
+    private bool HasEnded => Volatile.Read(ref _hasEnded) != 0;
+
+    private bool AwaitsPeers => !HasEnded && (_roster.AwaitsFirstContact || _roster.Expected().Count > 0);
+
+    private bool HasRecentData => _speaker.HasRecent && HasDataToDeliver?.Invoke() != false;
+
+    private bool MustLinger => HasRecentData && AwaitsPeers;
+
+    /// <summary>Waits until the catalog names the other participants, for at most 5 s after the broadcast was opened.</summary>
+    internal ValueTask WaitForFirstContactAsync(CancellationToken cancellationToken) =>
+        WaitWhileAsync(() => !HasEnded && _roster.AwaitsFirstContact, cancellationToken);
+
+    ValueTask ILingering.LingerAsync(TimeSpan limit) => LingerAsync(limit);
+
+    void ILingering.End() => End();
+
+    void ILingering.Release()
+    {
+        End();
+        _speaker.Complete();
+    }
+
+    private ValueTask LingerAsync(TimeSpan limit)
+    {
+        var until = _context.Now + (limit < MaxLingerTime ? limit : MaxLingerTime);
+        return WaitWhileAsync(() => _context.Now < until && MustLinger, CancellationToken.None);
+    }
+
+    /// <summary>The condition combines the catalog, the connections and several deadlines, and holds only for moments, so it is polled.</summary>
+    private async ValueTask WaitWhileAsync(Func<bool> condition, CancellationToken cancellationToken)
+    {
+        for (Signal? pause = null; condition();)
+            await (pause ??= new Signal(_context.Scheduler, _context.TimeProvider)).WaitAsync(PollInterval, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Stops accepting listeners, and warns if recent messages have missed a peer that cannot report a gap.</summary>
+    private void End()
+    {
+        if (Interlocked.Exchange(ref _hasEnded, 1) != 0)
+            return;
+        _router.Close();
+        if (!HasRecentData)
+            return;
+        if (_roster.NeverConnected() is [var peer, ..] missed)
+            BroadcastLog.Undelivered(_context.Logger, Name, missed.Count, peer);
+        else if (_roster.IsIsolated)
+            BroadcastLog.UndeliveredInIsolation(_context.Logger, Name);
+    }
+}

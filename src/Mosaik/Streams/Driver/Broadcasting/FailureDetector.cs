@@ -1,0 +1,75 @@
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+using Mosaik.Streams.Protocol.Broadcasting;
+
+namespace Mosaik.Streams.Driver.Broadcasting;
+
+/// <summary>
+/// The node's failure detector for everything that is built on broadcasts (docs/protocol/streams.md#failure-detection). It samples the
+/// byte counters of all their connections, so traffic on any of them shows that a peer is alive. Thread-safe.
+/// </summary>
+/// <remarks>The detector has no timer and sends nothing while no caller waits for a peer.</remarks>
+internal sealed class FailureDetector(StreamContext context)
+{
+    private readonly Lock _lock = new();
+    private readonly Dictionary<PeerId, (PeerHealthCore Core, List<Watched> Links)> _peers = [];
+
+    /// <summary>Judges a peer, and probes it if it is silent. Call this at least once per second while waiting for the peer.</summary>
+    public PeerHealth Check(PeerId peer)
+    {
+        PeerHealth health;
+        Action? probe;
+        lock (_lock)
+        {
+            if (!_peers.TryGetValue(peer, out var state))
+                return PeerHealth.Disconnected;
+            var (bytes, rtt) = (state.Links.Sum(static link => link.TakeBytes()), state.Links[^1].Link.Rtt ?? TimeSpan.Zero);
+            health = state.Core.OnSample(bytes, rtt, context.Now, out var shouldProbe);
+            probe = shouldProbe ? state.Links.FindLast(static link => link.Probe is not null)?.Probe : null;
+        }
+
+        probe?.Invoke();
+        return health;
+    }
+
+    /// <summary>Watches a link until <see cref="Remove"/> is called.</summary>
+    /// <param name="link">The link.</param>
+    /// <param name="probe">Sends a probe on the link; null if it cannot carry probes.</param>
+    public void Add(Link link, Action? probe)
+    {
+        lock (_lock)
+        {
+            if (!_peers.TryGetValue(link.RemoteId, out var state))
+                _peers.Add(link.RemoteId, state = (new PeerHealthCore(), []));
+            state.Links.Add(new Watched(link, probe));
+        }
+    }
+
+    public void Remove(Link link)
+    {
+        lock (_lock)
+        {
+            var links = _peers[link.RemoteId].Links;
+            links.RemoveAll(watched => watched.Link == link);
+            if (links.Count == 0)
+                _peers.Remove(link.RemoteId);
+        }
+    }
+
+    private sealed class Watched(Link link, Action? probe)
+    {
+        private long _counted;
+
+        public Link Link => link;
+
+        public Action? Probe => probe;
+
+        /// <summary>The bytes since the previous call. A transport that does not count acknowledgements is trusted until it closes.</summary>
+        public long TakeBytes()
+        {
+            var (before, acknowledged) = (_counted, link.Sender.State.Stream.AcknowledgedBytes);
+            _counted = link.Receiver.ReadBytes + (acknowledged ?? 0);
+            return Math.Max(_counted - before, acknowledged is null ? 1 : 0);
+        }
+    }
+}

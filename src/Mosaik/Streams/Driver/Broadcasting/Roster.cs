@@ -1,0 +1,100 @@
+using Mosaik.Discovery.Driver;
+using Mosaik.Primitives;
+
+namespace Mosaik.Streams.Driver.Broadcasting;
+
+/// <summary>
+/// Distinguishes "no listener yet" from "no peer": compares the peers that list a broadcast in the catalog with those that have connected
+/// (docs/protocol/streams.md#joining-and-leaving). It holds one entry per such peer. Thread-safe.
+/// </summary>
+internal sealed class Roster(StreamContext context, StreamId stream, PeerRules rules)
+{
+    private readonly Lock _lock = new();
+    private readonly Dictionary<PeerId, Entry> _entries = [];
+
+    /// <summary>Until this time, the node may not have heard of the other participants yet.</summary>
+    public TimeSpan JoinsUntil { get; } = context.Now + FirstContacts.Patience;
+
+    /// <summary>Whether the node was told of peers, or searches for them, and may still receive its first catalog.</summary>
+    public bool AwaitsFirstContact => context.Now < JoinsUntil && Contacts.SinceFirstContact is null && Contacts.TimeLeft() != TimeSpan.Zero;
+
+    /// <summary>Whether the node was told of peers and has reached none of them.</summary>
+    public bool IsIsolated => Contacts.SinceFirstContact is null && Contacts.TimeLeft() != TimeSpan.Zero;
+
+    private FirstContacts Contacts => context.Discovery.Driver.Contacts;
+
+    /// <summary>The peer has started to list the broadcast, or has restarted.</summary>
+    public void OnListed(PeerId peer)
+    {
+        var listed = Listed().ToHashSet();
+        lock (_lock)
+        {
+            foreach (var (id, entry) in _entries)
+            {
+                if (entry.Connections == 0 && !listed.Contains(id))
+                    _entries.Remove(id);
+            }
+
+            var own = EntryOf(peer);
+            (own.ExpectedUntil, own.HasConnected, own.HasLeft) = (context.Now + FirstContacts.Patience, own.Connections > 0, false);
+        }
+    }
+
+    public void OnConnected(PeerId peer)
+    {
+        lock (_lock)
+        {
+            var entry = EntryOf(peer);
+            (entry.Connections, entry.HasConnected, entry.HasLeft) = (entry.Connections + 1, true, false);
+        }
+    }
+
+    public void OnDisconnected(PeerId peer, bool hasLeft)
+    {
+        lock (_lock)
+        {
+            var entry = EntryOf(peer);
+            (entry.Connections, entry.HasLeft) = (entry.Connections - 1, hasLeft);
+        }
+    }
+
+    /// <summary>The peers that have listed the broadcast for a short time and have not connected yet.</summary>
+    public List<PeerId> Expected() => Absent(entry => !entry.HasConnected && context.Now < entry.ExpectedUntil);
+
+    /// <summary>The peers that list the broadcast and have never connected.</summary>
+    public List<PeerId> NeverConnected() => Absent(static entry => !entry.HasConnected);
+
+    /// <summary>The peers that list the broadcast, are not connected and have not left. They have crashed or are partitioned.</summary>
+    public List<PeerId> Unreachable() => Absent(entry => !entry.HasLeft && (entry.HasConnected || context.Now >= entry.ExpectedUntil));
+
+    private IEnumerable<PeerId> Listed() => context.Discovery.Catalog.PeersOf(stream).Select(static peer => peer.Id);
+
+    private List<PeerId> Absent(Func<Entry, bool> isWanted)
+    {
+        List<PeerId> absent = [.. Listed()];
+        lock (_lock)
+            absent.RemoveAll(peer => peer == context.LocalId || EntryOf(peer) is not { Connections: 0 } entry || !isWanted(entry));
+
+        // The rules are user code, so they run outside the lock.
+        absent.RemoveAll(id => context.Find(id) is not { } peer || !rules.Judge(peer.Entry, peer.Rtt).IsAllowed);
+        return absent;
+    }
+
+    private Entry EntryOf(PeerId peer)
+    {
+        if (!_entries.TryGetValue(peer, out var entry))
+            _entries.Add(peer, entry = new Entry { ExpectedUntil = context.Now + FirstContacts.Patience });
+        return entry;
+    }
+
+    private sealed class Entry
+    {
+        public TimeSpan ExpectedUntil { get; set; }
+
+        public int Connections { get; set; }
+
+        public bool HasConnected { get; set; }
+
+        public bool HasLeft { get; set; }
+    }
+}

@@ -1,0 +1,46 @@
+namespace Mosaik.Streams.Protocol.Broadcasting;
+
+/// <summary>Judges one connected peer by the bytes that it has sent and acknowledged (docs/protocol/streams.md#failure-detection).</summary>
+internal sealed class PeerHealthCore
+{
+    /// <summary>How long a probed peer may be silent, in addition to four round trips.</summary>
+    public static readonly TimeSpan SuspectAfter = TimeSpan.FromSeconds(2);
+
+    private const int BulkBytes = 16 * 1024;
+
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan BulkWindow = TimeSpan.FromSeconds(2);
+
+    /// <summary>A longer interval between two samples counts as this much, because this node may have been the one that was paused.</summary>
+    private static readonly TimeSpan MaxStep = TimeSpan.FromSeconds(1);
+
+    private TimeSpan? _sampledAt;
+    private TimeSpan _silence, _probeAt, _windowEndsAt, _bulkUntil;
+    private long _windowBytes;
+
+    /// <summary>Takes a sample.</summary>
+    /// <param name="bytes">The bytes that the peer has sent or acknowledged since the previous sample.</param>
+    /// <param name="rtt">The round-trip time to the peer.</param>
+    /// <param name="now">The time.</param>
+    /// <param name="shouldProbe">Whether the caller must send something that the peer's transport acknowledges.</param>
+    public PeerHealth OnSample(long bytes, TimeSpan rtt, TimeSpan now, out bool shouldProbe)
+    {
+        var elapsed = now - _sampledAt;
+        _sampledAt = now;
+        if (bytes > 0)
+            (_silence, _probeAt) = (TimeSpan.Zero, now + ProbeInterval);
+        else if (elapsed is { } step)
+            _silence += step < MaxStep ? step : MaxStep;
+        shouldProbe = now >= _probeAt;
+        if (shouldProbe)
+            _probeAt = now + ProbeInterval;
+
+        if (now >= _windowEndsAt)
+            (_windowBytes, _windowEndsAt) = (0, now + BulkWindow);
+        if (elapsed <= BulkWindow && bytes > 0 && (_windowBytes += bytes) >= BulkBytes)
+            _bulkUntil = now + BulkWindow;
+        return _silence >= SuspectAfter + (4 * rtt) ? PeerHealth.Suspected
+            : now < _bulkUntil ? PeerHealth.Transferring
+            : PeerHealth.Responsive;
+    }
+}

@@ -1,0 +1,32 @@
+using System.Runtime.InteropServices;
+
+namespace Mosaik.Streams.Protocol.Broadcasting;
+
+/// <summary>
+/// A name to which nodes subscribe, reduced to one of 2^22 slots (docs/protocol/streams.md#topics). Names never reach the routing
+/// tables, so their number and length do not affect the tables' bound. Two names that share a slot only cause an unnecessary message.
+/// </summary>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct Topic(int Slot)
+{
+    /// <summary>The index of the 64-bit word that holds the slot in a bitmap.</summary>
+    public ushort Word => (ushort)(Slot >> 6);
+
+    /// <summary>The slot's bit in that word.</summary>
+    public ulong Bit => 1UL << (Slot & 63);
+
+    /// <summary>Hashes a name with FNV-1a over its UTF-16 code units, and spreads the result with a multiplication.</summary>
+    /// <param name="kind">Separates namespaces, such as groups and users.</param>
+    /// <param name="name">Any text.</param>
+    public static Topic Of(byte kind, ReadOnlySpan<char> name)
+    {
+        const ulong prime = 0x100000001b3;
+        unchecked
+        {
+            var hash = (0xcbf29ce484222325 ^ kind) * prime;
+            foreach (var unit in name)
+                hash = (hash ^ unit) * prime;
+            return new Topic((int)(((hash ^ (hash >> 32)) * 0x9e3779b97f4a7c15) >> 42));
+        }
+    }
+}
