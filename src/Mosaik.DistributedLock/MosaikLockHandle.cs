@@ -1,6 +1,7 @@
 using Medallion.Threading;
 using Mosaik.DistributedLock.Driver;
 using Mosaik.DistributedLock.Protocol;
+using Mosaik.Waiting;
 
 namespace Mosaik.DistributedLock;
 
@@ -40,9 +41,7 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
     }
 
     /// <inheritdoc cref="DisposeAsync"/>
-#pragma warning disable VSTHRD002 // nothing that it waits for needs the caller's thread
-    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
-#pragma warning restore VSTHRD002
+    public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     /// <summary>
     /// Releases the lock and waits until the other servers have recorded the release. This method does not throw and

@@ -30,7 +30,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
             var subscription = new Subscription(
                 network.Streams.Broadcast<byte[]>($"fusion-cache/1/{options.ChannelName}", new BroadcastOptions { Format = DatumFormat.Postcard }), options);
             _ended = Task.WhenAll(
-                _ended, TaskScheduler.Default.Start(() => ListenAsync(subscription)), TaskScheduler.Default.Start(() => ForgetAsync(subscription)));
+                _ended, TaskScheduler.Default.StartForApplication(() => ListenAsync(subscription)), TaskScheduler.Default.StartForApplication(() => ForgetAsync(subscription)));
             _subscription = subscription;
         }
 
@@ -71,7 +71,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
 
     [SuppressMessage("Usage", "VSTHRD002", Justification = "the interface has it, and the node needs no synchronization context")]
     public void Publish(BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
-        PublishAsync(message, options, token).AsTask().GetAwaiter().GetResult();
+        NodeWork.Block(() => PublishAsync(message, options, token).AsTask());
 
     public ValueTask DisposeAsync() => UnsubscribeAsync();
 

@@ -19,7 +19,7 @@ public static class CallerContext
 
     /// <summary>
     /// Creates a timer like <see cref="TimeProvider.CreateTimer"/>, but does not capture the caller's execution
-    /// context.
+    /// context. With the system clock, the timer also fires while the thread pool is starved.
     /// </summary>
     /// <param name="timeProvider">The clock.</param>
     /// <param name="callback">The method to call when the timer fires.</param>
@@ -31,6 +31,18 @@ public static class CallerContext
         this TimeProvider timeProvider, TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
         ArgumentNullException.ThrowIfNull(timeProvider);
+        return ReferenceEquals(timeProvider, TimeProvider.System)
+            ? new NodeTimer(callback, state, dueTime, period)
+            : CreateTimer(timeProvider, callback, state, dueTime, period);
+    }
+
+    /// <summary>Starts a timer that fires once and may resume its caller in place, so it is node work only if the caller is.</summary>
+    internal static ITimer StartCallerTimer(this TimeProvider timeProvider, TimerCallback callback, object? state, TimeSpan dueTime) => NodeWork.IsCurrent
+        ? timeProvider.StartTimer(callback, state, dueTime, Timeout.InfiniteTimeSpan)
+        : CreateTimer(timeProvider, callback, state, dueTime, Timeout.InfiniteTimeSpan);
+
+    private static ITimer CreateTimer(TimeProvider timeProvider, TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+    {
         using (Leave())
             return timeProvider.CreateTimer(callback, state, dueTime, period);
     }

@@ -25,7 +25,7 @@ internal static class PoolTurn
     /// <summary>Runs a continuation, and what it leaves behind.</summary>
     public static void Run(IPoolWork work)
     {
-        IsOpen = true;
+        IsOpen = !StandbyThread.IsCurrent; // the next continuation may be the application's
         try
         {
             work.Run();
@@ -51,9 +51,10 @@ internal static class PoolTurn
     }
 
     /// <summary>
-    /// From now on the first continuation that is made ready for the thread that collects is kept for it.
+    /// From now on the first continuation that is made ready for the thread that collects is kept for it. While the
+    /// pool is starved nothing is collected, so that node work stays on the <see cref="StandbyThread"/>.
     /// </summary>
-    public static void BeginCollecting() => IsCollecting = true;
+    public static void BeginCollecting() => IsCollecting = !StarvationMonitor.IsStarved;
 
     /// <summary>Leaves it to this thread, if that collects. False if it has to be posted.</summary>
     public static bool TryCollect(IPoolWork work)

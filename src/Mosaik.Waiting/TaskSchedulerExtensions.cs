@@ -1,10 +1,11 @@
 using System.ComponentModel;
+using System.Runtime.CompilerServices;
 
 namespace Mosaik.Waiting;
 
 /// <summary>
 /// Starts async loops that stay on a given scheduler and do not capture the caller's execution context (see
-/// <see cref="CallerContext"/>).
+/// <see cref="CallerContext"/>). On the default scheduler, the loops continue while the thread pool is starved.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class TaskSchedulerExtensions
@@ -29,7 +30,7 @@ public static class TaskSchedulerExtensions
     public static Task Start(this TaskScheduler scheduler, Func<Task> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
-        return Launch(scheduler, body).Unwrap();
+        return Launch(ForNodeWork(scheduler), IsForApplication(scheduler) ? () => EndOffStandbyAsync(body) : body).Unwrap();
     }
 
     /// <summary>Starts an async method that returns a result on a scheduler, like the non-generic overload.</summary>
@@ -40,7 +41,7 @@ public static class TaskSchedulerExtensions
     public static Task<T> Start<T>(this TaskScheduler scheduler, Func<Task<T>> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
-        return Launch(scheduler, body).Unwrap();
+        return Launch(ForNodeWork(scheduler), IsForApplication(scheduler) ? () => EndOffStandbyAsync(body) : body).Unwrap();
     }
 
     /// <summary>
@@ -51,8 +52,43 @@ public static class TaskSchedulerExtensions
     public static void Post(this TaskScheduler scheduler, Func<Task> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
-        _ = Launch(scheduler, body);
+        _ = Launch(ForNodeWork(scheduler), body);
     }
+
+    /// <summary>Starts an async method that calls the application. Unlike <see cref="NodeWork"/>, it waits while the thread pool is starved.</summary>
+    internal static Task StartForApplication(this TaskScheduler scheduler, Func<Task> body) => Launch(scheduler, body).Unwrap();
+
+    private static TaskScheduler ForNodeWork(TaskScheduler scheduler) => scheduler == TaskScheduler.Default ? NodeScheduler.Instance : scheduler;
+
+    /// <summary>Whether the application may await the task. A task runs its continuation on the thread that completes it.</summary>
+    private static bool IsForApplication(TaskScheduler scheduler) => scheduler == TaskScheduler.Default && !NodeWork.IsCurrent;
+
+    private static async Task EndOffStandbyAsync(Func<Task> body)
+    {
+        try
+        {
+            await body().ConfigureAwait(false);
+        }
+        finally
+        {
+            await LeaveStandby();
+        }
+    }
+
+    private static async Task<T> EndOffStandbyAsync<T>(Func<Task<T>> body)
+    {
+        try
+        {
+            return await body().ConfigureAwait(false);
+        }
+        finally
+        {
+            await LeaveStandby();
+        }
+    }
+
+    private static ConfiguredTaskAwaitable LeaveStandby() =>
+        Task.CompletedTask.ConfigureAwait(StandbyThread.IsCurrent ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
 
     private static Task<T> Launch<T>(TaskScheduler scheduler, Func<T> body)
     {

@@ -34,7 +34,9 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     private CancellationTokenRegistration _registration;
     private Exception? _error;
     private T? _result;
+    private NodeWorkItem? _nodeItem;
     private short _version;
+    private bool _isNodeWork;
     private volatile bool _ended;
 
     protected WaitSource(TaskScheduler scheduler) => _scheduler = scheduler;
@@ -127,6 +129,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
         if ((flags & Flow) == Flow)
             _context = ExecutionContext.Capture();
         _state = state;
+        _isNodeWork = IsForPool && NodeWork.IsCurrent;
         var previous = Interlocked.CompareExchange(ref _continuation, continuation, null);
         if (previous is null)
             return;
@@ -157,7 +160,10 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     {
         if (IsForPool)
         {
-            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal);
+            if (_isNodeWork)
+                (_nodeItem ??= new NodeWorkItem()).Post(this, preferLocal);
+            else
+                ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal);
             return;
         }
 

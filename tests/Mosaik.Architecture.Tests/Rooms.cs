@@ -107,6 +107,7 @@ internal static class Rooms
     [
         "Mosaik/Collections/Errors", "Mosaik/Collections/Snapshots",
         "Mosaik/Groups/Errors", "Mosaik/Groups/Storage",
+        "Mosaik.Waiting/Standby",
         "Mosaik/Primitives/Addresses", "Mosaik/Primitives/Datums", "Mosaik/Primitives/Identifiers",
     ];
 

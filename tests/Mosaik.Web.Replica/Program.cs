@@ -11,6 +11,12 @@ using Orleans.Configuration;
 using Yarp.ReverseProxy.Configuration;
 using ZiggyCreatures.Caching.Fusion;
 
+if (args is ["starve"])
+{
+    StarvedPool.Run();
+    return;
+}
+
 var (silence, hour) = (TimeSpan.FromSeconds(30), TimeSpan.FromHours(1));
 var builder = WebApplication.CreateSlimBuilder(args);
 var (services, settings) = (builder.Services, builder.Configuration);

@@ -1,16 +1,15 @@
 using System.Buffers;
-using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Caching.Distributed;
 using Mosaik.Collections;
+using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.Caching;
 
 /// <summary><see cref="IDistributedCache"/> on a cache of strings and bytes, and whether it is ready.</summary>
 /// <remarks>The synchronous methods promise what the asynchronous ones do, and so block where those wait.</remarks>
-[SuppressMessage("Usage", "VSTHRD002", Justification = "the interface has them, and the node needs no synchronization context")]
 internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimeProvider time) : IBufferDistributedCache, IAsyncDisposable
 {
-    public byte[]? Get(string key) => Wait(cache.GetAsync(KeyOf(key))).Value;
+    public byte[]? Get(string key) => NodeWork.Block(() => cache.GetAsync(KeyOf(key))).Value;
 
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {
@@ -18,7 +17,7 @@ internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimePr
         return (await cache.GetAsync(KeyOf(key), token).ConfigureAwait(false)).Value;
     }
 
-    public bool TryGet(string key, IBufferWriter<byte> destination) => Wait(TryGetAsync(key, destination));
+    public bool TryGet(string key, IBufferWriter<byte> destination) => NodeWork.Block(() => TryGetAsync(key, destination));
 
     public async ValueTask<bool> TryGetAsync(string key, IBufferWriter<byte> destination, CancellationToken token = default)
     {
@@ -29,7 +28,7 @@ internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimePr
         return found.HasValue;
     }
 
-    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => SetAsync(key, value, options).GetAwaiter().GetResult();
+    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => NodeWork.Block(() => SetAsync(key, value, options));
 
     public void Set(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options) => Set(key, value.ToArray(), options);
 
@@ -54,7 +53,7 @@ internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimePr
 
     public Task RefreshAsync(string key, CancellationToken token = default) => GetAsync(key, token);
 
-    public void Remove(string key) => RemoveAsync(key).GetAwaiter().GetResult();
+    public void Remove(string key) => NodeWork.Block(() => RemoveAsync(key));
 
     public Task RemoveAsync(string key, CancellationToken token = default) =>
         token.IsCancellationRequested ? Task.FromCanceled(token) : cache.RemoveAsync(KeyOf(key), token).AsTask();
@@ -68,6 +67,4 @@ internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimePr
         ArgumentNullException.ThrowIfNull(key);
         return CacheText.Bounded(key, MaxKeyBytes);
     }
-
-    private static T Wait<T>(ValueTask<T> task) => task.IsCompleted ? task.GetAwaiter().GetResult() : task.AsTask().GetAwaiter().GetResult();
 }

@@ -69,7 +69,7 @@ internal sealed partial class Removals : IAsyncDisposable
     public void Start(Func<string, ValueTask> forget)
     {
         _forget = forget;
-        _loops = Task.WhenAll(TaskScheduler.Default.Start(ListenAsync), TaskScheduler.Default.Start(ForgetPartsAsync));
+        _loops = Task.WhenAll(TaskScheduler.Default.StartForApplication(ListenAsync), TaskScheduler.Default.StartForApplication(ForgetPartsAsync));
     }
 
     /// <summary>Changes something here, and tells the others: also if it fails, for it may have been done in part.</summary>

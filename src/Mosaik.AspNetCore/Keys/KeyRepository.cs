@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using System.Xml;
 using System.Xml.Linq;
@@ -22,7 +21,6 @@ namespace Mosaik.AspNetCore.Keys;
 /// Of servers that find the ring empty one wins the entry <c>first</c>; the others drop their keys, and find that one when they look again.
 /// The winner also writes it under its hash: servers that began apart have one <c>first</c> after they have met, and both keys.
 /// </remarks>
-[SuppressMessage("Usage", "VSTHRD002", Justification = "Data Protection is synchronous, and the node needs no synchronization context")]
 internal sealed partial class KeyRepository(IServiceProvider provider, string name, Func<CollectionOptions, CollectionOptions>? configure)
     : IDeletableXmlRepository, IHostedLifecycleService, IAsyncDisposable
 {
@@ -76,7 +74,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     /// <summary>What the own disk has will do. But an empty map says nothing before it is online, and to believe it would begin a second ring.</summary>
     public IReadOnlyCollection<XElement> GetAllElements()
     {
-        WaitForKeysAsync().GetAwaiter().GetResult();
+        NodeWork.Block(WaitForKeysAsync);
         var entries = Entries;
         _wasEmpty = entries.Count == 0;
         return [.. Read(entries).Select(static e => e.Element)];
@@ -86,7 +84,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     {
         ArgumentNullException.ThrowIfNull(element);
         var isFirst = _wasEmpty && element.Name == "key" && Management.AutoGenerateKeys;
-        StoreAsync(element.ToString(SaveOptions.DisableFormatting), isFirst).GetAwaiter().GetResult();
+        NodeWork.Block(() => StoreAsync(element.ToString(SaveOptions.DisableFormatting), isFirst));
         _wasEmpty = false;
         TellChange();
     }
@@ -100,7 +98,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
         // All at once, which keeps whatever order was asked for.
         var chosen = elements.Where(static e => e.DeletionOrder is not null).Select(static e => e.Text).ToHashSet(StringComparer.Ordinal);
-        Map.RemoveManyAsync(entries.Where(e => chosen.Contains(e.Value)).Select(static e => e.Key)).AsTask().GetAwaiter().GetResult();
+        NodeWork.Block(() => Map.RemoveManyAsync(entries.Where(e => chosen.Contains(e.Value)).Select(static e => e.Key)).AsTask());
         TellChange();
         return true;
     }
@@ -148,7 +146,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
         var map = network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard });
         _patience = options.WriteTimeout;
-        _following = TaskScheduler.Default.Start(() => FollowAsync(map));
+        _following = TaskScheduler.Default.StartForApplication(() => FollowAsync(map));
         return map;
     }
 

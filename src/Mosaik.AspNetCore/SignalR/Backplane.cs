@@ -24,7 +24,7 @@ internal sealed class Backplane : IAsyncDisposable
         (_self, _clients, _invocations, _logger, _responseTimeout) = (network.Local.Id, clients, invocations, logger, options.ResponseTimeout);
         Questions = new Questions((ulong)TimeProvider.System.GetUtcNow().UtcTicks);
         _talk = network.Streams.Broadcast<HubDatum>($"signalr/1/{options.Prefix}{hub}", new BroadcastOptions { AffectsReadiness = options.AffectsReadiness, Format = DatumFormat.Postcard });
-        _hearing = TaskScheduler.Default.Start(HearAsync);
+        _hearing = TaskScheduler.Default.StartForApplication(HearAsync);
     }
 
     public Questions Questions { get; }

@@ -189,11 +189,11 @@ internal sealed class LockDriver : IAsyncDisposable
         }
     }
 
-    private Task TellLostAsync(LockCaller caller, string name)
+    private async Task TellLostAsync(LockCaller caller, string name)
     {
         try
         {
-            caller.Lost.Cancel();
+            await NodeWork.CancelForApplicationAsync(caller.Lost).ConfigureAwait(false);
         }
         catch (AggregateException error)
         {
@@ -201,7 +201,6 @@ internal sealed class LockDriver : IAsyncDisposable
         }
 
         LocksLog.Lost(Logger, name, Lease);
-        return Task.CompletedTask;
     }
 
     /// <summary>The table as the group sees it. A query tells the number of requests.</summary>

@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using Medallion.Threading;
 using Mosaik.DistributedLock.Protocol;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.DistributedLock.Driver;
 
@@ -15,13 +16,11 @@ internal sealed class SharedLock(LockDriver driver, string name) : IDistributedL
 
     public string Name => name;
 
-#pragma warning disable VSTHRD002 // the interface asks for calls that block; nothing that they wait for needs the caller's thread
     public IDistributedSynchronizationHandle? TryAcquire(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        TryAcquireAsync(timeout, cancellationToken).AsTask().GetAwaiter().GetResult();
+        NodeWork.Block(() => TryAcquireAsync(timeout, cancellationToken));
 
     public IDistributedSynchronizationHandle Acquire(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        AcquireAsync(timeout, cancellationToken).AsTask().GetAwaiter().GetResult();
-#pragma warning restore VSTHRD002
+        NodeWork.Block(() => AcquireAsync(timeout, cancellationToken));
 
     public async ValueTask<IDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         await TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false)

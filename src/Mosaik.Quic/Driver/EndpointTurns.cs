@@ -27,6 +27,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     private readonly TurnGate _gate;
     private readonly TurnTimer _timer;
     private readonly TurnPolicy _policy = new();
+    private readonly NodeWorkItem _scheduled = new();
     private IWork? _unfinished;
     private int _isScheduled;
     private int _expected;
@@ -213,7 +214,7 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
             return;
         if (ReferenceEquals(Scheduler, TaskScheduler.Default))
         {
-            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: !TurnPolicy.GoesBehind(Volatile.Read(ref _expected)));
+            _scheduled.Post(this, preferLocal: !TurnPolicy.GoesBehind(Volatile.Read(ref _expected)));
             return;
         }
 

@@ -31,7 +31,7 @@ internal sealed class Server(PeerInfo peer, string description, bool isLocal) : 
     public Task WatchAsync(ServerWatch watch, CancellationToken end)
     {
         _watch = watch;
-        return TaskScheduler.Default.Start(async () =>
+        return TaskScheduler.Default.StartForApplication(async () =>
         {
             using var either = CancellationTokenSource.CreateLinkedTokenSource(_gone.Token, end);
             await watch.RunAsync(either.Token).ConfigureAwait(false);

@@ -26,7 +26,8 @@ internal sealed class SwitchedSocket : IDatagramSocket
 
     public int MaxSegments => 1;
 
-    public void Start(IDatagramReceiver receiver) => _ = Task.Run(() => ReceiveAsync(receiver));
+    /// <summary>Receives on its own thread, as the real socket does, so that it works while the thread pool is blocked.</summary>
+    public void Start(IDatagramReceiver receiver) => new Thread(() => Receive(receiver)) { IsBackground = true }.UnsafeStart();
 
     public DatagramSendResult Send(in OutgoingDatagrams datagrams)
     {
@@ -37,16 +38,17 @@ internal sealed class SwitchedSocket : IDatagramSocket
 
     public void Dispose() => _socket.Dispose();
 
-    private async Task ReceiveAsync(IDatagramReceiver receiver)
+    private void Receive(IDatagramReceiver receiver)
     {
         while (true)
         {
             try
             {
-                var datagram = await _socket.ReceiveAsync();
+                IPEndPoint? from = null;
+                var datagram = _socket.Receive(ref from);
                 if (IsCut)
                     continue;
-                receiver.OnReceived(new ReceivedDatagrams(datagram.Buffer) { Length = datagram.Buffer.Length, Remote = datagram.RemoteEndPoint });
+                receiver.OnReceived(new ReceivedDatagrams(datagram) { Length = datagram.Length, Remote = from });
                 receiver.OnDrained();
             }
             catch (SocketException error) when (error.SocketErrorCode == SocketError.ConnectionReset)

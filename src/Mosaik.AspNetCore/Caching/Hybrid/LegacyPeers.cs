@@ -28,7 +28,7 @@ internal sealed class LegacyPeers : IAsyncDisposable
     public LegacyPeers(Broadcast<string> channel, Generations generations, Action<Removal, string> invalidate, Action<PeerId> missed)
     {
         (_channel, _generations) = (channel, generations);
-        _receiving = TaskScheduler.Default.Start(() => ReceiveAsync(invalidate, missed));
+        _receiving = TaskScheduler.Default.StartForApplication(() => ReceiveAsync(invalidate, missed));
     }
 
     /// <summary>Sends an invalidation, even if no such server is known: one that is just starting receives the latest messages.</summary>

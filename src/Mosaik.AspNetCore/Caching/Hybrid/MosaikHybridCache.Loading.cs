@@ -143,7 +143,7 @@ internal sealed partial class MosaikHybridCache
         }
     }
 
-    private void RunInBackground(Func<Task> write) => _ = TaskScheduler.Default.Start(async () =>
+    private void RunInBackground(Func<Task> write) => _ = TaskScheduler.Default.StartForApplication(async () =>
     {
         try
         {

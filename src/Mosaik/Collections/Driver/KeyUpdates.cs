@@ -38,7 +38,7 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
             if (!_waiting.TryGetValue(bytes, out var updates))
             {
                 _waiting.Add(bytes, updates = []);
-                context.Scheduler.Post(() => RunAsync(key, bytes));
+                _ = context.Scheduler.StartForApplication(() => RunAsync(key, bytes)); // never fails
             }
 
             updates.Add(update);

@@ -50,11 +50,11 @@ internal sealed class Deadline : IDisposable
         _limit = limit;
         _phase = phase;
         _peer = peer;
-        _total = timeProvider.StartTimer(OnTotal, this, Bound(limit), Timeout.InfiniteTimeSpan);
+        _total = timeProvider.StartCallerTimer(OnTotal, this, Bound(limit));
         if (stallLimit is { } stall)
         {
             _stallLimit = stall;
-            _stall = timeProvider.StartTimer(OnStall, this, stall, Timeout.InfiniteTimeSpan);
+            _stall = timeProvider.StartCallerTimer(OnStall, this, stall);
         }
     }
 

@@ -124,19 +124,15 @@ internal sealed class GroupTeller
         else if (_leadership.Take() is { } ended)
         {
             // The callbacks are the application's: not on this loop.
-            _tasks.Start(() =>
-            {
-                Cancel(ended);
-                return Task.CompletedTask;
-            });
+            _tasks.Start(() => CancelAsync(ended));
         }
     }
 
-    private void Cancel(CancellationTokenSource source)
+    private async Task CancelAsync(CancellationTokenSource source)
     {
         try
         {
-            source.Cancel();
+            await NodeWork.CancelForApplicationAsync(source).ConfigureAwait(false);
         }
         catch (AggregateException error)
         {

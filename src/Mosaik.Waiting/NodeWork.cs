@@ -1,0 +1,60 @@
+namespace Mosaik.Waiting;
+
+/// <summary>Distinguishes the work of a node, which must continue while the thread pool is starved, from the work of the application.</summary>
+/// <remarks>
+/// The same wait may be awaited by a node's loop or, through any number of Mosaik's async methods, by the application. Only the root of
+/// the call chain decides, so the root puts a marker into its execution context. <see cref="StandbyThread"/> runs only marked work.
+/// </remarks>
+internal static class NodeWork
+{
+    private static readonly AsyncLocal<object?> Marker = new();
+
+    /// <summary>Whether the calling code is node work.</summary>
+    public static bool IsCurrent => Marker.Value is not null;
+
+    /// <summary>Marks the calling code and all async methods that it starts, until the scope is disposed.</summary>
+    public static Scope Enter()
+    {
+        var scope = new Scope(Marker.Value);
+        Marker.Value = Marker;
+        return scope;
+    }
+
+#pragma warning disable VSTHRD002 // these methods implement synchronous interfaces, and what they wait for does not need the caller's thread
+    /// <summary>
+    /// Blocks on an operation that runs no application code. The operation counts as node work, so it completes even if all threads of
+    /// the pool are blocked in this method.
+    /// </summary>
+    public static T Block<T>(Func<ValueTask<T>> operation)
+    {
+        using var scope = Enter();
+        var task = operation();
+        return task.IsCompleted ? task.GetAwaiter().GetResult() : task.AsTask().GetAwaiter().GetResult();
+    }
+
+    /// <summary>Blocks on an operation without a result, like the other overload.</summary>
+    public static void Block(Func<Task> operation)
+    {
+        using var scope = Enter();
+        operation().GetAwaiter().GetResult();
+    }
+#pragma warning restore VSTHRD002
+
+    /// <summary>Cancels a token that the application holds. The token changes immediately, but its callbacks never run on the standby thread.</summary>
+    /// <exception cref="AggregateException">A callback threw an exception.</exception>
+    public static Task CancelForApplicationAsync(CancellationTokenSource source)
+    {
+        using var scope = new Scope(Marker.Value);
+        Marker.Value = null;
+        if (StandbyThread.IsCurrent)
+            return source.CancelAsync();
+        source.Cancel();
+        return Task.CompletedTask;
+    }
+
+    /// <summary>Restores the marker when it is disposed.</summary>
+    public readonly struct Scope(object? previous) : IDisposable
+    {
+        public void Dispose() => Marker.Value = previous;
+    }
+}

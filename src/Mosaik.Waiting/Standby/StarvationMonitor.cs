@@ -1,0 +1,76 @@
+using System.Collections.Concurrent;
+
+namespace Mosaik.Waiting;
+
+/// <summary>Detects that the thread pool does not run node work, and moves that work to the <see cref="StandbyThread"/>.</summary>
+/// <remarks>
+/// The monitor runs on the <see cref="TimerThread"/>, and only while node work is being queued. It holds the slots that were used within
+/// the last interval or are still waiting.
+/// </remarks>
+internal static class StarvationMonitor
+{
+    /// <summary>A pool that completes other work is only busy. Node work may then wait for this many intervals.</summary>
+    private const int LooksWhileBusy = 10;
+
+    /// <summary>For this many intervals after a stall, node work bypasses the pool.</summary>
+    private const int LooksWhileStarved = 40;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(25);
+    private static readonly ConcurrentQueue<NodeWorkItem> Added = new();
+    private static readonly List<NodeWorkItem> Waiting = [];
+    private static readonly TimerThread.Entry NextLook = new(Look);
+    private static int IsRunning;
+    private static int StarvedLooksLeft;
+    private static long CompletedByPool;
+
+    /// <summary>Whether node work currently bypasses the thread pool.</summary>
+    public static bool IsStarved => Volatile.Read(ref StarvedLooksLeft) > 0;
+
+    /// <summary>Watches a slot that was queued to the pool, until the slot is found empty.</summary>
+    public static void Watch(NodeWorkItem item)
+    {
+        Added.Enqueue(item);
+        EnsureRunning();
+    }
+
+    /// <summary>Schedules a look unless one is scheduled. Call it after you have queued work.</summary>
+    public static void EnsureRunning()
+    {
+        if (Interlocked.CompareExchange(ref IsRunning, 1, 0) == 0)
+            TimerThread.Schedule(NextLook, Interval);
+    }
+
+    private static void Look()
+    {
+        var completed = ThreadPool.CompletedWorkItemCount;
+        var limit = completed == CompletedByPool ? 1 : LooksWhileBusy;
+        CompletedByPool = completed;
+        if (LookAtSlots() >= limit)
+            Volatile.Write(ref StarvedLooksLeft, LooksWhileStarved);
+        else if (IsStarved)
+            Volatile.Write(ref StarvedLooksLeft, StarvedLooksLeft - 1);
+        if (IsStarved)
+            Waiting.ForEach(StandbyThread.Enqueue);
+        StandbyThread.ReplaceIfBlocked();
+
+        Interlocked.Exchange(ref IsRunning, 0);
+        if (IsStarved || Waiting.Count > 0 || !Added.IsEmpty || StandbyThread.HasWork)
+            EnsureRunning();
+    }
+
+    /// <summary>Drops the empty slots, and returns the number of intervals for which the oldest work has waited.</summary>
+    private static int LookAtSlots()
+    {
+        for (var count = Added.Count; count > 0 && Added.TryDequeue(out var item); count--)
+            Waiting.Add(item);
+        var (kept, oldest) = (0, 0);
+        for (var i = 0; i < Waiting.Count; i++)
+        {
+            if (Waiting[i].Look() is { } looks)
+                (Waiting[kept++], oldest) = (Waiting[i], Math.Max(oldest, looks));
+        }
+
+        Waiting.RemoveRange(kept, Waiting.Count - kept);
+        return oldest;
+    }
+}

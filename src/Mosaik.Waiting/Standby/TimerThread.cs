@@ -1,0 +1,118 @@
+namespace Mosaik.Waiting;
+
+/// <summary>Keeps the timers of all nodes in the process. The runtime's timers cannot be used, because they fire only on the thread pool.</summary>
+internal static class TimerThread
+{
+    private static readonly TimeSpan LongestSleep = TimeSpan.FromHours(1);
+    private static readonly long Epoch = TimeProvider.System.GetTimestamp();
+
+    // A binary min-heap of the scheduled entries, and the lock of all state.
+    private static readonly List<Entry> Heap = [];
+    private static bool IsStarted;
+    private static TimeSpan WakesAt;
+
+    private static TimeSpan Now => TimeProvider.System.GetElapsedTime(Epoch);
+
+    /// <summary>Makes an entry fire once after a delay, instead of at the time for which it was scheduled.</summary>
+    public static void Schedule(Entry entry, TimeSpan delay)
+    {
+        var now = Now;
+        var due = delay < TimeSpan.MaxValue - now ? now + delay : TimeSpan.MaxValue;
+        lock (Heap)
+        {
+            if (entry.Index < 0)
+            {
+                entry.Index = Heap.Count;
+                Heap.Add(entry);
+            }
+
+            entry.Due = due;
+            Place(entry, entry.Index);
+            if (!IsStarted)
+            {
+                new Thread(Run) { IsBackground = true, Name = "Mosaik timers" }.UnsafeStart();
+                IsStarted = true;
+            }
+            else if (due < WakesAt)
+            {
+                WakesAt = due;
+                Monitor.Pulse(Heap);
+            }
+        }
+    }
+
+    /// <summary>Removes an entry if it is scheduled.</summary>
+    public static void Cancel(Entry entry)
+    {
+        lock (Heap)
+        {
+            if (entry.Index < 0)
+                return;
+            var last = Heap[^1];
+            Heap.RemoveAt(Heap.Count - 1);
+            if (last != entry)
+                Place(last, entry.Index);
+            entry.Index = -1;
+        }
+    }
+
+    private static void Run()
+    {
+        while (true)
+            FireNext();
+    }
+
+    private static void FireNext() => WaitForNext().Fire();
+
+    private static Entry WaitForNext()
+    {
+        lock (Heap)
+        {
+            for (var now = Now; Heap.Count == 0 || Heap[0].Due > now; now = Now)
+            {
+                // The thread keeps a wake-up whose entry was cancelled. Otherwise each of many short waits with a timeout would wake it.
+                var next = Heap.Count > 0 && Heap[0].Due - now < LongestSleep ? Heap[0].Due : now + LongestSleep;
+                WakesAt = WakesAt > now && WakesAt < next ? WakesAt : next;
+                Monitor.Wait(Heap, (int)Math.Ceiling((WakesAt - now).TotalMilliseconds));
+            }
+
+            var first = Heap[0];
+            Cancel(first);
+            return first;
+        }
+    }
+
+    /// <summary>Puts an entry into the heap, starting at a vacant index and moving up or down.</summary>
+    private static void Place(Entry entry, int index)
+    {
+        while (index > 0 && Heap[(index - 1) / 2].Due > entry.Due)
+            index = Move((index - 1) / 2, index);
+        for (var child = (2 * index) + 1; child < Heap.Count; child = (2 * index) + 1)
+        {
+            if (child + 1 < Heap.Count && Heap[child + 1].Due < Heap[child].Due)
+                child++;
+            if (Heap[child].Due >= entry.Due)
+                break;
+            index = Move(child, index);
+        }
+
+        (Heap[index], entry.Index) = (entry, index);
+
+        static int Move(int from, int to)
+        {
+            (Heap[to] = Heap[from]).Index = to;
+            return from;
+        }
+    }
+
+    /// <summary>An action that can be scheduled.</summary>
+    /// <param name="fire">Runs on the timer thread, so it must not block or throw.</param>
+    public sealed class Entry(Action fire)
+    {
+        public TimeSpan Due { get; set; }
+
+        public int Index { get; set; } = -1;
+
+        public void Fire() => fire();
+    }
+}
