@@ -6,7 +6,7 @@ using Mosaik.Waiting;
 namespace Mosaik.DistributedLock;
 
 /// <summary>
-/// Represents an acquired lock, which is held until the handle is disposed. All handles from a
+/// Represents an acquired lock, which is held until the handle is disposed or garbage-collected. All handles from a
 /// <see cref="MosaikLockProvider"/> have this type.
 /// </summary>
 public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
@@ -19,8 +19,14 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
     internal MosaikLockHandle(LockDriver driver, Claim claim, LockCaller caller) =>
         (_driver, _claim, _caller, FencingToken) = (driver, claim, caller, claim.FencingToken);
 
+    /// <summary>Releases the lock of a handle that was not disposed, and cancels its <see cref="HandleLostToken"/>.</summary>
+#pragma warning disable MA0055 // DistributedLock requires that an abandoned handle does not hold its lock forever
+    ~MosaikLockHandle() => _driver.Abandon(_claim, _caller);
+#pragma warning restore MA0055
+
     /// <summary>
-    /// A fencing token that is greater than the token of every earlier holder. If the protected resource rejects tokens
+    /// A fencing token that is greater than the token of every earlier holder, except among callers that may hold a semaphore
+    /// or a read lock together. If the protected resource rejects tokens
     /// lower than the highest it has seen, it is safe even from a holder whose process was paused for longer than its
     /// lease.
     /// </summary>
@@ -41,7 +47,11 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
     }
 
     /// <inheritdoc cref="DisposeAsync"/>
-    public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
+    public void Dispose()
+    {
+        GC.SuppressFinalize(this);
+        NodeWork.Block(() => DisposeAsync().AsTask());
+    }
 
     /// <summary>
     /// Releases the lock and waits until the other servers have recorded the release. This method does not throw and
@@ -51,6 +61,7 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
             return;
+        GC.SuppressFinalize(this);
         _driver.Close(_claim);
         try
         {
@@ -58,7 +69,7 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
         }
         catch (TimeoutException)
         {
-            LocksLog.NotReleasedYet(_driver.Logger, _claim.Name);
+            LocksLog.NotReleasedYet(_driver.Logger, _caller.Label);
         }
     }
 }

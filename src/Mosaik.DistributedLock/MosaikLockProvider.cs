@@ -9,14 +9,15 @@ using Mosaik.Primitives;
 namespace Mosaik.DistributedLock;
 
 /// <summary>
-/// Provides distributed locks that are replicated among the nodes of a network. With dependency injection, register it
+/// Provides distributed locks, semaphores and reader-writer locks that are replicated among the nodes of a network.
+/// With dependency injection, register it
 /// with <c>AddMosaikLocks()</c>.
 /// </summary>
 /// <remarks>
 /// This class is thread-safe. Create one instance per node and <see cref="MosaikLockOptions.Name"/>. Waiters acquire a
 /// lock in first-in, first-out order.
 /// </remarks>
-public sealed class MosaikLockProvider : IDistributedLockProvider, IAsyncDisposable
+public sealed class MosaikLockProvider : IDistributedLockProvider, IDistributedSemaphoreProvider, IDistributedReaderWriterLockProvider, IAsyncDisposable
 {
     private readonly LockDriver _driver;
     private int _isDisposed;
@@ -57,6 +58,29 @@ public sealed class MosaikLockProvider : IDistributedLockProvider, IAsyncDisposa
     {
         ArgumentNullException.ThrowIfNull(name);
         return new SharedLock(_driver, name);
+    }
+
+    /// <summary>Creates a semaphore. It is independent of a lock or reader-writer lock with the same name.</summary>
+    /// <param name="name">The name, which is case-sensitive.</param>
+    /// <param name="maxCount">
+    /// How many callers can hold the semaphore together. If callers pass different values, each is admitted when fewer
+    /// than its own value are ahead of it.
+    /// </param>
+    /// <returns>The semaphore.</returns>
+    public IDistributedSemaphore CreateSemaphore(string name, int maxCount)
+    {
+        ArgumentNullException.ThrowIfNull(name);
+        ArgumentOutOfRangeException.ThrowIfLessThan(maxCount, 1);
+        return new SharedSemaphore(_driver, name, maxCount);
+    }
+
+    /// <summary>Creates a reader-writer lock. It is independent of a lock or semaphore with the same name.</summary>
+    /// <param name="name">The name, which is case-sensitive.</param>
+    /// <returns>The lock.</returns>
+    public IDistributedReaderWriterLock CreateReaderWriterLock(string name)
+    {
+        ArgumentNullException.ThrowIfNull(name);
+        return new SharedReaderWriterLock(_driver, name);
     }
 
     /// <summary>

@@ -15,7 +15,8 @@ namespace Microsoft.Extensions.DependencyInjection;
 public static class MosaikLockServiceCollectionExtensions
 {
     /// <summary>
-    /// Registers an <see cref="IDistributedLockProvider"/> whose locks are stored by the replicas themselves. This
+    /// Registers an <see cref="IDistributedLockProvider"/> whose locks are stored by the replicas themselves, and an
+    /// <see cref="IDistributedSemaphoreProvider"/> and <see cref="IDistributedReaderWriterLockProvider"/> unless others are registered. This
     /// requires the setting <c>Mosaik:Replicas</c> and a call to <c>services.AddMosaik("name")</c>, in any order.
     /// </summary>
     /// <param name="services">The service collection.</param>
@@ -38,6 +39,10 @@ public static class MosaikLockServiceCollectionExtensions
             return new MosaikLockProvider(network, options, provider.GetService<ILogger<MosaikLockProvider>>());
         });
         services.AddSingleton<IDistributedLockProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());
+
+        // An application may get these from another store.
+        services.TryAddSingleton<IDistributedSemaphoreProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());
+        services.TryAddSingleton<IDistributedReaderWriterLockProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());
         return services.AddHostedService<LockService>();
     }
 }

@@ -43,9 +43,9 @@ internal sealed class LockDriver : IAsyncDisposable
     public TimeProvider Time => _node.TimeProvider;
 
     /// <summary>Asks for a lock. Whoever gets a claim has to <see cref="Close"/> it.</summary>
-    public (Claim Claim, LockCaller Caller) Open(string name, bool waits)
+    public (Claim Claim, LockCaller Caller) Open(string name, string key, Ticket? ticket, bool waits)
     {
-        var caller = new LockCaller(_node.Scheduler);
+        var caller = new LockCaller(name, _node.Scheduler);
         Claim claim;
         lock (_lock)
         {
@@ -53,7 +53,7 @@ internal sealed class LockDriver : IAsyncDisposable
                 throw Ended();
             if (_session.Count >= LockTableCore.Capacity)
                 throw Full();
-            claim = _session.Open(name, waits, caller);
+            claim = _session.Open(key, waits, caller, ticket);
         }
 
         _signal.Set();
@@ -65,6 +65,16 @@ internal sealed class LockDriver : IAsyncDisposable
         lock (_lock)
             _session.Close(claim);
         _signal.Set();
+    }
+
+    /// <summary>Releases the lock of a handle that was garbage-collected. It runs on the finalizer thread.</summary>
+    public void Abandon(Claim claim, LockCaller caller)
+    {
+        // A simulation runs on one thread and must not depend on the garbage collector.
+        if (_node.Scheduler is IContinuationScheduler || Volatile.Read(ref _end) is not null)
+            return;
+        _node.Scheduler.Post(() => TellLostAsync(caller, isAbandoned: true));
+        Close(claim);
     }
 
     public static InvalidOperationException Full() =>
@@ -181,7 +191,7 @@ internal sealed class LockDriver : IAsyncDisposable
             if (item.Claim.Caller is not LockCaller caller)
                 continue;
             if (item.News == ClaimNews.Lost)
-                _node.Scheduler.Post(() => TellLostAsync(caller, item.Claim.Name));
+                _node.Scheduler.Post(() => TellLostAsync(caller, isAbandoned: false));
             else if (item.News != ClaimNews.Released)
                 caller.Answer.TrySetResult(item.News);
             if (item.Claim.Phase == ClaimPhase.Gone)
@@ -189,7 +199,7 @@ internal sealed class LockDriver : IAsyncDisposable
         }
     }
 
-    private async Task TellLostAsync(LockCaller caller, string name)
+    private async Task TellLostAsync(LockCaller caller, bool isAbandoned)
     {
         try
         {
@@ -197,10 +207,13 @@ internal sealed class LockDriver : IAsyncDisposable
         }
         catch (AggregateException error)
         {
-            LocksLog.CallbackFailed(Logger, error, name);
+            LocksLog.CallbackFailed(Logger, error, caller.Label);
         }
 
-        LocksLog.Lost(Logger, name, Lease);
+        if (isAbandoned)
+            LocksLog.Abandoned(Logger, caller.Label);
+        else
+            LocksLog.Lost(Logger, caller.Label, Lease);
     }
 
     /// <summary>The table as the group sees it. A query tells the number of requests.</summary>

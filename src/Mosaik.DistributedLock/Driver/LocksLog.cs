@@ -23,4 +23,8 @@ internal static partial class LocksLog
 
     [LoggerMessage(7805, LogLevel.Debug, "The lock {Name} will be released when a quorum responds or when the lease expires.")]
     public static partial void NotReleasedYet(ILogger logger, string name);
+
+    [LoggerMessage(7806, LogLevel.Warning,
+        "Released the lock {Name} because its handle was garbage-collected. Keep each handle until the work is done, and then dispose it.")]
+    public static partial void Abandoned(ILogger logger, string name);
 }

@@ -6,10 +6,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.DistributedLock.Driver;
 
-/// <summary>A lock by its name. It is not reentrant: a second request of the holder waits like any other.</summary>
-internal sealed class SharedLock(LockDriver driver, string name) : IDistributedLock
+/// <summary>A lock, a semaphore, or one side of a reader-writer lock. It is not reentrant: a second request of the holder waits like any other.</summary>
+/// <param name="driver">The driver.</param>
+/// <param name="name">The name that the application gave.</param>
+/// <param name="ticket">Null for an exclusive lock.</param>
+internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null) : IDistributedLock
 {
-    // What is too long for the table, or may be no Unicode, goes by its hash.
+    // A name that is too long for the table, or may be invalid Unicode, is hashed. Tickets rely on this rule for their own names.
     private readonly string _key = name.Length <= LockTableCore.MaxNameLength && !name.Any(char.IsSurrogate)
         ? name
         : UniqueId.Hash(MemoryMarshal.AsBytes(name.AsSpan())).ToString(null, null);
@@ -22,25 +25,35 @@ internal sealed class SharedLock(LockDriver driver, string name) : IDistributedL
     public IDistributedSynchronizationHandle Acquire(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         NodeWork.Block(() => AcquireAsync(timeout, cancellationToken));
 
-    public async ValueTask<IDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        await TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false)
-        ?? throw new TimeoutException($"The lock \"{name}\" was not acquired within {timeout}: "
+    public ValueTask<IDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
+        AcquireOrThrowAsync(Checked(timeout ?? Timeout.InfiniteTimeSpan), cancellationToken);
+
+    public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
+        AcquireOrNullAsync(Checked(timeout), cancellationToken);
+
+    /// <summary>Runs outside the async methods, so that an invalid argument throws at the call.</summary>
+    private static TimeSpan Checked(TimeSpan timeout) =>
+        timeout == Timeout.InfiniteTimeSpan || (timeout >= TimeSpan.Zero && timeout <= TimeSpan.FromMilliseconds(int.MaxValue))
+            ? timeout
+            : throw new ArgumentOutOfRangeException(nameof(timeout), timeout, "The timeout must be between zero and Int32.MaxValue milliseconds, or infinite.");
+
+    private async ValueTask<IDistributedSynchronizationHandle> AcquireOrThrowAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
+        await AcquireOrNullAsync(timeout, cancellationToken).ConfigureAwait(false)
+        ?? throw new TimeoutException($"The lock \"{SettingText.Visible(name)}\" was not acquired within {timeout}: "
             + (driver.Group.IsOnline ? "another caller holds it."
                 : driver.Group.IsAwaitingReplicas ? $"too few replicas run an application version that uses locks ({driver.Group.MissingVoters})."
                 : "this server cannot reach a quorum."));
 
-    public async ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default)
+    private async ValueTask<IDistributedSynchronizationHandle?> AcquireOrNullAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         if (timeout == Timeout.InfiniteTimeSpan)
             return (await RequestAsync(waits: true, timeout, cancellationToken).ConfigureAwait(false)).Handle;
-        ArgumentOutOfRangeException.ThrowIfLessThan(timeout, TimeSpan.Zero);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(timeout, TimeSpan.FromMilliseconds(int.MaxValue));
 
         // However short the time-out is, a lock that is free is taken. But no answer can come while too few replicas have the locks.
         var (start, patience) = (driver.Time.GetTimestamp(), timeout > driver.Lease || driver.Group.IsAwaitingReplicas ? timeout : driver.Lease);
         var (handle, isAnswered) = await RequestAsync(waits: false, patience, cancellationToken).ConfigureAwait(false);
         if (!isAnswered)
-            LocksLog.NoAnswer(driver.Logger, name, patience);
+            LocksLog.NoAnswer(driver.Logger, SettingText.Visible(name), patience);
         var left = timeout - driver.Time.GetElapsedTime(start);
         return handle is not null || left <= TimeSpan.Zero
             ? handle
@@ -50,7 +63,7 @@ internal sealed class SharedLock(LockDriver driver, string name) : IDistributedL
     private async Task<(MosaikLockHandle? Handle, bool IsAnswered)> RequestAsync(bool waits, TimeSpan timeout, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        var (claim, caller) = driver.Open(_key, waits);
+        var (claim, caller) = driver.Open(name, _key, ticket, waits);
         MosaikLockHandle? handle = null;
         try
         {

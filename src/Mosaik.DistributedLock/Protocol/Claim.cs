@@ -6,6 +6,9 @@ internal enum ClaimPhase
     /// <summary>It is asked for, or waits in the table.</summary>
     Wanted,
 
+    /// <summary>Its ticket is in the table, and waits for earlier tickets.</summary>
+    Queued,
+
     /// <summary>The table has given it the lock; its caller is told when the lease is known to last.</summary>
     Granted,
 
@@ -50,6 +53,12 @@ internal sealed class Claim(ulong number, string name, bool waits, object? calle
     public bool Waits => waits;
 
     public object? Caller => caller;
+
+    /// <summary>Null for an exclusive lock.</summary>
+    public Ticket? Ticket { get; init; }
+
+    /// <summary>Whether its ticket was not admitted and may not wait. The caller is told when the ticket is out of the way of others.</summary>
+    public bool IsRefused { get; set; }
 
     public ClaimPhase Phase { get; set; }
 

@@ -21,6 +21,7 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
     private readonly List<ulong> _underWay = [];
     private readonly List<Claim> _granted = [];
     private readonly SortedDictionary<ulong, (TimeSpan Sign, TimeSpan EndsAt)> _leases = [];
+    private readonly TicketQueuesCore _tickets = new();
     private readonly TimeSpan _lease = lease;
     private ulong _lastNumber;
     private int _held;
@@ -54,10 +55,11 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
 
     private TimeSpan RenewalAt => _claims.Count > 0 ? _confirmed + (_lease / 10) : TimeSpan.MaxValue;
 
-    /// <summary>A caller wants a lock.</summary>
-    public Claim Open(string name, bool waits, object caller)
+    /// <summary>A caller wants the exclusive lock with this name or, if it has a ticket, the resource of the ticket.</summary>
+    public Claim Open(string name, bool waits, object caller, Ticket? ticket = null)
     {
-        var claim = new Claim(++_lastNumber, name, waits, caller);
+        var number = ++_lastNumber;
+        var claim = new Claim(number, ticket?.NameOf(self, number) ?? name, waits, caller) { Ticket = ticket };
         _claims.Add(claim.Number, claim);
         _unsent.Add(claim.Number);
         return claim;
@@ -158,6 +160,7 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
     /// <inheritdoc/>
     public void OnGranted(ulong session, ulong request, string name, long fencingToken)
     {
+        _tickets.Add(session, request, name, fencingToken);
         if (session != self)
             return;
         if (!_claims.TryGetValue(request, out var claim))
@@ -168,19 +171,34 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
         }
         else if (claim.Phase == ClaimPhase.Wanted)
         {
-            (claim.Phase, claim.FencingToken) = (ClaimPhase.Granted, fencingToken);
-            _granted.Add(claim);
+            claim.FencingToken = fencingToken;
+            if (claim.Ticket is not { } ticket || _tickets.IsAdmitted(ticket, fencingToken))
+            {
+                Grant(claim);
+            }
+            else if (claim.Waits)
+            {
+                claim.Phase = ClaimPhase.Queued;
+                _tickets.Wait(ticket, claim);
+            }
+            else
+            {
+                claim.IsRefused = true;
+                Close(claim);
+            }
         }
     }
 
     /// <inheritdoc/>
     public void OnAbsent(ulong session, ulong request, Absence why)
     {
+        foreach (var admitted in _tickets.Remove(session, request).Where(static claim => claim.Phase == ClaimPhase.Queued))
+            Grant(admitted);
         if (session != self || !_claims.TryGetValue(request, out var claim))
             return;
         if (claim.Phase is ClaimPhase.Held or ClaimPhase.Lost or ClaimPhase.Leaving)
         {
-            Forget(claim, claim.Phase == ClaimPhase.Held ? ClaimNews.Lost : ClaimNews.Released);
+            Forget(claim, claim.Phase == ClaimPhase.Held ? ClaimNews.Lost : claim.IsRefused ? ClaimNews.Taken : ClaimNews.Released);
         }
         else if (why is Absence.Taken or Absence.Full)
         {
@@ -198,16 +216,20 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
     public void OnLoaded(LockTableCore table)
     {
         _leases.Clear();
+        _tickets.Clear();
         foreach (var (session, sign, length) in table.Sessions)
             OnSign(session, sign, length);
         var requests = table.RequestsOf(self).ToDictionary(static request => request.Number);
         foreach (var claim in _claims.Values.Where(static claim => claim.WasSent).ToArray())
         {
+            if (claim.Phase == ClaimPhase.Queued)
+                claim.Phase = ClaimPhase.Wanted; // it is queued again below
             var token = requests.GetValueOrDefault(claim.Number)?.Token;
             if (token is null || (claim.Phase is ClaimPhase.Granted or ClaimPhase.Held && token != claim.FencingToken))
                 OnAbsent(self, claim.Number, Absence.Expired);
         }
 
+        _tickets.Load(table);
         foreach (var request in requests.Values.Where(static request => request.Token > 0).OrderBy(static request => request.Number))
             OnGranted(self, request.Number, request.Name, request.Token);
     }
@@ -220,6 +242,12 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
             Move(claim, ClaimPhase.Lost);
             News.Enqueue((claim, ClaimNews.Lost));
         }
+    }
+
+    private void Grant(Claim claim)
+    {
+        claim.Phase = ClaimPhase.Granted;
+        _granted.Add(claim);
     }
 
     private void Move(Claim claim, ClaimPhase phase)

@@ -6,7 +6,10 @@ namespace Mosaik.Hosting.Driver;
 /// <summary>Starts a node and opens its parts with the host, and ends the host when the node fails.</summary>
 internal sealed class NodeService(IServiceProvider provider, NodePlan plan) : BackgroundService
 {
-    private NodeStarter Starter => provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey);
+    private NodeStarter? _starter;
+
+    /// <summary>It is kept because the host may run <see cref="ExecuteAsync"/> after a failed start has disposed the services.</summary>
+    private NodeStarter Starter => _starter ??= provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey);
 
     /// <inheritdoc/>
     public override async Task StartAsync(CancellationToken cancellationToken)

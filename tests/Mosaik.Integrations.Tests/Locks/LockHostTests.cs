@@ -2,6 +2,7 @@ using Medallion.Threading;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 using Mosaik.Hosting.Tests;
 
 namespace Mosaik.Integrations.Tests.Locks;
@@ -18,6 +19,42 @@ public sealed class LockHostTests
         Assert.Equal(affectsReadiness ? HealthStatus.Unhealthy : HealthStatus.Healthy, check.Status);
         Assert.Equal(affectsReadiness, check.Description?.StartsWith("The group \"locks\" has no leader", StringComparison.Ordinal) == true);
         await Hosts.EndAsync(host);
+    }
+
+    [Fact]
+    public async Task A_garbage_collected_handle_releases_its_lock_and_the_warning_escapes_the_name()
+    {
+        using var log = new Lines();
+        using var host = Hosts.Build(s => s.AddSingleton<ILoggerProvider>(log).AddMosaikLocks().AddMosaik("shop", Hosts.Curt), "Replicas=1");
+        await host.StartAsync();
+        var job = host.Services.GetRequiredService<IDistributedLockProvider>().CreateLock("job\n\u001b[31m" + new string('x', 7000));
+        var lost = await Task.Run(() => job.Acquire().HandleLostToken);
+        await BusyMachine.UntilAsync(() =>
+        {
+            GC.Collect();
+            return log.Alarms.Any(static line => line.Contains("garbage-collected", StringComparison.Ordinal));
+        });
+        Assert.True(lost.IsCancellationRequested);
+        Assert.Contains(log.Alarms, static line => line.Contains(@"job\u000A\u001B[31m", StringComparison.Ordinal) && line.Length < 500);
+        await (await job.AcquireAsync(BusyMachine.Patience)).DisposeAsync();
+        await Hosts.EndAsync(host);
+    }
+
+    [Fact]
+    public async Task Without_replicas_the_start_fails_with_that_error_alone()
+    {
+        using var log = new Lines();
+        for (var i = 0; i < 10; i++)
+        {
+            var host = Hosts.Build(s => s.AddSingleton<ILoggerProvider>(log).AddMosaik("shop", Hosts.Curt).Services.AddMosaikLocks());
+            var services = host.Services.GetServices<IHostedService>().OfType<BackgroundService>().ToList();
+            Assert.Contains("Mosaik:Replicas", (await Assert.ThrowsAsync<Networking.MosaikConfigurationException>(() => host.RunAsync())).Message);
+            var ended = Task.WhenAll(services.Select(static service => service.ExecuteTask).OfType<Task>());
+            await Task.WhenAny(ended);
+            Assert.Null(ended.Exception);
+        }
+
+        Assert.DoesNotContain(log.Alarms, static line => line.Contains("BackgroundService", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -43,6 +43,55 @@ public sealed class LockTests : IDisposable
     });
 
     [Fact]
+    public void A_semaphore_admits_its_count_and_the_permit_of_a_partitioned_holder_returns() => _world.Run(async () =>
+    {
+        var servers = await StartAsync();
+        var cutOff = await servers[0].Locks.AcquireSemaphoreAsync("job", 2);
+        var held = await servers[1].Locks.AcquireSemaphoreAsync("job", 2);
+        Assert.Null(await servers[2].Locks.TryAcquireSemaphoreAsync("job", 2));
+        Assert.NotNull(await servers[2].Locks.TryAcquireLockAsync("job"));
+        Assert.NotNull(await servers[2].Locks.TryAcquireWriteLockAsync("job"));
+        await held.DisposeAsync();
+        held = await servers[1].Locks.TryAcquireSemaphoreAsync("job", 2);
+        _world.Isolate(servers[0].Node);
+        await servers[2].Locks.AcquireSemaphoreAsync("job", 2);
+        Assert.Equal((true, false), (cutOff.HandleLostToken.IsCancellationRequested, held?.HandleLostToken.IsCancellationRequested));
+    });
+
+    [Fact]
+    public void Readers_share_a_lock_and_a_waiting_writer_keeps_later_readers_out() => _world.Run(async () =>
+    {
+        var servers = await StartAsync();
+        var (first, second) = (await servers[0].Locks.AcquireReadLockAsync("job"), await servers[1].Locks.AcquireReadLockAsync("job"));
+        var writing = servers[2].Locks.AcquireWriteLockAsync("job").AsTask();
+        await WaitAsync(1);
+        Assert.Null(await servers[0].Locks.TryAcquireReadLockAsync("job"));
+        var reading = servers[0].Locks.AcquireReadLockAsync("job").AsTask();
+        await first.DisposeAsync();
+        await WaitAsync(1);
+        Assert.False(writing.IsCompleted);
+        await second.DisposeAsync();
+        var writer = await writing;
+        await WaitAsync(1);
+        Assert.True(TokenOf(writer) > TokenOf(second) && !reading.IsCompleted);
+        await writer.DisposeAsync();
+        await reading;
+    });
+
+    [Fact]
+    public void Invalid_arguments_throw_at_the_call() => _world.Run(async () =>
+    {
+        var locks = (await JoinAsync()).Locks;
+        Action[] calls =
+        [
+            () => _ = locks.CreateLock("job").AcquireAsync(TimeSpan.FromSeconds(-2)).AsTask(),
+            () => _ = locks.CreateLock("job").TryAcquireAsync(TimeSpan.FromDays(30)).AsTask(),
+            () => locks.CreateSemaphore("job", 0),
+        ];
+        Assert.All(calls, static call => Assert.Throws<ArgumentOutOfRangeException>(call));
+    });
+
+    [Fact]
     public void Who_gives_up_waiting_leaves_the_queue() => _world.Run(async () =>
     {
         var servers = await StartAsync();

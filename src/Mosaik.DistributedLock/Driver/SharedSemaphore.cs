@@ -1,0 +1,11 @@
+using Medallion.Threading;
+using Mosaik.DistributedLock.Protocol;
+
+namespace Mosaik.DistributedLock.Driver;
+
+/// <summary>A lock that a number of callers can hold together.</summary>
+internal sealed class SharedSemaphore(LockDriver driver, string name, int maxCount)
+    : SharedLock(driver, name, Ticket.For(TicketKind.Permit, name, maxCount)), IDistributedSemaphore
+{
+    public int MaxCount => maxCount;
+}
