@@ -44,7 +44,8 @@ services.AddHttpClient("shop", static http => http.BaseAddress = new("http://sho
 services.AddReverseProxy().AddServiceDiscoveryDestinationResolver().LoadFromMemory(
     [new() { RouteId = "all", ClusterId = "shop", Match = new() { Path = "/proxied" }, Transforms = [new Dictionary<string, string> { ["PathSet"] = "/name" }] }],
     [new() { ClusterId = "shop", LoadBalancingPolicy = "RoundRobin", Destinations = new Dictionary<string, DestinationConfig> { ["all"] = new() { Address = "http://shop" } } }]);
-builder.UseOrleans(silo => silo.UseMosaikClustering(static o => o.Timeout = BusyMachine.Patience)
+settings.AddInMemoryCollection([new("Orleans:Clustering:ProviderType", "Mosaik"), new("Orleans:Clustering:Timeout", $"{BusyMachine.Patience}")]);
+builder.UseOrleans(silo => silo
     .ConfigureEndpoints(IPAddress.Loopback, settings.GetValue<int>("SiloPort"), gatewayPort: 0)
     .Configure<ClusterMembershipOptions>(o => o.ProbeTimeout = silence / o.NumMissedProbesLimit));
 

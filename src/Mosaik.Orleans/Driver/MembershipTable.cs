@@ -9,9 +9,15 @@ namespace Mosaik.Orleans.Driver;
 /// <summary>The table as a silo uses it: every read shows all that was written before.</summary>
 internal sealed class MembershipTable(TableGroup group) : IMembershipTable
 {
+    private volatile bool _hasInserted;
+
     /// <summary>The first silos of a cluster wait here for each other.</summary>
-    public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default) =>
+    public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default)
+    {
         await group.When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
+        if (!_hasInserted)
+            await DeclarePredecessorsDeadAsync(cancellationToken).ConfigureAwait(false);
+    }
 
     public Task DeleteMembershipTableEntriesAsync(string clusterId, CancellationToken cancellationToken = default) => clusterId == group.ClusterId
         ? group.ExecuteAsync(new TableCommand.Clear(), cancellationToken)
@@ -25,11 +31,20 @@ internal sealed class MembershipTable(TableGroup group) : IMembershipTable
 
     public Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken = default) => ReadAsync(null, cancellationToken);
 
-    public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken = default) =>
-        WriteAsync(entry, null, tableVersion, cancellationToken);
+    /// <summary>A silo inserts only its own row.</summary>
+    public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken = default)
+    {
+        _hasInserted = true;
+        return WriteAsync(RowOwner.With(RowOf(entry), group.NodeId), null, tableVersion, cancellationToken);
+    }
 
-    public Task<bool> UpdateRowAsync(MembershipEntry entry, string etag, TableVersion tableVersion, CancellationToken cancellationToken = default) =>
-        WriteAsync(entry, RevisionOf(etag), tableVersion, cancellationToken);
+    public async Task<bool> UpdateRowAsync(MembershipEntry entry, string etag, TableVersion tableVersion, CancellationToken cancellationToken = default)
+    {
+        var row = RowOf(entry);
+        var table = await group.ReadAsync(row.Silo, Consistency.Strong, cancellationToken).ConfigureAwait(false);
+        var owner = table.Rows is [var old] ? RowOwner.Of(old) : null;
+        return await WriteAsync(RowOwner.With(row, owner), RevisionOf(etag), tableVersion, cancellationToken).ConfigureAwait(false);
+    }
 
     public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken = default) =>
         group.ExecuteAsync(new TableCommand.Alive(entry.SiloAddress.ToParsableString(), entry.IAmAliveTime.Ticks), cancellationToken);
@@ -69,7 +84,7 @@ internal sealed class MembershipTable(TableGroup group) : IMembershipTable
         ProxyPort = row.ProxyPort,
         HostName = row.HostName!, // as it was given
         SiloName = row.SiloName!, // the same
-        RoleName = row.RoleName,
+        RoleName = RowOwner.RoleOf(row),
         UpdateZone = row.UpdateZone,
         FaultZone = row.FaultZone,
         StartTime = TimeOf(row.StartedAt),
@@ -79,6 +94,22 @@ internal sealed class MembershipTable(TableGroup group) : IMembershipTable
             : [.. row.Suspicions.Select(static vote => Tuple.Create(SiloAddress.FromParsableString(vote.Silo), TimeOf(vote.At)))],
     };
 
+    /// <summary>
+    /// Only one process at a time has a node's identity, so the silos that this node ran before are dead. Orleans knows that only if the
+    /// address is the same. Otherwise it does not join until their rows are stale, which takes minutes if no silo is left to probe them.
+    /// </summary>
+    private async Task DeclarePredecessorsDeadAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            var table = await group.ReadAsync(null, Consistency.Strong, cancellationToken).ConfigureAwait(false);
+            if (Array.Find(table.Rows, row => row.Status != Row.Dead && RowOwner.Of(row) == group.NodeId) is not { } old)
+                return;
+            var dead = old with { Status = Row.Dead, Suspicions = [.. old.Suspicions, new Suspicion(old.Silo, group.Now.UtcTicks)] };
+            await group.ExecuteAsync(new TableCommand.Write(dead, old.Revision, table.Version + 1, table.Revision), cancellationToken).ConfigureAwait(false);
+        }
+    }
+
     private async Task<MembershipTableData> ReadAsync(string? silo, CancellationToken cancellationToken)
     {
         var table = await group.ReadAsync(silo, Consistency.Strong, cancellationToken).ConfigureAwait(false);
@@ -86,9 +117,9 @@ internal sealed class MembershipTable(TableGroup group) : IMembershipTable
             [.. table.Rows.Select(static row => Tuple.Create(EntryOf(row), TagOf(row.Revision)))], new TableVersion(table.Version, TagOf(table.Revision)));
     }
 
-    private async Task<bool> WriteAsync(MembershipEntry entry, long? revision, TableVersion version, CancellationToken cancellationToken)
+    private async Task<bool> WriteAsync(Row row, long? revision, TableVersion version, CancellationToken cancellationToken)
     {
-        var write = new TableCommand.Write(RowOf(entry), revision, version.Version, RevisionOf(version.VersionEtag));
+        var write = new TableCommand.Write(row, revision, version.Version, RevisionOf(version.VersionEtag));
         var reply = await group.ExecuteAsync(write, cancellationToken).ConfigureAwait(false);
         return reply == TableReply.Full
             ? throw new InvalidOperationException(

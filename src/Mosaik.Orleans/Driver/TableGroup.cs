@@ -36,6 +36,7 @@ internal sealed class TableGroup : IAsyncDisposable
         if (options.Timeout <= TimeSpan.Zero || options.Timeout > TimeSpan.FromDays(1))
             throw Invalid(nameof(options.Timeout), "must be greater than zero and at most one day");
         (_scheduler, _time, _timeout, ClusterId) = (node.Scheduler, node.TimeProvider, options.Timeout, cluster.ClusterId);
+        NodeId = network.Local.Id.ToString();
         var name = UniqueId.From("mosaik.net/orleans").Derive(cluster.ServiceId).Derive(cluster.ClusterId);
         _group = network.Groups.Join(
             GroupKey.FromSecret(name),
@@ -57,6 +58,10 @@ internal sealed class TableGroup : IAsyncDisposable
     }
 
     public string ClusterId { get; }
+
+    public string NodeId { get; }
+
+    public DateTimeOffset Now => _time.GetUtcNow();
 
     public GroupWhen When => _group.When;
 

@@ -20,6 +20,7 @@ public sealed class MemberTableTests : IDisposable
 
     private readonly SimulatedWorld _world = new();
     private readonly List<Network> _nodes = [];
+    private readonly List<TableGroup> _groups = [];
     private readonly List<MembershipTable> _tables = [];
 
     public void Dispose() => _world.Dispose();
@@ -44,6 +45,22 @@ public sealed class MemberTableTests : IDisposable
 
         static object Facts(MembershipEntry e) =>
             (e.SiloAddress, e.Status, e.ProxyPort, e.HostName, e.SiloName, e.RoleName, e.UpdateZone, e.FaultZone, e.StartTime, e.StartTime.Kind, e.IAmAliveTime);
+    });
+
+    [Fact]
+    public void A_restarted_node_declares_only_its_own_previous_silo_dead() => Run(async () =>
+    {
+        for (var i = 0; i < 2; i++)
+            Assert.True(await _tables[i].InsertRowAsync(Entry(i + 1), (await _tables[i].ReadAllAsync()).Version.Next()));
+        var read = await _tables[1].ReadRowAsync(Entry(1).SiloAddress);
+        Assert.True(await _tables[1].UpdateRowAsync(read.Members[0].Item1, read.Members[0].Item2, read.Version.Next())); // keeps the owner
+        await _tables[0].InitializeMembershipTableAsync(true);
+        Assert.DoesNotContain((await _tables[2].ReadAllAsync()).Members, static row => row.Item1.Status == SiloStatus.Dead);
+
+        await new MembershipTable(_groups[0]).InitializeMembershipTableAsync(true);
+        var after = await _tables[2].ReadAllAsync();
+        Assert.Equal(Entry(1).SiloAddress, Assert.Single(after.Members, static row => row.Item1.Status == SiloStatus.Dead).Item1.SiloAddress);
+        Assert.Equal(4, after.Version.Version);
     });
 
     [Fact]
@@ -207,7 +224,8 @@ public sealed class MemberTableTests : IDisposable
         while (_nodes.Count < 3)
         {
             _nodes.Add(await _world.StartAsync("shop", new NetworkOptions { Replicas = 3 }));
-            _tables.Add(new MembershipTable(new TableGroup(_nodes[^1], Cluster, new MosaikClusteringOptions(), GroupRole.Voter)));
+            _groups.Add(new TableGroup(_nodes[^1], Cluster, new MosaikClusteringOptions(), GroupRole.Voter));
+            _tables.Add(new MembershipTable(_groups[^1]));
         }
 
         foreach (var table in _tables)

@@ -3,7 +3,10 @@ using System.Net.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using Mosaik.Hosting.Tests;
+using Mosaik.Networking;
+using Mosaik.Orleans;
 using Mosaik.Orleans.Driver;
 using Orleans;
 using Orleans.Hosting;
@@ -59,6 +62,27 @@ public sealed class SiloTests : IDisposable
         Assert.NotEmpty(await client.Services.GetRequiredService<IClusterClient>().GetGrain<IManagementGrain>(0).GetHosts(onlyActive: true));
         await Hosts.EndAsync(client);
         await Task.WhenAll(silos.Select(Hosts.EndAsync)).WaitAsync(BusyMachine.Patience);
+    }
+
+    [Theory]
+    [InlineData("Timeout", "00:00:42", null)]
+    [InlineData("Timeout", "42", "Orleans:Clustering:Timeout")]
+    [InlineData("Timeuot", "00:00:42", "Orleans:Clustering:Timeuot")]
+    public void The_provider_is_selected_by_name(string key, string value, string? error)
+    {
+        Action<HostApplicationBuilder>[] kinds = [static b => b.UseOrleans(), static b => b.UseOrleansClient()];
+        foreach (var use in kinds)
+        {
+            var builder = Host.CreateEmptyApplicationBuilder(new() { Args = ["Orleans:Clustering:ProviderType=Mosaik", $"Orleans:Clustering:{key}={value}"] });
+            use(builder);
+            Assert.Contains(builder.Services, static service => service.ServiceType == typeof(TableGroup));
+            using var services = builder.Services.BuildServiceProvider();
+            var options = services.GetRequiredService<IOptions<MosaikClusteringOptions>>();
+            if (error is null)
+                Assert.Equal(TimeSpan.FromSeconds(42), options.Value.Timeout);
+            else
+                Assert.Contains(error, Assert.Throws<MosaikConfigurationException>(() => options.Value).Message);
+        }
     }
 
     private static SiloAddress AddressOf(IHost silo) => silo.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
