@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.AspNetCore.DataProtection.KeyManagement.Internal;
 using Mosaik.AspNetCore;
 using Mosaik.AspNetCore.Keys;
 using Mosaik.Collections;
@@ -52,9 +53,42 @@ public static class MosaikDataProtectionExtensions
             nameof(PersistKeysToMosaik), static (provider, inner) => new FollowingKeyManager(inner, provider.GetRequiredService<KeyRepository>()));
         services.AddSingleton(new CollectionInUse(name));
         services.AddSingleton(provider => new KeyRepository(provider, name, configure));
-        services.AddOptions<KeyManagementOptions>().Configure<KeyRepository>(static (options, keys) => options.XmlRepository = keys);
+        services.AddOptions<KeyManagementOptions>().Configure<KeyRepository>(static (options, keys) => (keys.Replaced, options.XmlRepository) = (options.XmlRepository, keys));
+        if (services.LastOrDefault(static s => s.ServiceType == typeof(IKeyRingProvider) && !s.IsKeyedService) is { ImplementationType: { } ring } builtIn)
+        {
+            services.Remove(builtIn);
+            services.AddKeyedTransient(typeof(IKeyRingProvider), typeof(CurrentKeyRing), ring);
+            services.AddSingleton<IKeyRingProvider>(static provider => new CurrentKeyRing(
+                () => provider.GetRequiredKeyedService<IKeyRingProvider>(typeof(CurrentKeyRing)), provider.GetRequiredService<KeyRepository>()));
+        }
+
         services.AddHostedService(static provider => provider.GetRequiredService<KeyRepository>());
         services.AddHealthChecks().Add(NodeHealth.OfPart("mosaik-keys", "map", name));
+        return protection;
+    }
+
+    /// <summary>
+    /// Migrates the keys of the repository that the application has used so far, so that no user is signed out. Keep the
+    /// call that configures that repository, such as <c>PersistKeysToStackExchangeRedis</c>, and add
+    /// <see cref="PersistKeysToMosaik"/> and this method.
+    /// </summary>
+    /// <remarks>
+    /// Keys and revocations are read from both repositories and copied into the map. New ones are written to both, so a
+    /// rolling update and a rollback are safe. Remove this call and the previous repository in a later release. Until
+    /// then, keys cannot be deleted.
+    /// </remarks>
+    /// <param name="protection">The builder that <c>AddDataProtection</c> returns.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    public static IDataProtectionBuilder ImportExistingKeys(this IDataProtectionBuilder protection)
+    {
+        ArgumentNullException.ThrowIfNull(protection);
+        protection.Services.AddOptions<KeyManagementOptions>().PostConfigure<IServiceProvider>(static (options, provider) =>
+        {
+            var keys = provider.GetService<KeyRepository>() ?? throw new InvalidOperationException("ImportExistingKeys requires a call to PersistKeysToMosaik.");
+            var previous = (options.XmlRepository == keys ? keys.Replaced : options.XmlRepository) ?? throw new InvalidOperationException(
+                "ImportExistingKeys found no previous key repository. Keep the call that configures it, such as PersistKeysToFileSystem.");
+            options.XmlRepository = previous as MigratingKeyRepository ?? new MigratingKeyRepository(previous, keys, provider.Logger);
+        }).ValidateOnStart();
         return protection;
     }
 }

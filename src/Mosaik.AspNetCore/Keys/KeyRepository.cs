@@ -30,15 +30,22 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
     private readonly Lock _lock = new();
     private readonly ILogger _logger = provider.Logger;
-    private Map<string, string>? _map;
+    private volatile Map<string, string>? _map;
     private volatile MapSnapshot<string, string>? _lastEntries;
     private CancellationTokenSource _changed = new();
     private Task _following = Task.CompletedTask;
+    private Task _importing = Task.CompletedTask;
     private TimeSpan _patience;
     private volatile bool _wasEmpty;
 
     /// <summary>Cancelled by the next change of the keys.</summary>
     public CancellationToken Changed => Volatile.Read(ref _changed).Token;
+
+    /// <summary>Differs after every change of the keys. The revision changes first, because the token depends on the thread pool.</summary>
+    public (CancellationToken, Revision) Version => (Changed, _map?.Revision ?? default);
+
+    /// <summary>The repository that the application had configured before this one, if any.</summary>
+    public IXmlRepository? Replaced { get; set; }
 
     /// <summary>Opened when it is first needed: the options of Data Protection name this object, and say whether keys are encrypted.</summary>
     private Map<string, string> Map
@@ -79,6 +86,27 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         _wasEmpty = entries.Count == 0;
         return [.. Read(entries).Select(static e => e.Element)];
     }
+
+    /// <summary>The elements that this server has, without waiting for the map.</summary>
+    public IEnumerable<XElement> GetLocalElements() => HasKeys ? Read(Entries).Select(static e => e.Element) : [];
+
+    /// <summary>Copies the elements that the map lacks, in the background and as soon as the map is online.</summary>
+    public void Import(IEnumerable<XElement> elements)
+    {
+        var (map, copies) = (Map, elements.Select(static element => new XElement(element)).ToArray());
+        lock (_lock)
+        {
+            var earlier = _importing;
+            _importing = TaskScheduler.Default.StartForApplication(async () =>
+            {
+                await earlier.ConfigureAwait(false);
+                await ImportAsync(map, copies).ConfigureAwait(false);
+            });
+        }
+    }
+
+    /// <summary>The old source is not disposed: key rings hold its token, and it has no timer.</summary>
+    public void TellChange() => Interlocked.Exchange(ref _changed, new CancellationTokenSource()).Cancel();
 
     public void StoreElement(XElement element, string friendlyName)
     {
@@ -124,6 +152,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     {
         if (_map is not null)
             await _map.DisposeAsync().ConfigureAwait(false);
+        await _importing.ConfigureAwait(false);
         await _following.ConfigureAwait(false);
     }
 
@@ -175,7 +204,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     private async Task StoreAsync(string text, bool isFirst)
     {
         if (!isFirst || await Map.TryCompareExchangeAsync(First, default, text).ConfigureAwait(false))
-            await Map.SetAsync(Convert.ToHexStringLower(Primitives.UniqueId.Hash(Encoding.UTF8.GetBytes(text)).AsSpan()), text).ConfigureAwait(false);
+            await Map.SetAsync(HashOf(text), text).ConfigureAwait(false);
     }
 
     private List<Entry> Read(MapSnapshot<string, string> entries)
@@ -213,8 +242,45 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
     }
 
-    /// <summary>The old source is not disposed: key rings hold its token, and it has no timer.</summary>
-    private void TellChange() => Interlocked.Exchange(ref _changed, new CancellationTokenSource()).Cancel();
+    private async Task ImportAsync(Map<string, string> map, XElement[] elements)
+    {
+        while (true)
+        {
+            try
+            {
+                await map.When.Online().WaitAsync().ConfigureAwait(false);
+                var missing = elements.ExceptBy(GetLocalElements().Select(MigratingKeyRepository.IdentityOf), MigratingKeyRepository.IdentityOf, StringComparer.Ordinal)
+                    .Select(static element => element.ToString(SaveOptions.DisableFormatting)).ToList();
+                if (missing.Count == 0)
+                    return;
+
+                // One write, so that no server sees a key without its revocation.
+                await map.SetManyAsync(missing.Select(static text => KeyValuePair.Create(HashOf(text), text))).ConfigureAwait(false);
+                Imported(_logger, missing.Count, name);
+                return;
+            }
+            catch (Exception error) when (error is NetworkClosedException or ObjectDisposedException)
+            {
+                return; // the host stops, or the map has failed and logs that; the next start imports again
+            }
+            catch (MosaikException error)
+            {
+                ImportFailed(_logger, error, name);
+                if (!error.IsTransient)
+                    return;
+                await new Signal().WaitAsync(TimeSpan.FromSeconds(1)).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private static string HashOf(string text) => Convert.ToHexStringLower(Primitives.UniqueId.Hash(Encoding.UTF8.GetBytes(text)).AsSpan());
+
+    [LoggerMessage(7303, LogLevel.Information, "Copied {Count} Data Protection keys and revocations from the previous repository to the map \"{Map}\".")]
+    private static partial void Imported(ILogger logger, int count, string map);
+
+    [LoggerMessage(7304, LogLevel.Warning,
+        "Data Protection keys could not be copied to the map \"{Map}\". They remain in use from the previous repository, so keep ImportExistingKeys.")]
+    private static partial void ImportFailed(ILogger logger, Exception error, string map);
 
     [LoggerMessage(7203, LogLevel.Warning,
         "Entry {Key} of the map \"{Map}\" is not valid XML (error at position {Position}). "

@@ -1,0 +1,30 @@
+using Microsoft.AspNetCore.DataProtection.KeyManagement.Internal;
+
+namespace Mosaik.AspNetCore.Keys;
+
+/// <summary>Returns a key ring that includes every change that has reached this server.</summary>
+/// <remarks>
+/// After a change, Data Protection's provider refreshes in the background and keeps returning the old ring, which accepts revoked keys.
+/// A provider that has no ring yet makes its callers wait instead, so each change gets a new provider.
+/// </remarks>
+internal sealed class CurrentKeyRing(Func<IKeyRingProvider> createProvider, KeyRepository keys) : IKeyRingProvider
+{
+    private readonly Lock _lock = new();
+    private volatile Generation? _current;
+
+    public IKeyRing GetCurrentKeyRing()
+    {
+        if (_current is not { } current || current.Version != keys.Version)
+        {
+            lock (_lock)
+            {
+                var version = keys.Version;
+                current = _current = _current is { } latest && latest.Version == version ? latest : new Generation(version, createProvider());
+            }
+        }
+
+        return current.Provider.GetCurrentKeyRing();
+    }
+
+    private sealed record Generation((CancellationToken, Collections.Revision) Version, IKeyRingProvider Provider);
+}

@@ -1,0 +1,46 @@
+using System.Xml.Linq;
+using Microsoft.AspNetCore.DataProtection.Repositories;
+using Microsoft.Extensions.Logging;
+
+namespace Mosaik.AspNetCore.Keys;
+
+/// <summary>Uses an application's previous key repository together with the map, and copies its elements into the map.</summary>
+/// <remarks>New elements are written to both, because replicas of the previous release, and a rollback to it, read only the previous repository.</remarks>
+internal sealed partial class MigratingKeyRepository(IXmlRepository previous, KeyRepository keys, ILogger logger) : IXmlRepository
+{
+    public IReadOnlyCollection<XElement> GetAllElements()
+    {
+        IReadOnlyCollection<XElement> elements;
+        try
+        {
+            elements = previous.GetAllElements();
+        }
+        catch (Exception error)
+        {
+            var own = keys.GetAllElements();
+            if (own.Count == 0)
+                throw; // an empty ring would sign out all users
+            PreviousFailed(logger, error);
+            return own;
+        }
+
+        keys.Import(elements);
+        return [.. elements.Concat(keys.GetLocalElements()).DistinctBy(IdentityOf, StringComparer.Ordinal)];
+    }
+
+    public void StoreElement(XElement element, string friendlyName)
+    {
+        previous.StoreElement(element, friendlyName);
+        keys.Import([element]);
+        keys.TellChange();
+    }
+
+    /// <summary>Data Protection rejects a ring that has the same key id twice.</summary>
+    internal static string IdentityOf(XElement element) =>
+        element.Name == "key" && element.Attribute("id") is { } id ? id.Value : element.ToString(SaveOptions.DisableFormatting);
+
+    [LoggerMessage(7302, LogLevel.Warning,
+        "The previous Data Protection key repository could not be read, so only the keys in the map are used, and no key can be added or revoked. "
+        + "If the migration is complete, remove ImportExistingKeys.")]
+    private static partial void PreviousFailed(ILogger logger, Exception error);
+}

@@ -1,0 +1,90 @@
+using System.Security.Cryptography;
+using Microsoft.AspNetCore.DataProtection;
+using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
+namespace Mosaik.Hosting.Tests.Web;
+
+/// <summary>Revocation and migration of Data Protection keys.</summary>
+public sealed class DataProtectionTests : IDisposable
+{
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("mosaik-keys-");
+
+    private DirectoryInfo Previous => _folder.CreateSubdirectory("previous");
+
+    public void Dispose() => _folder.Delete(recursive: true);
+
+    [Fact]
+    public async Task The_first_operation_after_a_revocation_has_arrived_rejects_the_key()
+    {
+        using var first = Server("a", static _ => { });
+        using var second = Server("b", static _ => { }, "Replicas=1", $"Peers={Hosts.AddressOf(first)}");
+        await first.StartAsync();
+        await second.StartAsync();
+        var (here, there) = (first.Services.GetRequiredService<IKeyManager>(), second.Services.GetRequiredService<IKeyManager>());
+        for (var round = 0; round < 5; round++)
+        {
+            var cookie = ProtectorOf(second.Services).Protect("ann");
+            await BusyMachine.UntilAsync(() => here.GetAllKeys().Count == there.GetAllKeys().Count);
+            var old = here.GetAllKeys().Where(static key => !key.IsRevoked).Select(static key => key.KeyId).ToList();
+            var next = here.CreateNewKey(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(90));
+            old.ForEach(id => here.RevokeKey(id));
+            await BusyMachine.UntilAsync(() => there.GetAllKeys().Where(static key => !key.IsRevoked).Select(static key => key.KeyId).SequenceEqual([next.KeyId]));
+            Assert.All([first, second], host => Assert.Throws<CryptographicException>(() => ProtectorOf(host.Services).Unprotect(cookie)));
+        }
+
+        await Task.WhenAll(first.StopAsync(), second.StopAsync());
+    }
+
+    [Fact]
+    public async Task Cookies_survive_a_migration_and_its_rollback()
+    {
+        var before = WithPreviousRelease(static protector => protector.Protect("before"));
+        using (var early = Server("early", Import, "Replicas=3"))
+        {
+            await early.StartAsync();
+            Assert.Equal("before", ProtectorOf(early.Services).Unprotect(before)); // the map has no quorum
+            await early.StopAsync();
+        }
+
+        string during;
+        using (var migrating = Server("a", Import))
+        {
+            await migrating.StartAsync();
+            migrating.Services.GetRequiredService<IKeyManager>().CreateNewKey(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(90));
+            during = ProtectorOf(migrating.Services).Protect("during");
+            await using (var map = migrating.Services.GetRequiredService<Network>().Collections.Map<string, string>("data-protection"))
+                await BusyMachine.UntilAsync(() => map.Count == 2);
+            await migrating.StopAsync();
+        }
+
+        Assert.Equal("during", WithPreviousRelease(protector => protector.Unprotect(during)));
+        using var after = Server("a", static _ => { });
+        await after.StartAsync();
+        Assert.Equal(("before", "during"), (ProtectorOf(after.Services).Unprotect(before), ProtectorOf(after.Services).Unprotect(during)));
+        await after.StopAsync();
+
+        void Import(IDataProtectionBuilder protection) => protection.PersistKeysToFileSystem(Previous).ImportExistingKeys();
+    }
+
+    [Fact]
+    public async Task An_import_without_a_previous_repository_fails_the_start()
+    {
+        using var host = Server("a", static protection => protection.ImportExistingKeys());
+        Assert.Contains("no previous key repository", (await Assert.ThrowsAsync<InvalidOperationException>(() => host.StartAsync())).Message);
+    }
+
+    private static IDataProtector ProtectorOf(IServiceProvider services) => services.GetDataProtector("login");
+
+    private string WithPreviousRelease(Func<IDataProtector, string> use)
+    {
+        using var services = new ServiceCollection().AddDataProtection().SetApplicationName("shop").PersistKeysToFileSystem(Previous).Services.BuildServiceProvider();
+        return use(ProtectorOf(services));
+    }
+
+    private IHost Server(string volume, Action<IDataProtectionBuilder> configure, params string[] settings) => Hosts.Build(
+        services => configure(services.AddMosaik("shop", Hosts.Curt).Services.AddDataProtection().SetApplicationName("shop")
+            .PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Patience })),
+        ["Replicas=1", $"Key={Hosts.GroupKey}", $"DataDirectory={Path.Combine(_folder.FullName, volume)}", .. settings]);
+}
