@@ -110,6 +110,8 @@ public sealed partial class Network
     /// <summary>Who may turn up though the node was not told of it.</summary>
     private void ExpectOthers(FirstContacts contacts)
     {
+        contacts.LooksForPeers = _options.Mdns || _options.DhtNodes.Count > 0 || SharedNames.Any();
+
         // The first question on the local network is asked after 0.7 s, and may be lost.
         if (_options.Mdns || _options.DhtNodes.Count > 0)
             contacts.ExpectSearch(_options.DhtNodes.Count > 0 ? FirstContacts.Patience : TimeSpan.FromSeconds(2.5));

@@ -32,6 +32,9 @@ internal sealed class FirstContacts(TimeProvider time)
         }
     }
 
+    /// <summary>Whether the node looks for peers by DNS name, mDNS or the DHT, and so has reason to expect some.</summary>
+    public bool LooksForPeers { get; set; }
+
     private TimeSpan Now => time.GetElapsedTime(_epoch);
 
     /// <summary>How long it takes if nobody answers any more; zero = it has heard all, null = it has heard none of those it was told of.</summary>

@@ -299,6 +299,67 @@ public sealed class CacheTests : IDisposable
     });
 
     [Fact]
+    public void The_cost_of_a_write_grows_linearly_with_the_nodes()
+    {
+        var costs = new[] { 3, 12, 30 }.Select(CostPerPeer).ToArray();
+        TestContext.Current.TestOutputHelper?.WriteLine($"Messages and bytes per write and peer with 3, 12 and 30 nodes: {string.Join(", ", costs)}");
+        Assert.All(costs, static cost => Assert.InRange(cost.Messages, 1.9, 2.3)); // the write and its acknowledgement
+        Assert.All(costs, cost => Assert.InRange(cost.Bytes, 100, 1.25 * costs[0].Bytes));
+
+        static (double Messages, double Bytes) CostPerPeer(int count)
+        {
+            const int Writes = 300;
+            using var test = new CacheTests();
+            (double, double) cost = default;
+            test._world.Run(async () =>
+            {
+                var (caches, transports) = (await test.OpenAsync(count), test._world.Nodes.Transports);
+                await test._world.DelayAsync(5);
+                var (start, before) = (test._world.Nodes.Now, (transports.SentMessages, transports.SentBytes));
+                for (var i = 0; i < Writes; i++)
+                    await caches[i % count].SetAsync($"{i}".PadLeft(100), i);
+
+                // The idle traffic of an equally long time is subtracted.
+                var duration = Math.Ceiling((test._world.Nodes.Now - start).TotalSeconds);
+                await test._world.DelayAsync(duration - (test._world.Nodes.Now - start).TotalSeconds);
+                var after = (transports.SentMessages, transports.SentBytes);
+                await test._world.DelayAsync(duration);
+                var (messages, bytes) = (transports.SentMessages - after.SentMessages, transports.SentBytes - after.SentBytes);
+                TestContext.Current.TestOutputHelper?.WriteLine($"{count} idle nodes: {messages / duration} messages/s, {bytes / duration} bytes/s");
+                cost = (
+                    (after.SentMessages - before.SentMessages - messages) / (Writes * (count - 1.0)),
+                    (after.SentBytes - before.SentBytes - bytes) / (Writes * (count - 1.0)));
+            });
+            return cost;
+        }
+    }
+
+    [Fact]
+    public void A_new_node_copies_the_entries_over_one_connection() => _world.Run(async () =>
+    {
+        var caches = await OpenAsync(6);
+        await Task.WhenAll(Enumerable.Range(0, 1000).Select(i => caches[0].SetAsync($"{i}".PadLeft(2000), i).AsTask()));
+        await _world.DelayAsync(40); // a broadcast replays its latest messages to a new listener
+        var before = _world.Nodes.Transports.SentBytes;
+        await using var joining = (await _world.JoinAsync(_nodes)).Collections.Cache<string, int>("c");
+        await _world.Nodes.WithinAsync(joining.WaitUntilWarmAsync(), 10);
+        Assert.Equal(1000, joining.Count);
+        Assert.InRange(_world.Nodes.Transports.SentBytes - before, 2_000_000, 3_000_000);
+    });
+
+    [Fact]
+    public void A_job_that_removes_an_entry_and_exits_immediately_is_not_lost() => _world.Run(async () =>
+    {
+        var caches = await OpenAsync(2);
+        await caches[0].SetAsync("k", 1);
+        var job = await _world.JoinAsync(_nodes);
+        job.Collections.Cache<string, int>("c").Remove("k");
+        await job.DisposeAsync();
+        await _world.DelayAsync(1);
+        Assert.All(caches, static cache => Assert.Null(Peek(cache, "k")));
+    });
+
+    [Fact]
     public void Handles_share_a_cache_and_the_last_one_sends_what_was_written() => _world.Run(async () =>
     {
         var caches = await OpenAsync(2);

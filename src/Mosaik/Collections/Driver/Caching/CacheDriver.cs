@@ -8,6 +8,8 @@ using Mosaik.Networking.Driver;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Streams;
+using Mosaik.Streams.Driver.Broadcasting;
+using Mosaik.Streams.Protocol.Broadcasting;
 using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Driver.Caching;
@@ -28,6 +30,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private readonly TaskSet _loops;
     private readonly LogLimiter _logLimiter;
     private readonly JoiningPart _readiness;
+    private readonly FailureDetector _detector;
     private readonly ChunkAssembler _chunks;
     private readonly int _chunkBytes;
     private readonly string _shownName;
@@ -39,6 +42,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         NetworkStreams streams, GroupsContext context, ILogger logger)
     {
         (Name, Channel, Options, Values, _context, _logger) = (name, channel, options, values, context, logger);
+        _detector = streams.FailureDetector;
         var settings = options.ToSettings();
         MaxEntryBytes = settings.MaxEntryBytes;
         _core = new CacheCore(context.Random.NextUInt64(), settings, context.TimeProvider.GetUtcNow().UtcTicks - context.Now.Ticks);
@@ -224,7 +228,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     {
         try
         {
-            await _others.SendAsync(message).ConfigureAwait(false);
+            await (message.Recipient is { } peer ? _others.SendToAsync(peer, message) : _others.SendAsync(message)).ConfigureAwait(false);
         }
         catch (ChannelClosedException)
         {
@@ -241,6 +245,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     {
         while (!await _ended.WaitAsync(CacheSettings.Beat).ConfigureAwait(false))
         {
+            CheckQuietMembers();
             int forgotten, members;
             lock (_lock)
             {
@@ -266,9 +271,27 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         if (_core.HasMetAll || !listed.IsSubsetOf(_core.Members))
             return;
 
-        // One node that has the cache has named all others. Without one, the peers that this node was told of have to answer first.
-        if ((listed.Count > 0 ? TimeSpan.Zero : _context.Discovery.Driver.Contacts.TimeLeft()) is { } left)
+        // One node that has the cache has named all others. Without one, the configured peers or a search by name have to respond first.
+        var contacts = _context.Discovery.Driver.Contacts;
+        var isSearching = contacts is { LooksForPeers: true, SinceFirstContact: null };
+        if ((listed.Count > 0 ? TimeSpan.Zero : contacts.TimeLeft()) is { } left && (left == TimeSpan.Zero || !isSearching))
             _core.Settle(hasMetAll: left == TimeSpan.Zero, _context.Now);
+    }
+
+    /// <summary>
+    /// The core sees progress only in whole messages. The node's failure detector also sees the bytes of a message that is still in transit,
+    /// such as a large value of a node that sends no chunks.
+    /// </summary>
+    private void CheckQuietMembers()
+    {
+        PeerId[] quiet;
+        lock (_lock)
+            quiet = [.. _core.QuietMembers];
+        foreach (var peer in quiet.Where(peer => _detector.Check(peer) == PeerHealth.Transferring))
+        {
+            lock (_lock)
+                _core.OnTransferring(peer);
+        }
     }
 
     private void Part(PeerId gone) => _core.Part(node => node == gone, hasLeft: false, _context.Now);

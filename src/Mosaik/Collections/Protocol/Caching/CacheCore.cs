@@ -72,6 +72,23 @@ internal sealed partial class CacheCore
     /// <summary>The nodes that this one hears, and that hear it.</summary>
     public IEnumerable<PeerId> Members => _writers.All.Where(static w => w.IsMember).Select(static w => w.Node.GetValueOrDefault());
 
+    /// <summary>The members that are silent for longer than a heartbeat allows, or that make no progress while a call waits.</summary>
+    public IEnumerable<PeerId> QuietMembers => _writers.All
+        .Where(w => w.IsMember && (_beat - w.HeardAt > CacheSettings.HeartbeatBeats || (IsWaiting && _beat > w.ProgressAt)))
+        .Select(static w => w.Node.GetValueOrDefault());
+
+    private bool IsWaiting => _receipts.AreAwaited || _lookups.IsAsking || !_transfers.IsIdle;
+
+    /// <summary>Bulk data is moving to or from a node, so its messages are late and not lost.</summary>
+    public void OnTransferring(PeerId node)
+    {
+        foreach (var writer in _writers.All)
+        {
+            if (writer.IsMember && writer.Node == node)
+                (writer.HeardAt, writer.ProgressAt, writer.StalledFor) = (_beat, _beat, 0);
+        }
+    }
+
     /// <summary>Gives a key a value, or (null) removes it.</summary>
     /// <returns>The number of the write.</returns>
     /// <remarks>If <paramref name="isAwaited"/> is true, the caller waits until <see cref="Delivered"/> reaches that number.</remarks>

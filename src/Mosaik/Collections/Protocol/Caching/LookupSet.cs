@@ -19,6 +19,8 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     /// <summary>Whether the node has met those that it expects. Before that it is too early to say that nobody has a value.</summary>
     public bool IsSettled { get; set; }
 
+    public bool IsAsking => _asking.Count > 0;
+
     public bool HasDue => _due.Count > 0;
 
     /// <summary>Begins a lookup, or gives the one that is under way.</summary>
