@@ -17,7 +17,7 @@ internal readonly record struct EntrySettings(HybridCacheEntryFlags Flags, TimeS
 
     public static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
 
-    public bool Allows(HybridCacheEntryFlags disabling) => (Flags & disabling) == 0;
+    public bool Allows(HybridCacheEntryFlags disabling) => (Flags & disabling) == HybridCacheEntryFlags.None;
 
     private static TimeSpan? LocalOf(HybridCacheEntryOptions? options) =>
         options?.LocalCacheExpiration is { } local ? Min(local, options.Expiration ?? local) : options?.Expiration;

@@ -49,7 +49,7 @@ internal sealed class SecondLevel(IDistributedCache cache)
             : throw new InvalidDataException("The entry in the L2 cache is truncated or corrupted.");
     }
 
-    public Task WriteAsync(string key, StoredEntry entry, TimeSpan lifetime, CancellationToken cancellationToken)
+    public async Task WriteAsync(string key, StoredEntry entry, TimeSpan lifetime, CancellationToken cancellationToken)
     {
         using var stream = new MemoryStream();
         using var writer = new BinaryWriter(stream, Encoding.UTF8);
@@ -62,7 +62,8 @@ internal sealed class SecondLevel(IDistributedCache cache)
             writer.Write(tag);
         writer.Write(entry.Value?.Length ?? -1);
         writer.Write(entry.Value.AsSpan());
-        return cache.SetAsync(key, stream.ToArray(), new DistributedCacheEntryOptions { AbsoluteExpirationRelativeToNow = lifetime }, cancellationToken);
+        await cache.SetAsync(key, stream.ToArray(), new DistributedCacheEntryOptions { AbsoluteExpirationRelativeToNow = lifetime }, cancellationToken)
+            .ConfigureAwait(false);
     }
 
     public Task RemoveAsync(string key, CancellationToken cancellationToken) => cache.RemoveAsync(key, cancellationToken);
