@@ -114,7 +114,8 @@ internal sealed class CacheWorld(ulong seed, RunOptions options) : NodeWorld(see
     /// <summary>Waits until all replicas are connected, and from then on holds all of them to every acknowledged write.</summary>
     private async Task RecoverAsync()
     {
-        await MeetAsync(_replicas.Count, i => _replicas[i].Network);
+        // Every pair is introduced, because the nodes of a simulation rarely repeat their announcements.
+        await Task.WhenAll(from a in _replicas from b in _replicas where a.Index < b.Index select SyncAsync(a.Network, b.Network));
         await UntilAsync(() => _replicas.TrueForAll(r => r.Cache.IsWarm && r.Cache.Members.Count == _replicas.Count - 1), 60, "replicas reconnect", "all are members");
         await PauseAsync();
         await DelayAsync(TimeSpan.FromSeconds(10));
