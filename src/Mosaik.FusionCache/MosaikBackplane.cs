@@ -77,15 +77,14 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
 
     private async Task ListenAsync(Subscription subscription)
     {
+        var handlers = new MessageHandlers(time);
         try
         {
             await foreach (var message in subscription.Others.WithCancellation(CancellationToken.None).ConfigureAwait(false))
             {
-                if (message.IsGap || !await TryHandleAsync(subscription, message.Datum).ConfigureAwait(false))
-                {
-                    subscription.MissedOf = message.From;
-                    subscription.Gap.Set();
-                }
+                if (message.IsGap || Parse(subscription, message.Datum) is not { } parsed
+                    || !await handlers.TryStartAsync(parsed.CacheKey ?? "", () => HandleAsync(subscription, message.From, parsed)).ConfigureAwait(false))
+                    subscription.OnMissed(message.From);
             }
         }
         catch (ChannelClosedException)
@@ -95,19 +94,31 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
     }
 
     /// <summary>FusionCache's reader throws whatever bad bytes make it throw.</summary>
-    private async ValueTask<bool> TryHandleAsync(Subscription subscription, byte[] bytes)
+    private BackplaneMessage? Parse(Subscription subscription, byte[] bytes)
+    {
+        try
+        {
+            return BackplaneMessage.FromByteArray(bytes);
+        }
+        catch (Exception e)
+        {
+            Unhandled(logger, e, subscription.Options.CacheName);
+            return null;
+        }
+    }
+
+    private async ValueTask HandleAsync(Subscription subscription, PeerId from, BackplaneMessage message)
     {
         try
         {
             if (subscription.Options.IncomingMessageHandlerAsync is { } handle)
-                await handle(BackplaneMessage.FromByteArray(bytes)).ConfigureAwait(false);
-            return true;
+                await handle(message).ConfigureAwait(false);
         }
         catch (Exception e)
         {
             if (!subscription.End.IsCancellationRequested)
                 Unhandled(logger, e, subscription.Options.CacheName);
-            return false;
+            subscription.OnMissed(from);
         }
     }
 
@@ -156,6 +167,12 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
 
         public Signal Gap { get; } = new();
 
-        public PeerId MissedOf { get; set; }
+        public PeerId MissedOf { get; private set; }
+
+        public void OnMissed(PeerId from)
+        {
+            MissedOf = from;
+            Gap.Set();
+        }
     }
 }

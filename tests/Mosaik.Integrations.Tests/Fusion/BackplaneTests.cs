@@ -106,6 +106,20 @@ public sealed class BackplaneTests : IAsyncDisposable
         await BusyMachine.UntilAsync(() => Read(caches, "k") is [1, 0, 0]);
     }
 
+    [Fact]
+    public async Task A_removal_does_not_wait_for_a_second_level_that_hangs()
+    {
+        var caches = await StartAsync(hasSecondLevel: true);
+        await FillAsync(caches, "slow", "removed");
+        var hanging = new HangingCache(_secondLevel);
+        caches[1].SetupDistributedCache(hanging, new FusionCacheSystemTextJsonSerializer());
+        await caches[0].SetAsync("slow", 2);
+        await hanging.Entered.Task.WaitAsync(BusyMachine.Patience);
+        await caches[0].RemoveAsync("removed");
+        await BusyMachine.UntilAsync(() => Read(caches, "removed") is [0, 0, 0]);
+        hanging.Released.SetResult();
+    }
+
     public async ValueTask DisposeAsync()
     {
         foreach (var host in _hosts)
@@ -160,5 +174,35 @@ public sealed class BackplaneTests : IAsyncDisposable
         _hosts.Add(host);
         await host.StartAsync();
         return host.Services.GetRequiredService<IFusionCache>();
+    }
+
+    /// <summary>A second level whose asynchronous reads of the key "slow" hang.</summary>
+    private sealed class HangingCache(IDistributedCache inner) : IDistributedCache
+    {
+        public TaskCompletionSource Entered { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public TaskCompletionSource Released { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
+        {
+            if (key.EndsWith("slow", StringComparison.Ordinal) && Entered.TrySetResult())
+                await Released.Task;
+            return await inner.GetAsync(key, token);
+        }
+
+        public byte[]? Get(string key) => inner.Get(key);
+
+        public void Refresh(string key) => inner.Refresh(key);
+
+        public Task RefreshAsync(string key, CancellationToken token = default) => inner.RefreshAsync(key, token);
+
+        public void Remove(string key) => inner.Remove(key);
+
+        public Task RemoveAsync(string key, CancellationToken token = default) => inner.RemoveAsync(key, token);
+
+        public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => inner.Set(key, value, options);
+
+        public Task SetAsync(string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token = default) =>
+            inner.SetAsync(key, value, options, token);
     }
 }

@@ -1,0 +1,58 @@
+using Mosaik.Waiting;
+
+namespace Mosaik.FusionCache;
+
+/// <summary>
+/// Runs the handlers of incoming messages concurrently, because a handler may read the second level. Handlers for one key run in order, so
+/// that a slow read cannot restore an entry that a later message has removed. One loop starts them.
+/// </summary>
+internal sealed class MessageHandlers(TimeProvider time)
+{
+    private const int Capacity = 1024;
+
+    private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<string, Completion> _lastByKey = new(StringComparer.Ordinal);
+    private readonly Signal _finished = new(timeProvider: time);
+    private int _running;
+    private bool _isStalled;
+
+    /// <summary>Starts a handler, which must not throw. Returns false if all running handlers are stalled, in which case it is not started.</summary>
+    public async ValueTask<bool> TryStartAsync(string key, Func<ValueTask> handler)
+    {
+        while (Volatile.Read(ref _running) == Capacity)
+        {
+            if (_isStalled || !await _finished.WaitAsync(StallTimeout).ConfigureAwait(false))
+            {
+                _isStalled = true;
+                return false;
+            }
+        }
+
+        _isStalled = false;
+        Interlocked.Increment(ref _running);
+        _ = RunAsync(key, handler);
+        return true;
+    }
+
+    private async Task RunAsync(string key, Func<ValueTask> handler)
+    {
+        Completion? previous;
+        var own = new Completion();
+        lock (_lock)
+            (previous, _lastByKey[key]) = (_lastByKey.GetValueOrDefault(key), own);
+        if (previous is not null)
+            await previous.WaitAsync().ConfigureAwait(false);
+        await handler().ConfigureAwait(false);
+        lock (_lock)
+        {
+            if (_lastByKey[key] == own)
+                _lastByKey.Remove(key);
+        }
+
+        Interlocked.Decrement(ref _running);
+        own.TrySetResult();
+        _finished.Set();
+    }
+}
