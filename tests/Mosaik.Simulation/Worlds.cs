@@ -1,3 +1,4 @@
+using Mosaik.Simulation.Broadcasts;
 using Mosaik.Simulation.Caching;
 using Mosaik.Simulation.Collections;
 using Mosaik.Simulation.Collections.Splits;
@@ -19,7 +20,7 @@ internal static class Worlds
     /// <summary>The worlds, in the order in which they are listed.</summary>
     public static IReadOnlyList<IWorld> All { get; } =
         [new QuicWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
-        new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(),
+        new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind()];
 
     private static readonly IWorld[] Variants =
