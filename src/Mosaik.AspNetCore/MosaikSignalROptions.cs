@@ -27,7 +27,8 @@ public sealed class MosaikSignalROptions
 
     /// <summary>
     /// How long to wait for the other servers to report whether they have a connection, when a call changes the
-    /// connection's groups or requests a client result. The default is 30 s.
+    /// connection's groups or requests a client result. The wait is extended while data is being transferred, and ends after
+    /// about 2 s if a server has crashed or is unreachable. The default is 30 s.
     /// </summary>
     public TimeSpan ResponseTimeout { get; set; } = TimeSpan.FromSeconds(30);
 

@@ -1,79 +1,54 @@
 using System.Threading.Channels;
 using Microsoft.AspNetCore.SignalR.Protocol;
 using Microsoft.Extensions.Logging;
+using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Streams;
+using Mosaik.Streams.Driver.Broadcasting;
 using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
 /// <summary>The other servers of one hub: tells them, asks them, and does for the clients here what they say.</summary>
 /// <remarks>The loop that hears them never waits for anything else, so that no client and no server can hold up the rest.</remarks>
-internal sealed class Backplane : IAsyncDisposable
+internal sealed partial class Backplane : IAsyncDisposable
 {
     private readonly Broadcast<HubDatum> _talk;
     private readonly PeerId _self;
-    private readonly HubClients _clients;
+    private readonly FailureDetector _detector;
+    private readonly LogLimiter _logLimiter = new(TimeProvider.System, TimeSpan.FromMinutes(1));
     private readonly Invocations _invocations;
     private readonly ILogger _logger;
     private readonly TimeSpan _responseTimeout;
     private readonly Task _hearing;
 
-    public Backplane(Network network, string hub, HubClients clients, Invocations invocations, MosaikSignalROptions options, ILogger logger)
+    public Backplane(Network network, string hub, Invocations invocations, MosaikSignalROptions options, ILogger logger)
     {
-        (_self, _clients, _invocations, _logger, _responseTimeout) = (network.Local.Id, clients, invocations, logger, options.ResponseTimeout);
+        (_self, _detector, _invocations, _logger, _responseTimeout) =
+            (network.Local.Id, network.Streams.FailureDetector, invocations, logger, options.ResponseTimeout);
         Questions = new Questions((ulong)TimeProvider.System.GetUtcNow().UtcTicks);
-        _talk = network.Streams.Broadcast<HubDatum>($"signalr/1/{options.Prefix}{hub}", new BroadcastOptions { AffectsReadiness = options.AffectsReadiness, Format = DatumFormat.Postcard });
+        _talk = network.Streams.Broadcast<HubDatum>(
+            $"signalr/1/{options.Prefix}{hub}",
+            new BroadcastOptions { AffectsReadiness = options.AffectsReadiness, Format = DatumFormat.Postcard, HasTopics = true });
+        Clients = new HubClients(_talk);
         _hearing = TaskScheduler.Default.StartForApplication(HearAsync);
     }
 
     public Questions Questions { get; }
 
-    /// <summary>The servers that hear this one.</summary>
-    public IReadOnlyList<PeerId> Servers => _talk.Listeners;
+    public HubClients Clients { get; }
 
-    /// <summary>Waits until so many do.</summary>
+    /// <summary>Waits until so many servers receive this server's messages.</summary>
     public ValueTask WaitForServersAsync(int count) => _talk.WaitForListenersAsync(count);
 
     /// <summary>An id for an invocation that no client of any server has been given.</summary>
     public string InvocationIdOf(ulong call) => FormattableString.Invariant($"m{Convert.ToHexStringLower(_self.AsSpan()[..8])}.{call:x}");
 
-    public async Task TellAsync(HubDatum datum, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await _talk.SendAsync(datum, cancellationToken).ConfigureAwait(false);
-        }
-        catch (ChannelClosedException)
-        {
-            SignalRLog.NodeHasLeft(_logger, _talk.Name); // the clients here are served to the end
-        }
-    }
+    /// <summary>Sends a message for clients to the servers that may have one of them.</summary>
+    public Task TellAsync(HubDatum datum, CancellationToken cancellationToken) => SendAsync(servers: null, datum, cancellationToken);
 
-    /// <summary>Has the server act that has the connection which is the first target.</summary>
-    /// <returns>False if none has it.</returns>
-    /// <exception cref="TimeoutException">A server that may have it is out of reach.</exception>
-    public async Task<bool> AskAsync(Question question, HubDatum datum, CancellationToken cancellationToken)
-    {
-        await TellAsync(datum with { Call = question.Call }, cancellationToken).ConfigureAwait(false);
-        try
-        {
-            return await question.IsTaken.WaitAsync(CancellationToken.None).AsTask()
-                .WaitAsync(_responseTimeout, TimeProvider.System, cancellationToken).ConfigureAwait(false);
-        }
-        catch (TimeoutException error)
-        {
-            if (Questions.SilentAmong(question, Servers) is not [var silent, ..])
-                return false; // they have left
-            throw new TimeoutException(
-                $"Server {silent:N} did not report within {_responseTimeout} whether it has the connection '{datum.Targets[0]}'. "
-                + "If it has the connection and becomes reachable again soon, it will still perform the operation.",
-                error);
-        }
-    }
-
-    /// <summary>Tells without waiting.</summary>
-    public void Post(HubDatum datum) => _ = PostAsync(datum);
+    /// <summary>Sends to some servers without waiting.</summary>
+    public void Post(IReadOnlyList<PeerId> servers, HubDatum datum) => _ = PostAsync(servers, datum);
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -82,16 +57,30 @@ internal sealed class Backplane : IAsyncDisposable
         await _hearing.ConfigureAwait(false);
     }
 
-    private async Task PostAsync(HubDatum datum)
+    private async Task PostAsync(IReadOnlyList<PeerId> servers, HubDatum datum)
     {
         try
         {
-            await TellAsync(datum, CancellationToken.None).ConfigureAwait(false);
+            await SendAsync(servers, datum, CancellationToken.None).ConfigureAwait(false);
         }
         catch (DatumTooLargeException error) when (datum.Payloads.Length > 0)
         {
             SignalRLog.NotHandled(_logger, error, _talk.Name, _self);
-            Post(datum with { Payloads = [] }); // a result: its asker must not wait for ever
+            Post(servers, datum with { Payloads = [] }); // a result: its asker must not wait for ever
+        }
+    }
+
+    private async Task SendAsync(IReadOnlyList<PeerId>? servers, HubDatum datum, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await (servers is not null ? _talk.SendToAsync(servers, datum, cancellationToken)
+                : datum.Kind == HubDatumKind.All ? _talk.SendAsync(datum, cancellationToken)
+                : _talk.PublishAsync([.. datum.Targets.Select(name => HubNames.TopicOf(datum.Kind, name))], datum, cancellationToken)).ConfigureAwait(false);
+        }
+        catch (ChannelClosedException)
+        {
+            SignalRLog.NodeHasLeft(_logger, _talk.Name); // the clients here are served to the end
         }
     }
 
@@ -137,14 +126,14 @@ internal sealed class Backplane : IAsyncDisposable
         switch (datum)
         {
             case { Kind: HubDatumKind.All or HubDatumKind.Groups or HubDatumKind.Users or HubDatumKind.Connections }:
-                _clients.Deliver(datum);
+                Clients.Deliver(datum);
                 break;
             case { Kind: HubDatumKind.Join or HubDatumKind.Leave, Targets: [var connection, var group] }:
-                var isHere = _clients.TrySetMember(connection, group, datum.Kind == HubDatumKind.Join);
-                Answer(from, datum.Call, isHere ? HubDatumKind.Taken : HubDatumKind.Unknown);
+                var isHere = Clients.TrySetMember(connection, HubNames.Canonical(group), datum.Kind == HubDatumKind.Join, out var routed);
+                _ = AnswerAsync(from, datum.Call, isHere ? HubDatumKind.Taken : HubDatumKind.Unknown, routed);
                 break;
             case { Kind: HubDatumKind.Invoke, Targets: [var connection, var id] }:
-                Invoke(from, datum, _clients.Find(connection), id);
+                Invoke(from, datum, Clients.Find(connection), id);
                 break;
             case { Kind: HubDatumKind.Withdraw, Targets: [var id] }:
                 _invocations.Take(id);
@@ -174,6 +163,12 @@ internal sealed class Backplane : IAsyncDisposable
             _invocations.Take(id)?.End(null);
     }
 
+    private async Task AnswerAsync(PeerId asker, ulong call, HubDatumKind kind, Task routed)
+    {
+        await routed.ConfigureAwait(false);
+        Answer(asker, call, kind);
+    }
+
     private void Answer(PeerId asker, ulong call, HubDatumKind kind, params HubPayload[] payloads) =>
-        Post(new HubDatum(kind, [], [], payloads, call, asker));
+        Post([asker], new HubDatum(kind, [], [], payloads, call, asker));
 }

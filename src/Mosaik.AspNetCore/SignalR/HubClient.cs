@@ -18,7 +18,7 @@ internal sealed class HubClient(HubConnectionContext connection, long maxBytes, 
     public string Id => connection.ConnectionId;
 
     /// <summary>As it was when the connection began.</summary>
-    public string? User { get; } = connection.UserIdentifier;
+    public string? User { get; } = connection.UserIdentifier is { } user ? HubNames.Canonical(user) : null;
 
     /// <summary>Under the lock of all clients.</summary>
     public HashSet<string> Groups { get; } = new(StringComparer.Ordinal);
@@ -43,14 +43,17 @@ internal sealed class HubClient(HubConnectionContext connection, long maxBytes, 
 
     private int? SizeOf(HubPayload[] payloads)
     {
+        // A connection has no protocol before its handshake. Its own WriteAsync decides what happens then.
+        if (connection.Protocol is not { } protocol)
+            return 0;
         foreach (var payload in payloads)
         {
-            if (payload.Protocol == connection.Protocol.Name)
+            if (payload.Protocol == protocol.Name)
                 return payload.Bytes.Length;
         }
 
         if (!_hasToldOfProtocol)
-            SignalRLog.ProtocolMissing(logger, Id, connection.Protocol.Name);
+            SignalRLog.ProtocolMissing(logger, Id, protocol.Name);
         _hasToldOfProtocol = true;
         return null;
     }

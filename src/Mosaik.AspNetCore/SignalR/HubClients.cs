@@ -1,11 +1,13 @@
 using System.Collections.Concurrent;
 using Microsoft.AspNetCore.SignalR;
+using Mosaik.Streams;
 using Clients = System.Collections.Concurrent.ConcurrentDictionary<string, Mosaik.AspNetCore.SignalR.HubClient>;
 
 namespace Mosaik.AspNetCore.SignalR;
 
 /// <summary>The connections of this server to one hub, by id, group and user. Changes take a lock, deliveries none.</summary>
-internal sealed class HubClients
+/// <param name="channel">Subscribed to the topic of each connection, group and user that is here.</param>
+internal sealed class HubClients(Broadcast<HubDatum> channel)
 {
     private readonly Lock _lock = new();
     private readonly Clients _all = new(StringComparer.Ordinal);
@@ -17,13 +19,18 @@ internal sealed class HubClients
 
     public HubClient? Find(string id) => _all.GetValueOrDefault(id);
 
-    public void Add(HubClient client)
+    /// <summary>The task completes when all servers send the messages for the connection and its user here.</summary>
+    public Task AddAsync(HubClient client)
     {
         lock (_lock)
         {
+            Remove(client.Id);
             _all[client.Id] = client;
-            if (client.User is { Length: > 0 } user)
-                Enter(_users, user, client);
+            var routed = SubscribeAsync(HubDatumKind.Connections, client.Id);
+            if (client.User is not { Length: > 0 } user)
+                return routed;
+            Enter(_users, user, client);
+            return Task.WhenAll(routed, SubscribeAsync(HubDatumKind.Users, user));
         }
     }
 
@@ -33,20 +40,35 @@ internal sealed class HubClients
         {
             if (!_all.TryRemove(id, out var client))
                 return;
+            Unsubscribe(HubDatumKind.Connections, id);
             if (client.User is { Length: > 0 } user)
+            {
                 Exit(_users, user, client);
+                Unsubscribe(HubDatumKind.Users, user);
+            }
+
             foreach (var group in client.Groups)
+            {
                 Exit(_groups, group, client);
+                Unsubscribe(HubDatumKind.Groups, group);
+            }
         }
     }
 
-    /// <summary>False if the connection is not here.</summary>
-    public bool TrySetMember(string id, string group, bool isMember)
+    /// <summary>Changes a membership at once. Returns false if the connection is not here. The task completes when all servers honor the change.</summary>
+    public bool TrySetMember(string id, string group, bool isMember, out Task routed)
     {
+        routed = Task.CompletedTask;
         lock (_lock)
         {
             if (!_all.TryGetValue(id, out var client))
                 return false;
+
+            // Adding a member again subscribes for a moment, because its first subscription may not be confirmed yet.
+            if (isMember)
+                routed = SubscribeAsync(HubDatumKind.Groups, group);
+            if (client.Groups.Contains(group))
+                Unsubscribe(HubDatumKind.Groups, group);
             if (isMember && client.Groups.Add(group))
                 Enter(_groups, group, client);
             else if (!isMember && client.Groups.Remove(group))
@@ -63,7 +85,7 @@ internal sealed class HubClients
             delivery.To(_all);
         for (var i = 0; i < datum.Targets.Count; i++)
         {
-            var target = datum.Targets[i];
+            var target = HubNames.Canonical(datum.Targets[i]); // earlier releases send names as they are
             if (datum.Kind == HubDatumKind.Connections && _all.TryGetValue(target, out var client))
                 delivery.To(client);
             else if (datum.Kind == HubDatumKind.Groups && _groups.TryGetValue(target, out var members))
@@ -85,6 +107,10 @@ internal sealed class HubClients
         if (index.TryGetValue(key, out var clients) && clients.TryRemove(client.Id, out _) && clients.IsEmpty)
             index.TryRemove(key, out _);
     }
+
+    private Task SubscribeAsync(HubDatumKind kind, string name) => channel.SubscribeAsync(HubNames.TopicOf(kind, name)).AsTask();
+
+    private void Unsubscribe(HubDatumKind kind, string name) => channel.Unsubscribe(HubNames.TopicOf(kind, name));
 
     /// <summary>One message on its way. A server that has no client for it makes nothing of it.</summary>
     private struct Delivery(HubDatum datum)

@@ -17,7 +17,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         {
             answer = await (Clients.Find(connectionId) is { } client
                 ? InvokeHereAsync(client, typeof(T), methodName, args, cancellationToken)
-                : InvokeElsewhereAsync(connectionId, typeof(T), methodName, args, cancellationToken)).ConfigureAwait(false);
+                : InvokeElsewhereAsync(HubNames.Canonical(connectionId), typeof(T), methodName, args, cancellationToken)).ConfigureAwait(false);
         }
         catch (OperationCanceledException error) when (cancellationToken.IsCancellationRequested)
         {
@@ -25,7 +25,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         }
 
         if (answer is null)
-            throw new IOException($"Connection '{connectionId}' disconnected.");
+            throw new IOException($"Connection '{HubNames.Shown(connectionId)}' disconnected.");
         return answer.HasResult
             ? (T)answer.Result! // null where the client has said so
             : throw new HubException(answer.Error ?? $"The client completed '{methodName}' without a result.");
@@ -67,20 +67,20 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
     private async Task<CompletionMessage?> InvokeElsewhereAsync(
         string connectionId, Type type, string method, object?[] args, CancellationToken cancellationToken)
     {
-        var question = Backplane.Questions.Add(Backplane.Servers);
+        var question = await Backplane.OpenQuestionAsync(connectionId, cancellationToken).ConfigureAwait(false);
         var id = Backplane.InvocationIdOf(question.Call);
         try
         {
             var datum = new HubDatum(HubDatumKind.Invoke, [connectionId, id], [], PayloadsOf(new InvocationMessage(id, method, args)));
             if (!await Backplane.AskAsync(question, datum, cancellationToken).ConfigureAwait(false))
-                throw new IOException($"Connection '{connectionId}' does not exist.");
+                throw new IOException($"Connection '{HubNames.Shown(connectionId)}' does not exist.");
             return await question.Result.WaitAsync(cancellationToken).ConfigureAwait(false) is { } result ? Parse(result, type) : null;
         }
         finally
         {
             Backplane.Questions.Remove(question);
-            if (!question.Result.IsCompleted)
-                Backplane.Post(new HubDatum(HubDatumKind.Withdraw, [id], [], []));
+            if (!question.Result.IsCompleted && question.Asked.Count > 0)
+                Backplane.Post(question.Asked, new HubDatum(HubDatumKind.Withdraw, [id], [], []));
         }
     }
 

@@ -7,8 +7,8 @@ using Microsoft.Extensions.Options;
 namespace Mosaik.AspNetCore.SignalR;
 
 /// <summary>
-/// A hub on several servers. A message is written once for each hub protocol, handed to the clients here, and told to all other servers, which
-/// hand it to theirs: only the server of a connection knows its groups and its user.
+/// A hub on several servers. A message is written once for each hub protocol, handed to the clients here, and sent to the servers that
+/// subscribe to one of its connections, groups or users.
 /// </summary>
 internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManager<THub>, IAsyncDisposable
     where THub : Hub
@@ -36,18 +36,14 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         string[] names = [.. thisHub.Value.SupportedProtocols ?? allHubs.Value.SupportedProtocols ?? []];
         _protocols = [.. names.Select(name => protocols.GetProtocol(name, names)).OfType<IHubProtocol>().Distinct()];
         (_maxBytesPerClient, _logger) = (settings.MaxBytesPerClient, loggers.CreateLogger("Mosaik.SignalR"));
-        Backplane = new Backplane(network, typeof(THub).ToString(), Clients, _invocations, settings, _logger);
+        Backplane = new Backplane(network, typeof(THub).ToString(), _invocations, settings, _logger);
     }
 
-    public HubClients Clients { get; } = new();
+    public HubClients Clients => Backplane.Clients;
 
     public Backplane Backplane { get; }
 
-    public override Task OnConnectedAsync(HubConnectionContext connection)
-    {
-        Clients.Add(new HubClient(connection, _maxBytesPerClient, _logger));
-        return Task.CompletedTask;
-    }
+    public override Task OnConnectedAsync(HubConnectionContext connection) => Clients.AddAsync(new HubClient(connection, _maxBytesPerClient, _logger));
 
     public override Task OnDisconnectedAsync(HubConnectionContext connection)
     {
@@ -69,7 +65,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         // Who sends to one client alone may as well go at its pace.
         return Clients.Find(connectionId) is { } client
             ? client.Connection.WriteAsync(new InvocationMessage(methodName, args), cancellationToken).AsTask()
-            : SendAsync(HubDatumKind.Connections, [connectionId], [], methodName, args, cancellationToken);
+            : SendAsync(HubDatumKind.Connections, [HubNames.Canonical(connectionId)], [], methodName, args, cancellationToken);
     }
 
     public override Task SendConnectionsAsync(
@@ -87,7 +83,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         string groupName, string methodName, object?[] args, IReadOnlyList<string> excludedConnectionIds, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(groupName);
-        return SendAsync(HubDatumKind.Groups, [groupName], Names(excludedConnectionIds), methodName, args, cancellationToken);
+        return SendAsync(HubDatumKind.Groups, [HubNames.Canonical(groupName)], Names(excludedConnectionIds), methodName, args, cancellationToken);
     }
 
     public override Task SendUserAsync(string userId, string methodName, object?[] args, CancellationToken cancellationToken = default) =>
@@ -107,7 +103,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
 
     /// <summary>Each once. Null, as of a user who has not signed in, names nobody.</summary>
     private static IReadOnlyList<string> Names(IReadOnlyList<string?> names) =>
-        names.Count == 0 ? [] : [.. names.OfType<string>().Distinct(StringComparer.Ordinal)];
+        names.Count == 0 ? [] : [.. names.OfType<string>().Select(HubNames.Canonical).Distinct(StringComparer.Ordinal)];
 
     private HubPayload[] PayloadsOf(HubMessage message)
     {
@@ -134,9 +130,14 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
     {
         ArgumentNullException.ThrowIfNull(connectionId);
         ArgumentNullException.ThrowIfNull(groupName);
-        if (Clients.TrySetMember(connectionId, groupName, isMember))
+        (connectionId, groupName) = (HubNames.Canonical(connectionId), HubNames.Canonical(groupName));
+        if (Clients.TrySetMember(connectionId, groupName, isMember, out var routed))
+        {
+            await routed.WaitAsync(cancellationToken).ConfigureAwait(false);
             return;
-        var question = Backplane.Questions.Add(Backplane.Servers);
+        }
+
+        var question = await Backplane.OpenQuestionAsync(connectionId, cancellationToken).ConfigureAwait(false);
         try
         {
             var datum = new HubDatum(isMember ? HubDatumKind.Join : HubDatumKind.Leave, [connectionId, groupName], [], []);

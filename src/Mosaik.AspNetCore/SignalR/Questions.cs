@@ -18,9 +18,9 @@ internal sealed class Questions(ulong lastCall)
     public ulong NextCall() => Interlocked.Increment(ref _lastCall);
 
     /// <summary>A question to some servers. Its asker has to <see cref="Remove"/> it.</summary>
-    public Question Add(IEnumerable<PeerId> servers)
+    public Question Add(List<(PeerId Peer, bool IsLikely)> servers)
     {
-        var question = new Question(NextCall(), [.. servers]);
+        var question = new Question(NextCall(), servers);
         lock (_lock)
         {
             if (_open.Count == Capacity)
@@ -41,11 +41,18 @@ internal sealed class Questions(ulong lastCall)
             _open.Remove(question.Call);
     }
 
-    /// <summary>Which of some servers have not answered a question.</summary>
-    public PeerId[] SilentAmong(Question question, IEnumerable<PeerId> servers)
+    /// <summary>The servers that have not answered a question.</summary>
+    public PeerId[] SilentOf(Question question)
     {
         lock (_lock)
-            return [.. servers.Where(question.Silent.Contains)];
+            return [.. question.Silent];
+    }
+
+    /// <summary>Stops waiting for a server, which has left with its connections or is unreachable.</summary>
+    public void GiveUp(Question question, PeerId server, bool hasLeft)
+    {
+        lock (_lock)
+            GiveUpOn(server, question, isUnconfirmed: !hasLeft);
     }
 
     /// <summary>A server has answered this one.</summary>
@@ -57,7 +64,7 @@ internal sealed class Questions(ulong lastCall)
                 return;
             if (answer.Kind == HubDatumKind.Unknown)
             {
-                GiveUpOn(from, question);
+                GiveUpOn(from, question, isUnconfirmed: false);
                 return;
             }
 
@@ -74,7 +81,7 @@ internal sealed class Questions(ulong lastCall)
         lock (_lock)
         {
             foreach (var question in _open.Values)
-                GiveUpOn(from, question);
+                GiveUpOn(from, question, isUnconfirmed: true);
         }
     }
 
@@ -86,14 +93,17 @@ internal sealed class Questions(ulong lastCall)
             _isClosed = true;
             foreach (var question in _open.Values)
             {
-                question.IsTaken.TrySetResult(false);
+                foreach (var server in question.Silent.ToArray())
+                    GiveUpOn(server, question, isUnconfirmed: true);
                 question.Result.TrySetResult(null);
             }
         }
     }
 
-    private static void GiveUpOn(PeerId server, Question question)
+    private static void GiveUpOn(PeerId server, Question question, bool isUnconfirmed)
     {
+        if (isUnconfirmed && question.Silent.Contains(server) && !question.IsTaken.IsCompleted)
+            question.Unconfirmed.Add(server);
         if (question.Silent.Remove(server) && question.Silent.Count == 0)
             question.IsTaken.TrySetResult(false);
         if (question.Owner == server)
@@ -102,12 +112,18 @@ internal sealed class Questions(ulong lastCall)
 }
 
 /// <summary>One of them.</summary>
-internal sealed class Question(ulong call, HashSet<PeerId> servers)
+internal sealed class Question(ulong call, List<(PeerId Peer, bool IsLikely)> servers)
 {
     public ulong Call => call;
 
+    /// <summary>The servers that are asked.</summary>
+    public IReadOnlyList<PeerId> Asked { get; } = [.. servers.Select(static server => server.Peer).Distinct()];
+
+    /// <summary>The servers that became unreachable before they answered. It does not change once <see cref="IsTaken"/> has completed.</summary>
+    public List<PeerId> Unconfirmed { get; } = [];
+
     /// <summary>Those that may still have the connection. Under the lock of all questions.</summary>
-    public HashSet<PeerId> Silent => servers;
+    public HashSet<PeerId> Silent { get; } = [.. servers.Select(static server => server.Peer)];
 
     /// <summary>The one that has it; as above.</summary>
     public PeerId? Owner { get; set; }
@@ -117,4 +133,7 @@ internal sealed class Question(ulong call, HashSet<PeerId> servers)
 
     /// <summary>What the client has answered to an invocation; null = it never will.</summary>
     public Completion<HubPayload?> Result { get; } = new();
+
+    /// <summary>Whether the server's last known connections include this one, or it does not announce its connections.</summary>
+    public bool IsLikelyAt(PeerId server) => servers.Contains((server, true));
 }

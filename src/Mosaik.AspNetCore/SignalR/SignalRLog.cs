@@ -30,4 +30,15 @@ internal static partial class SignalRLog
     [LoggerMessage(7506, LogLevel.Debug,
         "{Hub}: the node has left its network, so messages reach only the clients of this server.")]
     public static partial void NodeHasLeft(ILogger logger, string hub);
+
+    [LoggerMessage(7507, LogLevel.Warning,
+        "{Hub}: no reachable server has the connection '{Connection}', so it is treated as closed. Server {Peer:N} could not be asked because "
+        + "it has crashed or is partitioned. If it is still running and has the connection, the operation may not have been performed. "
+        + "({Suppressed} similar messages suppressed)")]
+    public static partial void Unconfirmed(ILogger logger, string hub, string connection, PeerId peer, int suppressed);
+
+    [LoggerMessage(7508, LogLevel.Warning,
+        "{Hub}: the connection '{Connection}' is treated as closed, because this server has not reached any other server. "
+        + "Check the addresses in Peers and the network key. ({Suppressed} similar messages suppressed)")]
+    public static partial void UnconfirmedInIsolation(ILogger logger, string hub, string connection, int suppressed);
 }

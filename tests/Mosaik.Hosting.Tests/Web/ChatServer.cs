@@ -28,6 +28,8 @@ internal sealed class ChatServer : IAsyncDisposable
 
     public string NodeAddress => Hosts.AddressOf(_app);
 
+    public Primitives.PeerId NodeId => Services.GetRequiredService<Network>().Local.Id;
+
     public IServiceProvider Services => _app.Services;
 
     public IHubContext<ChatHub> Hub => Services.GetRequiredService<IHubContext<ChatHub>>();

@@ -13,6 +13,7 @@ public sealed class HubTroubleTests
         var clients = await Task.WhenAll(servers.Select(static server => ChatClient.ConnectAsync(server.Url)));
         try
         {
+            await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.ServersOf(clients[2].Id).Contains((servers[2].NodeId, true)));
             servers[2].Socket!.IsCut = true;
             var joining = servers[0].Hub.Groups.AddToGroupAsync(clients[2].Id, "late");
             var cut = Task.Delay(TimeSpan.FromSeconds(12));
@@ -34,7 +35,7 @@ public sealed class HubTroubleTests
                     Assert.Equal(Enumerable.Range(0, Rounds).Select(round => $"{from} {round}"), heard.Where(text => text[0] == '0' + from));
             }
 
-            await joining;
+            await Assert.ThrowsAsync<TimeoutException>(() => joining); // its outcome was unknown, and it took effect after the partition
             await servers[0].Hub.Clients.Group("late").SendAsync("said", "joined");
             Assert.Equal("joined", await clients[2].NextAsync());
 
@@ -66,6 +67,47 @@ public sealed class HubTroubleTests
             await Task.WhenAll(clients.Select(static client => client.DisposeAsync().AsTask()));
             await Task.WhenAll(servers.Select(static server => server.DisposeAsync().AsTask()));
         }
+    }
+
+    [Fact]
+    public async Task A_group_change_for_a_closed_connection_does_not_wait_for_an_unreachable_server_and_is_logged()
+    {
+        var servers = await ChatServer.StartThreeAsync();
+        try
+        {
+            await using var client = await ChatClient.ConnectAsync(servers[2].Url);
+            await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.ServersOf(client.Id).Contains((servers[2].NodeId, true)));
+            await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.ServersOf("gone").Count == 0); // it holds leases
+            servers[2].Socket!.IsCut = true;
+            await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.ServersOf("gone\nforged").Contains((servers[2].NodeId, false)));
+            await servers[0].Hub.Groups.RemoveFromGroupAsync("gone\nforged", "room");
+            await servers[0].Log.UntilAsync("no reachable server has the connection 'gone\\nforged'");
+            await Assert.ThrowsAsync<TimeoutException>(() => servers[0].Hub.Groups.RemoveFromGroupAsync(client.Id, "room"));
+            servers[2].Socket!.IsCut = false;
+        }
+        finally
+        {
+            await Task.WhenAll(servers.Select(static server => server.DisposeAsync().AsTask()));
+        }
+    }
+
+    [Fact]
+    public async Task A_new_server_reaches_a_connection_with_its_first_call_and_any_text_names_a_group()
+    {
+        await using var server = await ChatServer.StartAsync("");
+        await using var client = await ChatClient.ConnectAsync(server.Url);
+        string[] groups = ["half \uD83D", new string('x', 100_000)];
+        await using (var job = await ChatServer.StartAsync(server.NodeAddress))
+        {
+            foreach (var group in groups)
+            {
+                await job.Hub.Groups.AddToGroupAsync(client.Id, group);
+                await job.Hub.Clients.Group(group + "y").SendAsync("said", "another group");
+                await job.Hub.Clients.Group(group).SendAsync("said", "hello");
+            }
+        }
+
+        Assert.Equal(["hello", "hello"], await client.TakeAsync(2));
     }
 
     [Fact]

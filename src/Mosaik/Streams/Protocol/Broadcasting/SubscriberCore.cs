@@ -16,6 +16,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     private readonly Dictionary<ushort, ulong> _words = [];
     private readonly Queue<(ulong Version, TimeSpan At)> _unconfirmed = [];
     private readonly List<Feed> _feeds = [];
+    private ulong _lastEpoch = lastEpoch;
     private ulong _version = 1;
 
     /// <summary>The subscriptions up to this version are confirmed.</summary>
@@ -58,7 +59,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     /// <summary>This node has connected to a sender, which first receives the whole bitmap.</summary>
     public Feed Open()
     {
-        var feed = new Feed(unchecked(++lastEpoch), [.. _words.Keys]);
+        var feed = new Feed(unchecked(++_lastEpoch), [.. _words.Keys]);
         _feeds.Add(feed);
         return feed;
     }

@@ -1,0 +1,82 @@
+using Mosaik.Primitives;
+using Mosaik.Streams.Protocol.Broadcasting;
+
+namespace Mosaik.AspNetCore.SignalR;
+
+/// <content>Operations on a connection of another server, which that server must confirm.</content>
+internal sealed partial class Backplane
+{
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>The most by which transfers to or from a server extend the wait for its answer.</summary>
+    private static readonly TimeSpan MaxExtension = TimeSpan.FromMinutes(10);
+
+    /// <summary>The connected servers that may have the connection, and whether they were last known to have it.</summary>
+    public List<(PeerId Peer, bool IsLikely)> ServersOf(string connection) => _talk.SubscribersOf(HubNames.TopicOf(HubDatumKind.Connections, connection));
+
+    /// <summary>Opens a question to the servers that may have the connection, including those that are still connecting to this one.</summary>
+    public async ValueTask<Question> OpenQuestionAsync(string connection, CancellationToken cancellationToken)
+    {
+        await _talk.WaitForFirstContactAsync(cancellationToken).ConfigureAwait(false);
+        var expected = _talk.ExpectedPeers; // first, so that a server that connects meanwhile is in one of the lists
+        return Questions.Add([.. ServersOf(connection), .. expected.Select(static peer => (peer, false))]);
+    }
+
+    /// <summary>Asks the server that has the connection, which is the first target, to perform an operation.</summary>
+    /// <returns>False if no reachable server has the connection. That is logged if some server could not be asked.</returns>
+    /// <exception cref="TimeoutException">The outcome is unknown, because a server that probably has the connection does not answer.</exception>
+    public async Task<bool> AskAsync(Question question, HubDatum datum, CancellationToken cancellationToken)
+    {
+        var connection = datum.Targets[0];
+        if (question.Asked.Count > 0)
+            await SendAsync(question.Asked, datum with { Call = question.Call }, cancellationToken).ConfigureAwait(false);
+        var isTaken = question.IsTaken.WaitAsync(cancellationToken).AsTask();
+        var (start, extension) = (TimeProvider.System.GetTimestamp(), TimeSpan.Zero);
+        while (true)
+        {
+            await ((Task)isTaken).WaitAsync(CheckInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (isTaken.IsCompleted)
+                break;
+            if (CheckSilent(question) && extension < MaxExtension)
+                extension += CheckInterval;
+            if (TimeProvider.System.GetElapsedTime(start) > _responseTimeout + extension && !question.IsTaken.IsCompleted
+                && Questions.SilentOf(question) is [var silent, ..])
+                throw Unanswered(silent, connection, $"did not report within {_responseTimeout}");
+        }
+
+        if (await isTaken.ConfigureAwait(false))
+            return true;
+        if (question.Unconfirmed.FindAll(question.IsLikelyAt) is [var owner, ..])
+            throw Unanswered(owner, connection, "has crashed or is unreachable, and did not report");
+        if ((question.Unconfirmed.Count > 0 ? question.Unconfirmed : _talk.UnreachablePeers) is [var absent, ..])
+        {
+            if (_logLimiter.TryPass(nameof(SignalRLog.Unconfirmed), out var suppressed))
+                SignalRLog.Unconfirmed(_logger, _talk.Name, HubNames.Shown(connection), absent, suppressed);
+        }
+        else if (_talk.IsIsolated && _logLimiter.TryPass(nameof(SignalRLog.UnconfirmedInIsolation), out var suppressed))
+        {
+            SignalRLog.UnconfirmedInIsolation(_logger, _talk.Name, HubNames.Shown(connection), suppressed);
+        }
+
+        return false;
+    }
+
+    private static TimeoutException Unanswered(PeerId server, string connection, string problem) => new(
+        $"Server {server:N} {problem} whether it has the connection '{HubNames.Shown(connection)}'. "
+        + "If it has the connection and becomes reachable again soon, it will still perform the operation.");
+
+    /// <summary>Gives up on the servers that will not answer, and returns whether an answer may be queued behind a transfer.</summary>
+    private bool CheckSilent(Question question)
+    {
+        var (expected, connected, isTransferring) = (_talk.ExpectedPeers, _talk.Listeners, false);
+        foreach (var server in Questions.SilentOf(question).Except(expected))
+        {
+            var health = connected.Contains(server) ? _detector.Check(server) : PeerHealth.Disconnected;
+            isTransferring |= health == PeerHealth.Transferring;
+            if (health is PeerHealth.Suspected or PeerHealth.Disconnected)
+                Questions.GiveUp(question, server, hasLeft: health == PeerHealth.Disconnected && !_talk.UnreachablePeers.Contains(server));
+        }
+
+        return isTransferring;
+    }
+}

@@ -1,0 +1,41 @@
+using System.Buffers;
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Encodings.Web;
+using Mosaik.Streams.Protocol.Broadcasting;
+
+namespace Mosaik.AspNetCore.SignalR;
+
+/// <summary>Names of connections, groups and users, which may come from end users.</summary>
+internal static class HubNames
+{
+    private const int MaxLength = 32 * 1024, MaxShownLength = 100;
+
+    /// <summary>
+    /// The form in which a name is stored and sent: the name itself, or its digest if it is too long or has half of a surrogate pair, which
+    /// UTF-8 cannot encode.
+    /// </summary>
+    public static string Canonical(string name) => name.Length <= MaxLength && IsWellFormed(name)
+        ? name
+        : "\uFFFF" + Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(name.AsSpan())));
+
+    /// <summary>The topic of a canonical name. The kind is that of the messages for it.</summary>
+    public static Topic TopicOf(HubDatumKind kind, string name) => Topic.Of((byte)kind, name);
+
+    /// <summary>The name for a log or an exception: shortened, and with control characters escaped.</summary>
+    public static string Shown(string name) =>
+        JavaScriptEncoder.UnsafeRelaxedJsonEscaping.Encode(name.Length <= MaxShownLength ? name : name[..MaxShownLength] + "...");
+
+    private static bool IsWellFormed(ReadOnlySpan<char> text)
+    {
+        while (text.IndexOfAnyInRange('\uD800', '\uDFFF') is >= 0 and var at)
+        {
+            if (Rune.DecodeFromUtf16(text[at..], out _, out var length) != OperationStatus.Done)
+                return false;
+            text = text[(at + length)..];
+        }
+
+        return true;
+    }
+}
