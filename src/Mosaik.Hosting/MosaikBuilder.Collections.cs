@@ -82,7 +82,7 @@ public sealed partial class MosaikBuilder
     {
         var section = starter.Section.Section("Collections").Section(name);
         section.Expect(
-            "Secret", "Safety", "Stored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "Format", "MayFound");
+            "Secret", "Safety", "Stored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "Format", "IgnoreLateWrites", "MayFound");
         var options = new CollectionOptions();
         options = options with
         {
@@ -93,7 +93,9 @@ public sealed partial class MosaikBuilder
             AllowBootstrap = AllowsBootstrap(section),
             AllowEmptyStart = section.Value("AllowEmptyStart", SwitchText.Parse, options.AllowEmptyStart),
             AffectsReadiness = section.Value("AffectsReadiness", SwitchText.Parse, options.AffectsReadiness),
+            IgnoreLateWrites = section.Value("IgnoreLateWrites", SwitchText.Parse, options.IgnoreLateWrites),
         };
-        return configure?.Invoke(options) ?? options;
+        options = configure?.Invoke(options) ?? options;
+        return options.Migration?.Source.Name is { } source ? options with { SourceSettings = OptionsOf(starter, source, static (CollectionOptions own) => own) } : options;
     }
 }

@@ -121,6 +121,21 @@ public sealed record CollectionOptions
     /// </summary>
     public TimeSpan WriteTimeout { get; init; } = Patience.Default;
 
+    /// <summary>
+    /// Fills the collection from an earlier one with another name, type or format, once per cluster. The default is null. A migration needs a
+    /// quorum (<see cref="NetworkOptions.Replicas"/>), and must be set on the first handle that this node opens.
+    /// </summary>
+    public CollectionMigration? Migration { get; init; }
+
+    /// <summary>
+    /// Whether the collection is used although the source of its <see cref="Migration"/> was written after the copy, as happens in a rollback.
+    /// The default is false: a node that starts in that situation fails the collection's calls and is not ready. Those writes stay in the source.
+    /// </summary>
+    public bool IgnoreLateWrites { get; init; }
+
+    /// <summary>The options that a host's settings give the source of the <see cref="Migration"/>.</summary>
+    internal CollectionOptions? SourceSettings { get; init; }
+
     /// <summary>For tests and the simulation: a member that neither sends nor reads extensions, as one of Rust.</summary>
     internal bool IsPlain { get; init; }
 

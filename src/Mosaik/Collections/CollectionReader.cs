@@ -62,6 +62,9 @@ public abstract partial class CollectionReader : IAsyncDisposable
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.IsAwaitingReplicas"/>
     internal bool IsAwaitingReplicas => Instance.Group.IsAwaitingReplicas;
 
+    /// <summary>What all handles of the collection on this node share.</summary>
+    internal CollectionInstance Shared => _handle.Instance;
+
     private protected CollectionInstance Instance => _handle.Instance;
 
     /// <summary>Whether a write that two parts of a divided network have is there twice when they are merged.</summary>
@@ -115,6 +118,8 @@ public abstract partial class CollectionReader : IAsyncDisposable
     {
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
+        if (Instance.Gate is { IsOpen: false } gate)
+            await gate.PassAsync(default(Unit), static () => new ValueTask<Unit>(default(Unit)), _handle.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
         await Instance.Barrier.WaitAsync(_handle.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
         return State;
     }
@@ -162,11 +167,13 @@ public abstract partial class CollectionReader : IAsyncDisposable
         {
             var updated = When.Updated(); // before the look, so that nothing falls between
             Instance.ThrowIfFailed();
+            var isMigrating = Instance.IsMigrating; // before the state, which may be a part of the copy
             var after = Instance.State;
-            if (Instance.ReadObstacle is not null)
+            if (isMigrating || Instance.ReadObstacle is not null)
             {
                 // A watch outlives a suspension, and shows nothing of the state during it.
-                await GroupCondition.On(Instance.Group.When.Status, static s => s.Suspension is null).WaitAsync(cancellationToken).ConfigureAwait(false);
+                await GroupCondition.On(Instance.Group.When.Status, s => s.Suspension is null && !Instance.IsMigrating)
+                    .WaitAsync(cancellationToken).ConfigureAwait(false);
                 continue;
             }
 
@@ -188,10 +195,18 @@ public abstract partial class CollectionReader : IAsyncDisposable
     }
 
     private ValueTask<Revision> ExecuteAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken) =>
-        ObserveAsync(arguments, Instance.Group.ExecuteEncodedAsync(command, command, Patience, cancellationToken));
+        ObserveAsync(arguments, Instance.IsMigrating
+            ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, cancellationToken)
+            : Instance.Group.ExecuteEncodedAsync(command, command, Patience, cancellationToken));
 
     private ValueTask<ReplyAt<bool>> AskAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken) =>
-        ObserveAsync(arguments, Instance.Group.AskEncodedAsync(command, command, Patience, cancellationToken));
+        ObserveAsync(arguments, Instance.IsMigrating
+            ? AfterMigrationAsync(command, arguments, Instance.Group.AskEncodedAsync, cancellationToken)
+            : Instance.Group.AskEncodedAsync(command, command, Patience, cancellationToken));
+
+    private ValueTask<T> AfterMigrationAsync<TArguments, T>(
+        byte[] command, TArguments arguments, Func<byte[], byte[], Patience, CancellationToken, ValueTask<T>> submit, CancellationToken cancellationToken) =>
+        Instance.Gate!.PassAsync(arguments, () => submit(command, command, Patience, cancellationToken), Patience.Time, cancellationToken); // it is migrating
 
     private byte[] Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments) =>
         Encode(static (given, encode) => encode(given), encode, arguments);

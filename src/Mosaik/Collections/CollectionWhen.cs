@@ -14,17 +14,17 @@ public sealed class CollectionWhen
 
     /// <summary>
     /// Returns a condition that is met while the collection accepts writes: this node is the leader, or has caught up
-    /// with the leader.
+    /// with the leader, and the collection's migration, if it has one, is complete.
     /// </summary>
     /// <returns>The condition.</returns>
-    public CollectionCondition Online() => new(_when.Online(), _instance.StoreId);
+    public CollectionCondition Online() => _instance.IsMigrating ? On(s => s.IsOnline && !_instance.IsMigrating) : new(_when.Online(), _instance.StoreId);
 
     /// <summary>
     /// Returns a condition that is met while there is no leader or this node is catching up, and after the collection
     /// is closed.
     /// </summary>
     /// <returns>The condition.</returns>
-    public CollectionCondition Offline() => new(_when.Offline(), _instance.StoreId);
+    public CollectionCondition Offline() => On(s => !s.IsOnline || _instance.IsMigrating);
 
     /// <summary>
     /// Returns a condition that is met when the revision differs from the revision at the time of this call.
@@ -34,7 +34,7 @@ public sealed class CollectionWhen
     {
         // Not its number: a state that replaces the writes of a partition can have the same one. States come before the status.
         var start = _instance.State;
-        return On(_ => !ReferenceEquals(_instance.State, start));
+        return On(_ => !ReferenceEquals(_instance.State, start) && !_instance.IsMigrating);
     }
 
     /// <summary>
@@ -43,7 +43,7 @@ public sealed class CollectionWhen
     /// </summary>
     /// <param name="revision">The revision that a write returned, on any node.</param>
     /// <returns>The condition.</returns>
-    public CollectionCondition Reaches(Revision revision) => On(s => s.Committed.Index.Value >= revision.Value);
+    public CollectionCondition Reaches(Revision revision) => On(s => s.Committed.Index.Value >= revision.Value && !_instance.IsMigrating);
 
     /// <summary>
     /// Returns a condition that is met while this node's tickets satisfy the collection's validators. It is always met

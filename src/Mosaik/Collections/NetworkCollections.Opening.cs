@@ -1,4 +1,5 @@
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Migrating;
 using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Networking;
@@ -158,11 +159,17 @@ public sealed partial class NetworkCollections
         var values = ValuesOf<TValue>(store, options?.Format);
         return Open(
             CollectionKind.Map, store, options, isWriter,
-            () => new MapCore(ValueForm<TKey>.Instance, values.ComparedForm), [typeof(TKey), typeof(TValue)], values, [KeyRole<TKey>("key")]);
+            () => new MapCore(ValueForm<TKey>.Instance, values.ComparedForm), [typeof(TKey), typeof(TValue)], values, [KeyRole<TKey>("key")],
+            MigrationPlan.Of<KeyValuePair<TKey, TValue>>(entry => MapCommands<TKey, TValue>.SetOne(entry, values), MapCommands<TKey, TValue>.ClearAll));
     }
 
-    private Driver.CollectionHandle OpenVec<T>(StoreId store, CollectionOptions? options, bool isWriter) =>
-        Open(CollectionKind.Vec, store, options, isWriter, static () => new VecCore(), [typeof(T)], ValuesOf<T>(store, options?.Format), []);
+    private Driver.CollectionHandle OpenVec<T>(StoreId store, CollectionOptions? options, bool isWriter)
+    {
+        var values = ValuesOf<T>(store, options?.Format);
+        return Open(
+            CollectionKind.Vec, store, options, isWriter, static () => new VecCore(), [typeof(T)], values, [],
+            MigrationPlan.Of<T>(element => VecCommands<T>.Back(element, values), VecCommands<T>.ClearAll));
+    }
 
     private Driver.CollectionHandle OpenSet<T>(StoreId store, CollectionOptions? options, bool isWriter)
     {
@@ -171,17 +178,25 @@ public sealed partial class NetworkCollections
             "must not be set for a set: its elements are keys, which always use postcard. Use a map to store values in another format");
         RequireKey<T>(nameof(T));
         return Open(
-            CollectionKind.Set, store, options, isWriter, static () => new SetCore(ValueForm<T>.Instance), [typeof(T)], values: null, [KeyRole<T>("element")]);
+            CollectionKind.Set, store, options, isWriter, static () => new SetCore(ValueForm<T>.Instance), [typeof(T)], values: null, [KeyRole<T>("element")],
+            MigrationPlan.Of<T>(SetCommands<T>.AddOne, SetCommands<T>.ClearAll) with { IgnoresDuplicates = true });
     }
 
     private Driver.CollectionHandle OpenRegister<T>(CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter)
     {
         var values = ValuesOf<T>(store, options?.Format);
-        return Open(kind, store, options, isWriter, () => new RegisterCore(values.ComparedForm), [typeof(T)], values, []);
+        return Open(
+            kind, store, options, isWriter, () => new RegisterCore(values.ComparedForm), [typeof(T)], values, [],
+            MigrationPlan.Of<T>(value => RegisterCommands<T>.Put(value, values), RegisterCommands<T>.Empty));
     }
 
-    private Driver.CollectionHandle OpenOnce<T>(StoreId store, CollectionOptions? options, bool isWriter) =>
-        Open(CollectionKind.Once, store, options, isWriter, static () => new OnceCore(), [typeof(T)], ValuesOf<T>(store, options?.Format), []);
+    private Driver.CollectionHandle OpenOnce<T>(StoreId store, CollectionOptions? options, bool isWriter)
+    {
+        var values = ValuesOf<T>(store, options?.Format);
+        return Open(
+            CollectionKind.Once, store, options, isWriter, static () => new OnceCore(), [typeof(T)], values, [],
+            MigrationPlan.Of<T>(value => OnceCommands<T>.Put(value, values), clear: null));
+    }
 
     private Driver.CollectionHandle OpenQueue<TPriority, TKey, TValue>(
         StoreId store, ulong capacity, CollectionOptions? options, bool isWriter)
@@ -194,7 +209,10 @@ public sealed partial class NetworkCollections
         return Open(
             CollectionKind.PriorityQueue, store, options, isWriter,
             () => new QueueCore(priorities, ValueForm<TKey>.Instance, values.ComparedForm, capacity),
-            [typeof(TPriority), typeof(TKey), typeof(TValue)], values, [KeyRole<TPriority>("priority"), KeyRole<TKey>("key")], capacity);
+            [typeof(TPriority), typeof(TKey), typeof(TValue)], values, [KeyRole<TPriority>("priority"), KeyRole<TKey>("key")],
+            MigrationPlan.Of<PriorityEntry<TPriority, TKey, TValue>>(
+                entry => QueueCommands<TPriority, TKey, TValue>.SetOne(entry, values), QueueCommands<TPriority, TKey, TValue>.ClearAll),
+            capacity);
     }
 
     private static (string, LayoutUse, PostcardConverter) KeyRole<T>(string role) => (role, LayoutUse.Key, ValueForm<T>.Instance.Converter);

@@ -1,7 +1,9 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Collections.Driver;
+using Mosaik.Collections.Driver.Migrating;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Merging;
+using Mosaik.Collections.Protocol.Migrating;
 using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
@@ -68,11 +70,13 @@ public sealed partial class NetworkCollections
 
         await leaving.ConfigureAwait(false);
         await instance.Merger.WhenEndedAsync().ConfigureAwait(false);
+        if (instance.Migrator is { } migrator)
+            await migrator.DisposeAsync().ConfigureAwait(false);
     }
 
     private CollectionHandle Open(
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore> rules,
-        Type[] types, ValueCodec? values, (string, LayoutUse, PostcardConverter)[] keys, ulong? capacity = null)
+        Type[] types, ValueCodec? values, (string, LayoutUse, PostcardConverter)[] keys, MigrationPlan plan, ulong? capacity = null)
     {
         if (options is not { NamesSafety.Value: true })
             options = (options ?? new CollectionOptions()) with { Safety = _context.DefaultSafety };
@@ -102,13 +106,26 @@ public sealed partial class NetworkCollections
         };
         group.Validate();
         var id = GroupIdentity.IdOf(key, group.Consensus, signature, sync, group.Tickets, group.Safety);
-        lock (_lock)
+        var unused = options.Migration is null ? null : OpenMigration(
+            store, GroupIdentity.IdOf(key, group.Consensus, signature, sync, group.Tickets, Safety.Available), options, plan, wish is not null);
+        try
+        {
+            lock (_lock)
+                return new CollectionHandle(this, Share(), options, wish);
+        }
+        finally
+        {
+            CloseUnused(unused);
+        }
+
+        CollectionInstance Share()
         {
             if (!_open.TryGetValue(id, out var instance) || instance.Group.State == GroupState.Terminated)
             {
                 instance = new CollectionInstance(store, options, types)
                 {
                     Values = values,
+                    Gate = unused is null ? null : new MigrationGate(store, _context),
                     Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
                 };
                 instance.Merger = new Merger(instance, _context, _logger);
@@ -117,6 +134,8 @@ public sealed partial class NetworkCollections
                 instance.Group = _groups.Join(key, MachineOf(instance, rules, signature, sync, capacity), group with { Layouts = LayoutsOf(keys, values) });
                 instance.Notice = new OfflineNotice(instance, _logger, _context.TimeProvider);
                 instance.Merger.Start();
+                if (unused is not null && options.Migration is { } migration)
+                    (instance.Migrator, unused) = (new Migrator(instance, unused, new MigrationCopier(instance, migration, plan, rules), _context, _logger), null);
                 _open[id] = instance;
                 CollectionsLog.Opened(_logger, kind.Name, store, string.Join(", ", names), id);
             }
@@ -129,6 +148,10 @@ public sealed partial class NetworkCollections
             }
             else
             {
+                OptionCheck.Require(
+                    unused is null || instance.Migrator is not null, nameof(options.Migration), $"must be set on the first handle of {store:N} that this node opens");
+                if (unused is not null && instance.Migrator?.TryAdopt(unused) is true)
+                    unused = null;
                 if (options.Sync != instance.Options.Sync || !Equals(values?.Format, instance.Values?.Format))
                     CollectionsLog.OpenedAgain(_logger, store);
                 instance.Count(wish, 1);
@@ -137,7 +160,7 @@ public sealed partial class NetworkCollections
                     instance.Group.BecomeVoter(); // it may have been opened to read
             }
 
-            return new CollectionHandle(this, instance, options, wish);
+            return instance;
         }
     }
 

@@ -1,6 +1,9 @@
+using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Protocol.Raft;
+
 namespace Mosaik.Groups;
 
-/// <content>Leadership transfer.</content>
+/// <content>Leadership transfer, and commands that only a leader may append.</content>
 public partial class Group<TCommand, TQuery, TResult>
 {
     /// <summary>
@@ -20,5 +23,13 @@ public partial class Group<TCommand, TQuery, TResult>
         ObjectDisposedException.ThrowIf(Volatile.Read(ref _disposed) != 0, this);
         cancellationToken.ThrowIfCancellationRequested();
         return await _driver.StepDownAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Executes encoded commands only if this node is still the leader of a term, which fences off a stalled former leader.</summary>
+    internal ValueTask<LogRange> ExecuteAsLeaderAsync(ReadOnlyMemory<byte>[] encoded, Term term, CancellationToken cancellationToken)
+    {
+        ThrowIfDisposed();
+        var call = Submit(new CommandCall(encoded, encoded.Sum(static command => (long)command.Length), SubmitMode.Execute, Scheduler) { LeaderTerm = term });
+        return Traced(call, ObserveAsync([], call, cancellationToken));
     }
 }

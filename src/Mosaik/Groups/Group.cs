@@ -53,6 +53,12 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     /// <summary>The id that is derived from this node's options.</summary>
     internal GroupId ConfiguredId => _driver.Context.Definition.Id;
 
+    /// <summary>What the application has opened.</summary>
+    internal Protocol.Definitions.GroupDefinition Definition => _driver.Context.Definition;
+
+    /// <summary>The group's part in the node's readiness.</summary>
+    internal GroupReadiness Readiness => _instance.Readiness;
+
     /// <summary>Gets the options in effect, which are those of the first <c>Join</c> call on this node.</summary>
     public GroupOptions Options => _instance.Options;
 

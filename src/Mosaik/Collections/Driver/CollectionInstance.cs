@@ -1,3 +1,4 @@
+using Mosaik.Collections.Driver.Migrating;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups;
@@ -31,6 +32,15 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
 
     /// <summary>Makes reads current. Set before anybody sees the instance.</summary>
     public ReadBarrier Barrier { get; set; } = null!; // see the summary
+
+    /// <summary>Holds calls back until the collection's migration is complete; null if it has none.</summary>
+    public MigrationGate? Gate { get; init; }
+
+    /// <summary>Runs the migration; null if there is none.</summary>
+    public Migrator? Migrator { get; set; }
+
+    /// <summary>Whether the collection's migration is not known to be complete.</summary>
+    public bool IsMigrating => Gate is { IsOpen: false };
 
     /// <summary>The state published last.</summary>
     public CollectionState State => Volatile.Read(ref _state);
@@ -66,6 +76,8 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
     public CollectionState Read()
     {
         ThrowIfFailed();
+        if (Gate is { IsOpen: false } gate)
+            throw gate.Refusal(default(Unit));
         var state = State;
         if (ReadObstacle is { } suspension)
             throw new CollectionOfflineException<Unit>(store, default, suspension.Reason);

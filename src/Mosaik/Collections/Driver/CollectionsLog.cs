@@ -83,4 +83,22 @@ internal static partial class CollectionsLog
         "Priority queue {Store:N} has a capacity of 0 and drops every entry. Omit the capacity for an unbounded "
         + "queue.")]
     public static partial void NoCapacity(ILogger logger, StoreId store);
+
+    [LoggerMessage(5030, LogLevel.Information, "Collection {Store:N} cannot be used yet: {Reason}.")]
+    public static partial void MigrationWaits(ILogger logger, StoreId store, string reason);
+
+    [LoggerMessage(EventId = 5031, Message = "Collection {Store:N}: the migration is complete, and {Items} items were copied from {Source:N}. "
+        + "If you expected more, check the name and the secret of the source.")]
+    public static partial void Migrated(ILogger logger, LogLevel level, StoreId store, int items, StoreId source);
+
+    [LoggerMessage(5032, LogLevel.Error, "Collection {Store:N} accepts no calls on this node, because its migration from {Source:N} has stopped: {Reason}.")]
+    public static partial void MigrationStopped(ILogger logger, Exception? error, StoreId store, StoreId source, string reason);
+
+    [LoggerMessage(5033, LogLevel.Error,
+        "Collection {Source:N} was written after its migration to {Store:N}, which lacks those writes. Stop the program that still uses the "
+        + "old collection, apply its writes to the new one, and set IgnoreLateWrites. Until then, a replica that restarts is not ready.")]
+    public static partial void LateWrites(ILogger logger, StoreId store, StoreId source);
+
+    [LoggerMessage(5034, LogLevel.Debug, "Collection {Store:N}: a step of the migration from {Source:N} was interrupted, and is repeated.")]
+    public static partial void MigrationInterrupted(ILogger logger, Exception error, StoreId store, StoreId source);
 }

@@ -29,6 +29,10 @@ public abstract class CollectionOfflineException : MosaikException
         : base($"The collection {store:N} cannot be read, because it is suspended on this node: {suspension}.", null) =>
         (StoreId, Outcome, Reason) = (store, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
 
+    private protected CollectionOfflineException(StoreId store, OfflineReason reason, string obstacle)
+        : base($"The collection {store:N} cannot be used yet ({reason}): {obstacle}.", null) =>
+        (StoreId, Outcome, Reason) = (store, OfflineOutcome.NotSubmitted, reason);
+
     /// <summary>Gets the id of the collection, which is derived from its name.</summary>
     public StoreId StoreId { get; }
 

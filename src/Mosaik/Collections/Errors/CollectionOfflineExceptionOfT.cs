@@ -20,6 +20,9 @@ public sealed class CollectionOfflineException<TArguments> : CollectionOfflineEx
     internal CollectionOfflineException(StoreId store, TArguments arguments, string suspension)
         : base(store, suspension) => Arguments = arguments;
 
+    internal CollectionOfflineException(StoreId store, TArguments arguments, OfflineReason reason, string obstacle)
+        : base(store, reason, obstacle) => Arguments = arguments;
+
     /// <summary>Gets the arguments of the failed call, for a retry.</summary>
     public TArguments Arguments { get; }
 }

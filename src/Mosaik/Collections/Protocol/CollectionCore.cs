@@ -14,6 +14,9 @@ internal abstract partial class CollectionCore
     /// <summary>The items as they are now.</summary>
     protected TreeEditor<StoredItem> Items { get; } = new();
 
+    /// <summary>The number of items.</summary>
+    public int Count => Items.Count;
+
     /// <summary>The variant of the command that asks for a snapshot.</summary>
     public abstract uint SnapshotVariant { get; }
 

@@ -49,4 +49,7 @@ public enum OfflineReason
     /// call succeeds once all members have been upgraded.
     /// </summary>
     UpgradePending,
+
+    /// <summary>The collection is still being migrated from an earlier one. The message says what the migration is waiting for.</summary>
+    MigrationPending,
 }

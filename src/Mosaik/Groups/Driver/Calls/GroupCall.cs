@@ -38,6 +38,9 @@ internal class CommandCall(
 
     public SubmitMode Mode => mode;
 
+    /// <summary>If set, the commands are appended only while this node is the leader of that term, and are never forwarded.</summary>
+    public Term? LeaderTerm { get; init; }
+
     /// <summary>Its span; null = nobody listens. Set before it is queued.</summary>
     public CallTrace? Trace { get; set; }
 

@@ -94,7 +94,7 @@ internal sealed class GroupCalls
         if (call.Repetition is { } repetition)
             _repeated.Submit(repetition, _context.Now, effects);
         else
-            _core.Submit(call, call.Commands, call.Mode, _context.Now, effects);
+            SubmitOnce(call, effects);
     }
 
     /// <summary>The query has to wait until the node has been online.</summary>
@@ -155,12 +155,20 @@ internal sealed class GroupCalls
         _ => call.CommandCount > 0 ? OfflineOutcome.Unknown : null,
     };
 
+    private void SubmitOnce(CommandCall call, RaftEffects effects)
+    {
+        if (call.LeaderTerm is { } term && (_core.Role != RaftRole.Leader || _core.Term != term))
+            effects.Commands.Add(new CommandCompletion(call, new CommandFailure(OfflineOutcome.NotSubmitted, OfflineReason.NoLeader), null));
+        else
+            _core.Submit(call, call.Commands, call.Mode, _context.Now, effects);
+    }
+
     private void Resubmit(RaftEffects effects)
     {
         foreach (var call in _redirected)
         {
             if (call is CommandCall commands)
-                _core.Submit(call, commands.Commands, commands.Mode, _context.Now, effects);
+                SubmitOnce(commands, effects);
             else
                 _core.Query(call, ((StrongQueryCall)call).Query, isStrong: true, _context.Now, effects);
         }

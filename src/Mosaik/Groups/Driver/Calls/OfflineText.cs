@@ -26,6 +26,7 @@ internal static class OfflineText
         OfflineReason.TooLarge => "the commands exceed the 64 MiB limit of a message to the leader; submit fewer "
             + "commands per call",
         OfflineReason.UpgradePending => "not all members run a release that can read the command; finish the upgrade first",
+        OfflineReason.MigrationPending => "the migration of the collection is not complete",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, null),
     };
 

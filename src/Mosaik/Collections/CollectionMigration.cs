@@ -1,0 +1,98 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Collections;
+
+/// <summary>
+/// Declares that a collection gets its initial content from an earlier collection with another name, type or format. Set it as
+/// <see cref="CollectionOptions.Migration"/> of the new collection.
+/// </summary>
+/// <remarks>
+/// <para>
+/// The items are copied once per cluster, as soon as no running replica writes to the source any more. A copy that is interrupted resumes.
+/// Until it is complete, reads and writes of the new collection throw <see cref="CollectionOfflineException"/>. The source is never changed.
+/// </para>
+/// <para>The conversion function can run several times and on any replica, so it must have no side effects.</para>
+/// </remarks>
+/// <example>
+/// <code>
+/// builder.Services.AddMosaik("shop").AddMap&lt;string, Customer&gt;("customers-2", options => options with
+/// {
+///     Migration = CollectionMigration.FromMap&lt;string, OldCustomer, Customer&gt;("customers", old => new Customer(old.Name)),
+/// });
+/// </code>
+/// </example>
+public sealed class CollectionMigration
+{
+    private CollectionMigration(StoreId source, Type itemType) => (Source, ItemType) = (source, itemType);
+
+    /// <summary>Gets the id of the collection that the items come from.</summary>
+    public StoreId Source { get; }
+
+    /// <summary>The type of the items that <see cref="Convert"/> returns.</summary>
+    internal Type ItemType { get; }
+
+    /// <summary>Opens the source as a writer or a reader. The options are those of a host's settings, if there is a host.</summary>
+    internal Func<NetworkCollections, CollectionOptions?, bool, CollectionReader> OpenSource { get; private init; } = null!; // set by From
+
+    /// <summary>Returns an <see cref="IEnumerable{T}"/> of <see cref="ItemType"/> for the source.</summary>
+    internal Func<CollectionReader, object> Convert { get; private init; } = null!; // set by From
+
+    /// <summary>Migrates a map to a new map with the same keys.</summary>
+    /// <typeparam name="TKey">The type of the keys.</typeparam>
+    /// <typeparam name="TOld">The type of the source's values. With postcard, it must keep the wire name that it had in the earlier release.</typeparam>
+    /// <typeparam name="TNew">The type of the new values.</typeparam>
+    /// <param name="source">The name of the old map.</param>
+    /// <param name="convert">Converts one value.</param>
+    /// <param name="configure">Sets the options that the earlier release gave the source in code, such as its format. Null keeps the defaults.</param>
+    /// <returns>The declaration.</returns>
+    public static CollectionMigration FromMap<TKey, TOld, TNew>(
+        StoreId source, Func<TOld, TNew> convert, Func<CollectionOptions, CollectionOptions>? configure = null)
+        where TKey : notnull
+    {
+        ArgumentNullException.ThrowIfNull(convert);
+        return From(CollectionDefinition.Map<TKey, TOld>(source), map => map.Select(ConvertEntry), configure);
+
+        KeyValuePair<TKey, TNew> ConvertEntry(KeyValuePair<TKey, TOld> entry)
+        {
+            try
+            {
+                return KeyValuePair.Create(entry.Key, convert(entry.Value));
+            }
+            catch (Exception error) when (error is not OutOfMemoryException)
+            {
+                throw new InvalidOperationException($"The value of the key {entry.Key} cannot be converted: {error.Message}", error);
+            }
+        }
+    }
+
+    /// <summary>Migrates a collection of any kind. The function can change keys, omit items and produce another kind of collection.</summary>
+    /// <typeparam name="TWriter">The source's read-write handle.</typeparam>
+    /// <typeparam name="TReader">The source's read-only handle.</typeparam>
+    /// <typeparam name="TItem">
+    /// The items of the new collection: <see cref="KeyValuePair{TKey, TValue}"/> for a map, <see cref="PriorityEntry{TPriority, TKey, TValue}"/> for
+    /// a priority queue, and the element or value type otherwise.
+    /// </typeparam>
+    /// <param name="source">The old collection.</param>
+    /// <param name="convert">Returns the new items for the old collection, in the same order every time.</param>
+    /// <param name="configure">Changes the source's options. Null leaves them unchanged.</param>
+    /// <returns>The declaration.</returns>
+    public static CollectionMigration From<TWriter, TReader, TItem>(
+        CollectionDefinition<TWriter, TReader> source,
+        Func<TReader, IEnumerable<TItem>> convert,
+        Func<CollectionOptions, CollectionOptions>? configure = null)
+        where TWriter : TReader
+        where TReader : CollectionReader
+    {
+        ArgumentNullException.ThrowIfNull(source);
+        ArgumentNullException.ThrowIfNull(convert);
+        return new CollectionMigration(source.StoreId, typeof(TItem))
+        {
+            OpenSource = (collections, settings, isWriter) => source.Open(collections, isWriter, own =>
+            {
+                var options = own ?? settings ?? new CollectionOptions();
+                return (configure?.Invoke(options) ?? options) with { AffectsReadiness = false };
+            }),
+            Convert = reader => convert((TReader)reader),
+        };
+    }
+}

@@ -1,0 +1,106 @@
+using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Migrating;
+using Mosaik.Groups;
+using Mosaik.Postcard;
+
+namespace Mosaik.Collections.Driver.Migrating;
+
+/// <summary>Converts the source and, on the target's leader, writes the result (docs/protocol/migrations.md#copying).</summary>
+internal sealed class MigrationCopier(CollectionInstance target, CollectionMigration migration, MigrationPlan plan, Func<CollectionCore> rules)
+{
+    private const int BatchItems = 4096;
+    private const int BatchBytes = 1 << 20;
+
+    /// <summary>The commands for the source as it is now.</summary>
+    /// <exception cref="MigrationFailure">The conversion has failed.</exception>
+    public List<byte[]> Convert(CollectionReader source)
+    {
+        try
+        {
+            return plan.Prepare(migration.Convert(source), rules(), target.Options.MaxCommandBytes);
+        }
+        catch (Exception error) when (error is not (OutOfMemoryException or CollectionOfflineException))
+        {
+            throw new MigrationFailure("the conversion has failed, and nothing was changed; see log event 5032, then correct the function or roll back", error);
+        }
+    }
+
+    /// <summary>Makes one attempt. Returns the number of items if it has completed the migration.</summary>
+    /// <exception cref="MigrationFailure">Another attempt would fail too.</exception>
+    public async Task<int?> CopyAsync(CollectionReader source, Register<string> register, CancellationToken stop)
+    {
+        var term = target.Group.When.Status.Current.Core.Term;
+        var seen = await register.GetAsync(stop).ConfigureAwait(false);
+        var record = seen.HasValue ? MigrationRecord.Parse(seen.Value) : null;
+        if (!await LeadsAsync(term, stop).ConfigureAwait(false) || (record is { IsComplete: true } && target.State.Revision >= record.TargetRevision))
+            return null;
+        await source.CatchUpAsync(stop).ConfigureAwait(false);
+        var state = source.State;
+        var digest = MigrationPlan.DigestOf(state);
+        if (record is not { IsComplete: false } && target.State.Items.Count > 0)
+        {
+            if (state.Items.Count > 0)
+                throw new MigrationFailure("both collections have items, and a migration needs an empty target; migrate to a new name, or remove the declaration");
+            await TryRecordAsync(new MigrationRecord(IsComplete: true, term.Value, digest, state.Revision, target.State.Revision)).ConfigureAwait(false);
+            return null;
+        }
+
+        var commands = Convert(source);
+        var copied = record is { IsComplete: false } ? record.Digest : MigrationRecord.NoDigest;
+
+        // The claim keeps earlier leaders from completing. The check after it keeps this node from overriding the claim of a later one.
+        if (!source.State.HasItemsOf(state)
+            || !await TryRecordAsync(new MigrationRecord(IsComplete: false, term.Value, copied)).ConfigureAwait(false)
+            || !await LeadsAsync(term, stop).ConfigureAwait(false))
+        {
+            return null;
+        }
+
+        if (copied != digest)
+        {
+            await ClearAsync(term, stop).ConfigureAwait(false);
+            if (!await TryRecordAsync(new MigrationRecord(IsComplete: false, term.Value, digest)).ConfigureAwait(false))
+                return null;
+        }
+
+        await WriteAsync(commands, term, stop).ConfigureAwait(false);
+        var complete = new MigrationRecord(IsComplete: true, term.Value, digest, state.Revision, target.State.Revision);
+        await source.CatchUpAsync(stop).ConfigureAwait(false);
+        return source.State.HasItemsOf(state) && await TryRecordAsync(complete).ConfigureAwait(false) ? commands.Count : null;
+
+        async Task<bool> TryRecordAsync(MigrationRecord next)
+        {
+            var (expected, replacement) = (seen, new Optional<string>(next.Encode()));
+            seen = replacement;
+            return await register.TryCompareExchangeAsync(expected, replacement, stop).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<bool> LeadsAsync(Term term, CancellationToken stop)
+    {
+        await target.Barrier.WaitAsync(target.Options.WriteTimeout, stop).ConfigureAwait(false);
+        return target.Group.When.Status.Current is { IsLeader: true } status && status.Core.Term == term;
+    }
+
+    private async Task ClearAsync(Term term, CancellationToken stop)
+    {
+        if (target.State.Items.Count == 0)
+            return;
+        var clear = plan.Clear ?? throw new MigrationFailure("the source has changed since the value was written, and it can be written only once; migrate to a new name");
+        await target.Group.ExecuteAsLeaderAsync([clear(default)], term, stop).ConfigureAwait(false);
+    }
+
+    private async Task WriteAsync(List<byte[]> commands, Term term, CancellationToken stop)
+    {
+        for (var next = target.State.Items.Count; next < commands.Count;)
+        {
+            var (first, bytes) = (next, 0L);
+            while (next < commands.Count && next - first < BatchItems && (next == first || bytes + commands[next].Length <= BatchBytes))
+                bytes += commands[next++].Length;
+            await target.Group.ExecuteAsLeaderAsync([.. commands.GetRange(first, next - first)], term, stop).ConfigureAwait(false);
+        }
+
+        if (target.State.Items.Count != commands.Count)
+            throw new MigrationFailure("the conversion returned other items than in an earlier attempt; make it deterministic, and migrate to a new name");
+    }
+}

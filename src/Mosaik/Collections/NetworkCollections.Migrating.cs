@@ -1,0 +1,59 @@
+using Mosaik.Collections.Driver.Migrating;
+using Mosaik.Collections.Protocol.Migrating;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+
+namespace Mosaik.Collections;
+
+/// <content>The collections that a migration opens beside its target.</content>
+public sealed partial class NetworkCollections
+{
+    /// <summary>Opens the source and the record. They come before the target, so that no peer sees the target without them.</summary>
+    /// <param name="store">The target's name.</param>
+    /// <param name="baseId">The target's id without its safety mode.</param>
+    /// <param name="options">The target's options.</param>
+    /// <param name="plan">How the target is written.</param>
+    /// <param name="isWriter">Whether this node can lead the target.</param>
+    private MigrationParts? OpenMigration(StoreId store, GroupId baseId, CollectionOptions options, MigrationPlan plan, bool isWriter)
+    {
+        if (options.Migration is not { } migration)
+            return null;
+        OptionCheck.Require(
+            options.Safety.Digest is not null, nameof(options.Migration),
+            "needs a quorum, or both sides of a network partition would copy. Set Replicas first, to 1 for a single process");
+        OptionCheck.Require(
+            migration.ItemType == plan.ItemType, nameof(options.Migration),
+            $"returns items of type {migration.ItemType}, but the collection {store:N} needs {plan.ItemType}");
+        var source = migration.OpenSource(this, options.SourceSettings, isWriter);
+        try
+        {
+            var sourceId = source.Shared.Group.Definition.BaseId;
+            OptionCheck.Require(
+                sourceId != baseId, nameof(options.Migration),
+                $"has the collection {store:N} itself as its source, because the names, wire names and formats are equal. Give the new collection a new name");
+            var name = StoreId.From($"{store.Name ?? $"{store:S}"}.migration-{Convert.ToHexStringLower(((UniqueId)baseId).Derive((UniqueId)sourceId).AsSpan()[..4])}");
+            var recordOptions = new CollectionOptions
+            {
+                Safety = options.Safety,
+                Secret = options.Secret,
+                Tickets = options.Tickets,
+                IsStored = options.IsStored,
+                AllowBootstrap = options.AllowBootstrap,
+                Format = DatumFormat.Postcard,
+                AffectsReadiness = false,
+            };
+            return new MigrationParts(source, isWriter ? Register<string>(name, recordOptions) : RegisterReader<string>(name, recordOptions));
+        }
+        catch
+        {
+            CloseUnused(source);
+            throw;
+        }
+    }
+
+    private void CloseUnused(IAsyncDisposable? handles)
+    {
+        if (handles is not null)
+            _context.Discovery.Driver.Start(() => handles.DisposeAsync().AsTask());
+    }
+}

@@ -1,0 +1,61 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+
+namespace Mosaik.Collections.Protocol.Migrating;
+
+/// <summary>How a migration writes to one kind of collection.</summary>
+/// <param name="ItemType">The type of its items.</param>
+/// <param name="Encode">Turns a sequence of that type into one command per item.</param>
+/// <param name="Clear">The command that removes all items; null if the kind has none.</param>
+internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byte[]>> Encode, Func<Groups.Unit, byte[]>? Clear)
+{
+    /// <summary>Whether equal items collapse into one without a loss, as in a set.</summary>
+    public bool IgnoresDuplicates { get; init; }
+
+    public static MigrationPlan Of<TItem>(Func<TItem, byte[]> add, Func<Groups.Unit, byte[]>? clear) =>
+        new(typeof(TItem), items => ((IEnumerable<TItem>)items).Select(add), clear);
+
+    /// <summary>A digest of the content, which unlike the revision does not change in an election.</summary>
+    public static string DigestOf(CollectionState state)
+    {
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        Span<byte> length = stackalloc byte[sizeof(int)];
+        foreach (var item in state.Items)
+        {
+            BinaryPrimitives.WriteInt32LittleEndian(length, item.Bytes.Length);
+            hash.AppendData(length);
+            hash.AppendData(item.Bytes);
+        }
+
+        return Convert.ToHexStringLower(hash.GetHashAndReset(), 0, 16);
+    }
+
+    /// <summary>
+    /// The commands that fill an empty collection. Each adds exactly one item, so the size of a partly filled collection says where to resume.
+    /// </summary>
+    /// <param name="items">The converted items.</param>
+    /// <param name="scratch">An empty collection of the target's kind.</param>
+    /// <param name="maxBytes">The limit of one command.</param>
+    /// <exception cref="InvalidOperationException">An item would be lost.</exception>
+    public List<byte[]> Prepare(object items, CollectionCore scratch, int maxBytes)
+    {
+        List<byte[]> commands = [];
+        foreach (var command in Encode(items))
+        {
+            if (command.Length > maxBytes)
+                throw new InvalidOperationException(FormattableString.Invariant($"Item {commands.Count + 1} has {command.Length} bytes, more than MaxCommandBytes."));
+            scratch.Apply(command);
+            if (scratch.Count > commands.Count)
+            {
+                commands.Add(command);
+            }
+            else if (!IgnoresDuplicates)
+            {
+                throw new InvalidOperationException(
+                    FormattableString.Invariant($"Item {commands.Count + 1} has the key of an earlier item, or exceeds the capacity of the new collection."));
+            }
+        }
+
+        return commands;
+    }
+}
