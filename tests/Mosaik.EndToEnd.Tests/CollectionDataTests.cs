@@ -128,6 +128,15 @@ public sealed class CollectionDataTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Import_refuses_a_file_beyond_its_limit()
+    {
+        await using (var file = File.Create(PathOf("huge")))
+            file.SetLength((1L << 30) + 1);
+
+        await FailAsync("larger than 1 GiB", "map", "import", "items", PathOf("huge"));
+    }
+
+    [Fact]
     public async Task Import_accepts_files_as_editors_save_them_and_imports_nothing_of_a_bad_one()
     {
         var map = Node.Collections.Map<string, Customer>("customers", Quorum);

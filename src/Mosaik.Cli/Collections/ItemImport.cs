@@ -15,6 +15,9 @@ internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, Te
     /// <summary>The longest line. Its item fits into one command.</summary>
     public const int MaxLineBytes = 32 * 1024 * 1024;
 
+    /// <summary>The longest file. It is held in memory, because stdin cannot be read again after the check.</summary>
+    public const int MaxFileBytes = 1024 * 1024 * 1024;
+
     private const int BatchBytes = 1024 * 1024;
 
     /// <summary>How many items have been written.</summary>
@@ -28,7 +31,16 @@ internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, Te
         var source = path == "-" ? "stdin" : $"'{path}'";
         using var buffer = new MemoryStream();
         await using (var input = path == "-" ? Console.OpenStandardInput() : File.OpenRead(path))
-            await input.CopyToAsync(buffer, cancellation).ConfigureAwait(false);
+        {
+            var block = new byte[BatchBytes];
+            while (await input.ReadAsync(block, cancellation).ConfigureAwait(false) is > 0 and var length)
+            {
+                if ((input.CanSeek ? input.Length : buffer.Length + length) > MaxFileBytes)
+                    throw new ToolException($"{source} is larger than 1 GiB; split it at line ends and import the parts; nothing was imported");
+                await buffer.WriteAsync(block.AsMemory(0, length), cancellation).ConfigureAwait(false);
+            }
+        }
+
         var bytes = buffer.GetBuffer().AsMemory(0, (int)buffer.Length);
         try
         {
