@@ -96,6 +96,9 @@ public sealed partial class MosaikBuilder
             IgnoreLateWrites = section.Value("IgnoreLateWrites", SwitchText.Parse, options.IgnoreLateWrites),
         };
         options = configure?.Invoke(options) ?? options;
-        return options.Migration?.Source.Name is { } source ? options with { SourceSettings = OptionsOf(starter, source, static (CollectionOptions own) => own) } : options;
+        if (options.Migration?.Source.Name is not { } source)
+            return options;
+        starter.AddSource(source);
+        return options with { SourceSettings = OptionsOf(starter, source, static (CollectionOptions own) => own) };
     }
 }

@@ -95,6 +95,25 @@ public sealed class SettingsTests
     }
 
     [Fact]
+    public async Task The_settings_of_a_migrated_collection_apply_to_it_as_a_source()
+    {
+        var lines = new Lines();
+        CollectionOptions? source = null;
+        var migration = CollectionMigration.FromMap<string, int, long>("scores", static score => score, options => source = options);
+        using var host = Hosts.Build(
+            s => s.AddSingleton<ILoggerProvider>(lines).AddMosaik("shop").AddMap<string, long>("scores-2", options => options with { Migration = migration }),
+            "Replicas=1",
+            "Collections:scores:Secret=sesame",
+            "Collections:scores-2:IgnoreLateWrites=true");
+        await host.StartAsync(TestContext.Current.CancellationToken);
+        await host.Services.GetRequiredService<Map<string, long>>().When.Online().WaitAsync(TestContext.Current.CancellationToken);
+        await Hosts.EndAsync(host);
+
+        Assert.Equal(UniqueId.From("sesame"), source?.Secret);
+        Assert.DoesNotContain(lines, static line => line.Contains("is ignored", StringComparison.Ordinal));
+    }
+
+    [Fact]
     public async Task Settings_for_what_the_program_does_not_have_are_told()
     {
         var lines = new Lines();

@@ -19,6 +19,7 @@ internal sealed class NodeService(IServiceProvider provider, NodePlan plan) : Ba
         await start.WaitAsync(Starter.Options?.OnlineTimeout > TimeSpan.Zero ? cancellationToken : CancellationToken.None).ConfigureAwait(false);
         foreach (var part in plan.Parts)
             part.Open(provider);
+        Starter.WarnOfUnusedCollections();
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using System.Net;
 using Microsoft.Extensions.Configuration;
@@ -14,6 +15,7 @@ namespace Mosaik.Hosting.Driver;
 /// <summary>Starts a node once, for whoever needs it first: the host, or a service that is made before.</summary>
 internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IAsyncDisposable
 {
+    private readonly ConcurrentQueue<string> _sources = [];
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _end = new();
     private Task<Network>? _network;
@@ -77,12 +79,17 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
     /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await LeaveAsync(CancellationToken.None).ConfigureAwait(false);
 
+    /// <summary>Notes that a collection is the source of a migration, so that its settings are in use.</summary>
+    public void AddSource(string name) => _sources.Enqueue(name);
+
+    /// <summary>Warns of settings for collections that nothing uses. The sources of migrations are known only once all parts are open.</summary>
+    public void WarnOfUnusedCollections() => TellUnused($"{plan.Section}:Collections", CollectionNames().Union(_sources, StringComparer.Ordinal));
+
     private async Task<Network> StartOnceAsync()
     {
         WarnOfNearMisses();
         var settings = Settings;
         TellUnused($"{plan.Section}:Groups", plan.Parts.Where(static p => p.Kind == "group").Select(static p => p.Name));
-        TellUnused($"{plan.Section}:Collections", CollectionNames());
         if (plan.Nodes.Count > 0)
             TellUnused($"{MosaikBuilder.RootSection}:Networks", plan.Nodes.Select(static n => n.Key).OfType<string>());
         var name = settings.Network ?? plan.Network ?? plan.Key
