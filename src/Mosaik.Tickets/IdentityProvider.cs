@@ -64,9 +64,7 @@ public sealed class IdentityProvider : IAsyncDisposable
         try
         {
             var (name, keys) = await fetcher.FetchAsync(cancellationToken).ConfigureAwait(false);
-            return keys.Length > 0
-                ? new IdentityProvider(fetcher, name, keys, options)
-                : throw new IdentityProviderException(issuer, "does not publish a supported public signing key.");
+            return new IdentityProvider(fetcher, name, keys, options);
         }
         catch
         {

@@ -51,16 +51,16 @@ internal sealed record SignedToken(JsonWebToken Token, JsonElement Claims, byte[
         && (value.ValueKind == JsonValueKind.Array ? value.EnumerateArray().Any(item => Is(item, text)) : Is(value, text));
 
     /// <summary>A claim that is a time, null if it is missing.</summary>
-    /// <returns>False if it is no whole number of seconds from 1970 to the year 9999.</returns>
+    /// <returns>False if it is not a number of seconds from 1970 to the year 9999. RFC 7519 §2 allows fractions.</returns>
     public bool TryGetTime(string name, out DateTimeOffset? time)
     {
         time = null;
         if (!Claims.TryGetProperty(name, out var value) || value.ValueKind == JsonValueKind.Null)
             return true;
-        if (value.ValueKind != JsonValueKind.Number || !value.TryGetInt64(out var seconds)
+        if (value.ValueKind != JsonValueKind.Number || !value.TryGetDecimal(out var seconds)
             || seconds < 0 || seconds > DateTimeOffset.MaxValue.ToUnixTimeSeconds())
             return false;
-        time = DateTimeOffset.FromUnixTimeSeconds(seconds);
+        time = DateTimeOffset.UnixEpoch.AddTicks((long)(seconds * TimeSpan.TicksPerSecond));
         return true;
     }
 

@@ -34,9 +34,10 @@ internal sealed class KeyFetcher(Uri issuer, HttpClient? shared) : IDisposable
         if (!Uri.TryCreate(Text(settings, "jwks_uri"), UriKind.Absolute, out var address) || !IsSafe(address) || (address.IsLoopback && !issuer.IsLoopback))
             throw new IdentityProviderException(page, "does not specify a jwks_uri that uses https.");
         var set = await GetAsync(address, cancellationToken).ConfigureAwait(false);
-        return set.TryGetProperty("keys", out var keys) && keys.ValueKind == JsonValueKind.Array
-            ? (name, [.. keys.EnumerateArray().Select(KeyOf).OfType<JwtKey>().Take(MaxKeys)])
-            : throw new IdentityProviderException(address, "did not return a JSON Web Key Set.");
+        if (!set.TryGetProperty("keys", out var keys) || keys.ValueKind != JsonValueKind.Array)
+            throw new IdentityProviderException(address, "did not return a JSON Web Key Set.");
+        JwtKey[] usable = [.. keys.EnumerateArray().Select(KeyOf).OfType<JwtKey>().Take(MaxKeys)];
+        return usable.Length > 0 ? (name, usable) : throw new IdentityProviderException(issuer, "does not publish a supported public signing key.");
     }
 
     /// <inheritdoc/>

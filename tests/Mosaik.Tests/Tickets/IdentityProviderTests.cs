@@ -42,7 +42,11 @@ public sealed class IdentityProviderTests
         await UntilAsync(() => log.Lines.Count > 0);
         Assert.Null(validator.Judge(oldToken));
 
-        (server.Keys, server.Status) = (newKey, 200);
+        (server.Keys, server.Status) = (useless, 200);
+        await UntilAsync(() => log.Lines.Any(static line => line.ToString().Contains("supported public signing key", StringComparison.Ordinal)));
+        Assert.Null(validator.Judge(oldToken));
+
+        server.Keys = newKey;
         await UntilAsync(() => provider.Keys[0].Algorithm == "ES256");
         Assert.Null(validator.Judge(newToken));
         Assert.NotNull(validator.Judge(oldToken));
