@@ -55,6 +55,7 @@ public static class MosaikRateLimitExtensions
             return new MosaikRateLimits(new Arbiter(group, timeout, time, TaskScheduler.Default, logger), logger);
         });
         mosaik.Services.PostConfigure<RateLimiterOptions>(AddRetryAfter);
+        mosaik.Services.PostConfigure<RateLimiterOptions>(static options => options.GlobalLimiter = options.GlobalLimiter is { } own ? new SinglePassLimiter(own) : null);
         return mosaik;
     }
 
