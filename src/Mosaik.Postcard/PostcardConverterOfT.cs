@@ -69,7 +69,7 @@ public abstract class PostcardConverter<T> : PostcardConverter
     public void Encode(IBufferWriter<byte> output, in T value)
     {
         ArgumentNullException.ThrowIfNull(output);
-        var writer = new PostcardWriter(output.GetSpan());
+        var writer = new PostcardWriter(output.GetSpan()) { Output = output };
         try
         {
             Write(ref writer, in value);

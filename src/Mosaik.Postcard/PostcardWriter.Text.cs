@@ -26,7 +26,8 @@ public ref partial struct PostcardWriter
 
         var length = Encoding.UTF8.GetByteCount(value);
         WriteCount(length);
-        Reserve(length);
+        if (_buffer.Length - _position < length)
+            Grow(length, isExact: true);
         if (Utf8.FromUtf16(value, _buffer.Slice(_position, length), out _, out _, replaceInvalidSequences: false)
             != OperationStatus.Done)
             RefuseText();

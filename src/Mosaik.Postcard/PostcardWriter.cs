@@ -36,6 +36,9 @@ public ref partial struct PostcardWriter
     /// <summary>Whether a value is written once more to find out which member has no image.</summary>
     internal bool IsExplaining { get; init; }
 
+    /// <summary>The output, which is asked for its limit when the buffer has to grow.</summary>
+    internal object? Output { get; init; }
+
     internal readonly bool HasMoved => _rented is not null;
 
     internal readonly Span<byte> WrittenMutable => _buffer[.._position];
@@ -192,7 +195,7 @@ public ref partial struct PostcardWriter
     {
         var position = _position;
         if (_buffer.Length - position < length)
-            Grow(length);
+            Grow(length, isExact: true);
         _position = position + length;
         return _buffer.Slice(position, length);
     }
@@ -266,8 +269,12 @@ public ref partial struct PostcardWriter
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private void Grow(int length)
+    private void Grow(int length, bool isExact = false)
     {
+        // A reservation may be larger than what is then written.
+        var least = (long)_position + (isExact ? length : 0);
+        if (Output is ILimitedOutput limited && least > limited.MaxValueBytes)
+            throw new OutputLimitException(least);
         if (length > Array.MaxLength - _position)
             Refuse("The encoded value does not fit into memory.");
         var size = Math.Max(Math.Max(_position + length, 256), (int)Math.Min(2L * _buffer.Length, Array.MaxLength));

@@ -136,6 +136,19 @@ public sealed class LinkTests : IDisposable
         Assert.Equal(10, (await server.ReceiveAsync()).Length);
     });
 
+    [Fact]
+    public void Encoding_stops_at_the_limit() => _world.Run(async () =>
+    {
+        var (client, server) = await _world.OpenAsync();
+        var codec = new Mosaik.Protocols.Driver.MessageCodec<string>(null);
+        client.Sender.MaxPayload = 100_003;
+        var error = Assert.Throws<LinkException>(() => { _ = client.SendAsync(new string('a', 1_000_000), codec); });
+        Assert.Equal(LinkErrorKind.FrameTooLarge, error.Kind);
+        Assert.Contains("at least 1000003 bytes", error.Message);
+        await client.SendAsync(new string('a', 100_000), codec);
+        Assert.Equal(100_003, (await server.ReceiveAsync()).Length);
+    });
+
     [Theory]
     [InlineData(0)]
     [InlineData(2)]

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Networking.Protocol;
+using Mosaik.Postcard;
 
 namespace Mosaik.Networking.Driver;
 
@@ -81,9 +82,14 @@ internal sealed class LinkSender : IDisposable
     private int Encode<T>(T value, IFrameCodec<T> codec)
     {
         _writer.Begin();
+        _writer.MaxValueBytes = MaxPayload;
         try
         {
             codec.Encode(value, _writer);
+        }
+        catch (OutputLimitException e)
+        {
+            throw DiscardTooLarge($"at least {e.LeastBytes}");
         }
         catch (Exception e)
         {
@@ -92,10 +98,13 @@ internal sealed class LinkSender : IDisposable
                 LinkPhase.Send, LinkErrorKind.Encode, State.RemoteId, $"Cannot encode {typeof(T).Name}: {e.Message}", null, e);
         }
 
-        if (_writer.TryEnd(MaxPayload, out var length))
-            return length;
+        return _writer.TryEnd(MaxPayload, out var length) ? length : throw DiscardTooLarge($"{length}");
+    }
+
+    private LinkException DiscardTooLarge(string length)
+    {
         _writer.Clear();
-        throw new LinkException(
+        return new LinkException(
             LinkPhase.Send,
             LinkErrorKind.FrameTooLarge,
             State.RemoteId,

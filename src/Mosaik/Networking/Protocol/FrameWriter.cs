@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using Mosaik.Postcard;
 
 namespace Mosaik.Networking.Protocol;
 
@@ -10,7 +11,7 @@ namespace Mosaik.Networking.Protocol;
 /// <see cref="Begin"/>, encode into the writer, <see cref="TryEnd"/>; any number of times; then <see cref="Written"/>
 /// is handed to the stream and <see cref="Clear"/> makes room. A frame that fails or is too large leaves no trace.
 /// </remarks>
-internal sealed class FrameWriter : IBufferWriter<byte>, IDisposable
+internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDisposable
 {
     /// <summary>A buffer up to this size is kept between writes.</summary>
     internal const int KeptCapacity = 64 * 1024;
@@ -27,6 +28,9 @@ internal sealed class FrameWriter : IBufferWriter<byte>, IDisposable
 
     /// <summary>The complete frames.</summary>
     public ReadOnlyMemory<byte> Written => _buffer.AsMemory(0, _end);
+
+    /// <inheritdoc/>
+    public int MaxValueBytes { get; set; } = int.MaxValue;
 
     /// <summary>Starts a frame.</summary>
     public void Begin()
