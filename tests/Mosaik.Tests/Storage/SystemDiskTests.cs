@@ -123,7 +123,9 @@ public sealed class SystemDiskTests : IDisposable
             return; // a folder there has the rights of the one around it
         var disk = new SystemDisk(Path.Combine(_folder, "mine"));
         disk.CreateFile("secret").Dispose();
+        disk.TryLock()?.Dispose();
 
+        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(Path.Combine(disk.Path, "lock")));
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(Path.Combine(disk.Path, "secret")));
         Assert.Equal(
             UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute, File.GetUnixFileMode(disk.Path));

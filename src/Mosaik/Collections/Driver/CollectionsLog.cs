@@ -30,8 +30,8 @@ internal static partial class CollectionsLog
     public static partial void ReadTooEarly(ILogger logger, StoreId store);
 
     [LoggerMessage(5004, LogLevel.Warning,
-        "Collection {Store:N} is still offline, and no other node has it open. This is expected while a release that adds it is "
-        + "rolled out. Otherwise, other nodes may have opened it with different types or options: compare the group id in their log event 5000 with {Group}.")]
+        "Collection {Store:N} is still offline, and no other node has it open so far. This is expected while a release that adds it is "
+        + "rolled out, or while hundreds of collections start on a slow disk. Otherwise, other nodes may have opened it with different types or options: compare the group id in their log event 5000 with {Group}.")]
     public static partial void Alone(ILogger logger, StoreId store, GroupId group);
 
     [LoggerMessage(5005, LogLevel.Warning,

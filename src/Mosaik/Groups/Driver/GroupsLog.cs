@@ -71,8 +71,9 @@ internal static partial class GroupsLog
 
     [LoggerMessage(4029, LogLevel.Warning,
         "Group {Group:N}: member {Peer:N} has reached its limit of group connections from this node, so this node "
-        + "cannot connect to it and will not become leader on its own. Earlier versions of Mosaik accept 256 groups "
-        + "and collections per peer. Update that member, or share fewer groups with it.")]
+        + "cannot connect to it and will not become leader on its own. This passes by itself if hundreds of groups "
+        + "are starting at once, especially on a slow disk. If it lasts, share fewer groups with that member, or update it if it "
+        + "runs an earlier version of Mosaik, which accepts 256 per peer.")]
     public static partial void NoRoom(ILogger logger, GroupId group, PeerId peer);
 
     [LoggerMessage(4031, LogLevel.Debug, "Group {Group:N}: started an election in term {Term}.")]

@@ -30,14 +30,7 @@ internal abstract class UnixFiles : FileCalls
 
     public override void CreateFolder(string path) => Directory.CreateDirectory(path, Owner | UnixFileMode.UserExecute);
 
-    public override void CreateFile(string path) => File.Open(path, new FileStreamOptions
-    {
-        Mode = FileMode.Create,
-        Access = FileAccess.ReadWrite,
-        Share = FileShare.ReadWrite | FileShare.Delete,
-        UnixCreateMode = Owner,
-        BufferSize = 0,
-    }).Dispose();
+    public override void CreateFile(string path) => CreatePrivate(path, FileMode.Create);
 
     public override void Flush(SafeFileHandle file, string path)
     {
@@ -65,6 +58,8 @@ internal abstract class UnixFiles : FileCalls
         SafeFileHandle handle;
         try
         {
+            if (!File.Exists(path))
+                CreatePrivate(path, FileMode.OpenOrCreate); // OpenHandle cannot set the mode
             handle = File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
         }
         catch (IOException e) when (e.HResult == WouldBlock)
@@ -88,6 +83,15 @@ internal abstract class UnixFiles : FileCalls
     protected abstract int FlushFolder(SafeFileHandle folder);
 
     protected abstract int Lock(SafeFileHandle file, int operation);
+
+    private static void CreatePrivate(string path, FileMode mode) => File.Open(path, new FileStreamOptions
+    {
+        Mode = mode,
+        Access = FileAccess.ReadWrite,
+        Share = FileShare.ReadWrite | FileShare.Delete,
+        UnixCreateMode = Owner,
+        BufferSize = 0,
+    }).Dispose();
 
     private static void ThrowUnlessInterrupted(string path)
     {
