@@ -42,14 +42,13 @@ internal static class NodeWork
 
     /// <summary>Cancels a token that the application holds. The token changes immediately, but its callbacks never run on the standby thread.</summary>
     /// <exception cref="AggregateException">A callback threw an exception.</exception>
-    public static Task CancelForApplicationAsync(CancellationTokenSource source)
+    public static async Task CancelForApplicationAsync(CancellationTokenSource source)
     {
-        using var scope = new Scope(Marker.Value);
-        Marker.Value = null;
+        Marker.Value = null; // an async method does not change its caller's context
         if (StandbyThread.IsCurrent)
-            return source.CancelAsync();
-        source.Cancel();
-        return Task.CompletedTask;
+            await source.CancelAsync().ConfigureAwait(false);
+        else
+            source.Cancel();
     }
 
     /// <summary>Restores the marker when it is disposed.</summary>

@@ -49,7 +49,7 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
 
         LocalEndPoint = (IPEndPoint)_listener.LocalEndpoint; // it listens on an IP address
-        _loop = TaskScheduler.Default.Start(AcceptAsync);
+        _loop = TaskScheduler.Default.StartForApplication(AcceptAsync);
     }
 
     /// <summary>The address with the port that was chosen.</summary>
@@ -89,7 +89,7 @@ internal sealed class HttpResponder : IAsyncDisposable
                     continue;
                 await MakeRoomAsync().ConfigureAwait(false);
                 var caller = new Caller(client, CancellationTokenSource.CreateLinkedTokenSource(_stop.Token));
-                caller.Served = TaskScheduler.Default.Start(() => ServeAsync(caller));
+                caller.Served = TaskScheduler.Default.StartForApplication(() => ServeAsync(caller));
                 _serving.Add(caller);
             }
         }
