@@ -1,3 +1,4 @@
+using System.Net;
 using Medallion.Threading;
 using Microsoft.Extensions.Caching.Distributed;
 using Mosaik.Collections;
@@ -83,12 +84,12 @@ internal static class StarvedPool
     private sealed class Server
     {
         private readonly IServiceProvider _services;
-        private SwitchedSocket? _cable;
+        private Action? _cut;
 
         public Server(string peer)
         {
             var builder = Host.CreateEmptyApplicationBuilder(new() { Args = ["Mosaik:Replicas=3", "Mosaik:Listen=127.0.0.1:0", $"Mosaik:Peers={peer}"] });
-            builder.Services.AddMosaik("starved", o => o with { SocketFactory = at => _cable = new(at) }).AddMap<string, int>("stock");
+            builder.Services.AddMosaik("starved", o => o with { SocketFactory = Bind }).AddMap<string, int>("stock");
             builder.Services.AddMosaikLocks(static o => o.Lease = Lease).AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Patience });
             var host = builder.Build();
             host.Start();
@@ -108,6 +109,13 @@ internal static class StarvedPool
 
         private Network Node => _services.GetRequiredService<Network>();
 
-        public void Cut() => _cable!.IsCut = true; // the node has bound its socket
+        public void Cut() => _cut!(); // the node has bound its socket
+
+        private SwitchedSocket Bind(IPEndPoint at)
+        {
+            var socket = new SwitchedSocket(at);
+            _cut = () => socket.IsCut = true;
+            return socket;
+        }
     }
 }

@@ -26,5 +26,9 @@ internal sealed class SinglePassLimiter(PartitionedRateLimiter<HttpContext> inne
         base.Dispose(disposing);
     }
 
-    protected override ValueTask DisposeAsyncCore() => inner.DisposeAsync();
+    protected override async ValueTask DisposeAsyncCore()
+    {
+        await inner.DisposeAsync().ConfigureAwait(false);
+        await base.DisposeAsyncCore().ConfigureAwait(false);
+    }
 }

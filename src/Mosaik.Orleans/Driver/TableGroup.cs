@@ -36,7 +36,7 @@ internal sealed class TableGroup : IAsyncDisposable
         if (options.Timeout <= TimeSpan.Zero || options.Timeout > TimeSpan.FromDays(1))
             throw Invalid(nameof(options.Timeout), "must be greater than zero and at most one day");
         (_scheduler, _time, _timeout, ClusterId) = (node.Scheduler, node.TimeProvider, options.Timeout, cluster.ClusterId);
-        NodeId = network.Local.Id.ToString();
+        NodeId = network.Local.Id.ToString(null, null);
         var name = UniqueId.From("mosaik.net/orleans").Derive(cluster.ServiceId).Derive(cluster.ClusterId);
         _group = network.Groups.Join(
             GroupKey.FromSecret(name),
