@@ -62,7 +62,9 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
     {
         var victim = await FindGrainAsync();
         var heir = (victim + 1) % 3;
-        var entries = await Task.WhenAll(Caches.Select(FillAsync));
+
+        // HybridCache has its invalidations acknowledged, so a crash loses none and clears nothing.
+        var entries = await Task.WhenAll(Caches.Where(static cache => cache != "hybrid").Select(FillAsync));
         await LockAsync(victim);
         var inheriting = LockAsync(heir);
         Assert.Equal("", await _service.AskAsync((victim + 2) % 3, "/lock/1"));

@@ -100,6 +100,23 @@ public sealed class CacheCoreTests
     }
 
     [Fact]
+    public void Links_that_return_one_by_one_after_a_partition_cost_no_entry()
+    {
+        var net = new CoreNet(CoreNet.Usual).With(3);
+        net.Write(0, 1, 1);
+        net.Write(0, 2, 2);
+        net.Run(0.1);
+        net.Delays = static (from, to) => from == 2 || to == 2 ? [] : [1];
+        net.Write(0, 1, null);
+        net.Run(40);
+        net.Delays = static (from, to) => from + to == 2 ? [] : [1];
+        net.Run(11);
+        net.Delays = static (_, _) => [1];
+        net.Run(2);
+        Assert.Equal((null, 2, 0), (net.Peek(2, 1), net.Peek(2, 2), net.Forgotten));
+    }
+
+    [Fact]
     public void What_cannot_be_repeated_makes_all_that_is_older_go_bit_by_bit()
     {
         var net = new CoreNet(CoreNet.Usual).With(3);

@@ -69,7 +69,8 @@ internal sealed partial class CacheCore
         _isDue |= sender.HeardAt is null;
 
         // After a long partition, its resent values may be rejected for being older than tombstones that have expired here.
-        sender.IsCompared &= message.Clock - sender.Clock <= TraceKeptFor;
+        if (message.Clock - sender.Clock > TraceKeptFor)
+            (sender.IsCompared, sender.StalledFor) = (false, 0);
         (sender.Node, sender.HeardAt, sender.HasLeft, sender.Values) = (node, _beat, false, message.Values);
         (sender.IsExtended, sender.IsTransferring, sender.Clock) = (message.IsExtended, message.IsTransferring, Math.Max(sender.Clock, message.Clock));
         if (!message.IsBrief || message.To != 0)

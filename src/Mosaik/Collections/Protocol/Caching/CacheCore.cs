@@ -158,7 +158,7 @@ internal sealed partial class CacheCore
         if (++_beat == _settings.AnswerBeats || _beat == CacheSettings.MeetingBeats)
             Settle(hasMetAll: _beat == CacheSettings.MeetingBeats, now);
         foreach (var writer in _writers.All)
-            Watch(writer);
+            Watch(writer, clock);
         _writers.Prune(clock);
         var forgotten = Table.Forget(now, _settings.ForgetWithin);
         if (forgotten > 0)
@@ -220,7 +220,7 @@ internal sealed partial class CacheCore
     }
 
     /// <summary>Notices silence, asks for writes that stay away, and in the end gives up on them.</summary>
-    private void Watch(Writer writer)
+    private void Watch(Writer writer, long clock)
     {
         if (_beat - writer.HeardAt > _settings.SilenceBeats)
             writer.HeardAt = null;
@@ -232,7 +232,10 @@ internal sealed partial class CacheCore
             Address(writer);
         if (writer.Announced.Number <= writer.Known.Number)
             return;
-        if (++writer.StalledFor > _settings.SilenceBeats)
+
+        // After a long partition, connections return one by one. Giving up early would make both sides invalidate all their older entries.
+        var isReconnecting = writer.Node is not null && clock - writer.Clock > TraceKeptFor;
+        if (++writer.StalledFor > _settings.SilenceBeats + (isReconnecting ? CacheSettings.ReconnectBeats : 0))
             Skip(writer, writer.Announced);
         else if (writer.StalledFor % 2 == 0)
             AskForWrites(writer);

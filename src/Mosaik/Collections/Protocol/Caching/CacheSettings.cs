@@ -19,6 +19,9 @@ internal sealed record CacheSettings
     /// <summary>How long a node that has just begun looks out for others, before it takes those that it has met for all.</summary>
     public const int MeetingBeats = 20;
 
+    /// <summary>How much longer a node waits for the missed writes of a writer from which it was partitioned. It covers one dial that times out.</summary>
+    public const int ReconnectBeats = 48;
+
     /// <summary>After so long it counts as warm, with whatever it has.</summary>
     public const int WarmingBeats = 240;
 
