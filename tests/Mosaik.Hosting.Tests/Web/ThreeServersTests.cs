@@ -20,8 +20,12 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
         foreach (var client in _clients)
             await client.DisposeAsync();
 
-        // All servers answer this, each when it has dealt with what was sent before: nothing is left for the clients of the next test.
-        await Task.WhenAll(Servers.Select(static server => server.Hub.Groups.AddToGroupAsync("nobody", "none")));
+        // The server of a connection answers after it has handled the asker's earlier messages, so none is left for the next test's clients.
+        foreach (var owner in Servers)
+        {
+            await using var marker = await ChatClient.ConnectAsync(owner.Url);
+            await Task.WhenAll(Servers.Select(server => server.Hub.Groups.AddToGroupAsync(marker.Id, "none")));
+        }
     }
 
     [Fact]
