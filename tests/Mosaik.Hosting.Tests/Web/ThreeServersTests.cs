@@ -124,12 +124,13 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
     {
         using var stuck = await ConnectRawAsync(1, "stuck");
         var quick = await ConnectAsync(1, speaksMessagePack: true);
+        var (first, third) = (await ConnectAsync(0), await ConnectAsync(2)); // so that no message is in transit when the next test connects
         var text = new string('x', 200_000);
         for (var sent = 0L; !Servers[1].Log.Alarms.Any(static line => line.Contains("MaxBytesPerClient", StringComparison.Ordinal)); sent += text.Length)
         {
             Assert.True(sent < 50 * ChatServer.MaxBytesPerClient, "it is never disconnected");
             await Servers[sent / text.Length % 2].Hub.Clients.All.SendAsync("said", text);
-            Assert.Equal(text, await quick.NextAsync());
+            Assert.Equal([text, text, text], [await quick.NextAsync(), await first.NextAsync(), await third.NextAsync()]);
         }
 
         await quick.SayAsync("still here");
