@@ -30,20 +30,50 @@ public static class MosaikUiExtensions
     public static IEndpointConventionBuilder MapMosaikUi(
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/mosaik", string? key = null)
     {
+        RequireNode(endpoints, pattern, key, nameof(MapMosaikUi));
+        var (group, page) = (endpoints.MapGroup(pattern), new PageEndpoints(key));
+        group.MapGet("/", page.Guarded(page.ShowAsync));
+        group.MapGet("/events", page.Guarded(page.FollowAsync));
+        group.MapGet("/state.json", page.Guarded(PageEndpoints.TellStateAsync));
+        return group;
+    }
+
+    /// <summary>Maps a read-only data browser with search and paging for some of the node's collections.</summary>
+    /// <remarks>
+    /// The browser shows keys and values, so it responds with 403 unless you add <c>RequireAuthorization</c>, also in the Development
+    /// environment. It reads the local copy of a collection that the node has open.
+    /// </remarks>
+    /// <example>
+    /// <code>app.MapMosaikData("/mosaik/data", ["customers", "stock"]).RequireAuthorization("operators");</code>
+    /// </example>
+    /// <param name="endpoints">The application. Its services must include a <see cref="Network"/>.</param>
+    /// <param name="pattern">The path of the browser.</param>
+    /// <param name="collections">The names of the collections to show. No other collection can be read.</param>
+    /// <param name="key">The key that was passed to <c>AddKeyedMosaik</c>, or null for the node that <c>AddMosaik</c> registered.</param>
+    /// <returns>A builder for conventions such as authorization.</returns>
+    /// <exception cref="ArgumentException"><paramref name="collections"/> is empty, or contains an empty name.</exception>
+    /// <exception cref="InvalidOperationException">No node is registered with <paramref name="key"/>.</exception>
+    public static IEndpointConventionBuilder MapMosaikData(
+        this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern, IEnumerable<string> collections, string? key = null)
+    {
+        RequireNode(endpoints, pattern, key, nameof(MapMosaikData));
+        ArgumentNullException.ThrowIfNull(collections);
+        string[] names = [.. collections];
+        return names.Length > 0 && !Array.Exists(names, string.IsNullOrEmpty)
+            ? endpoints.MapGet(pattern, new DataEndpoint(names, key).AnswerAsync)
+            : throw new ArgumentException("Name at least one collection, and use no empty name.", nameof(collections));
+    }
+
+    private static void RequireNode(IEndpointRouteBuilder endpoints, string pattern, string? key, string method)
+    {
         ArgumentNullException.ThrowIfNull(endpoints);
         ArgumentNullException.ThrowIfNull(pattern);
         if (endpoints.ServiceProvider.GetService<IServiceProviderIsKeyedService>()?.IsKeyedService(typeof(Network), key) == false)
         {
             throw new InvalidOperationException(
                 key is null
-                    ? "MapMosaikUi found no Mosaik node. Call AddMosaik first, or pass the key that you gave to AddKeyedMosaik."
-                    : $"MapMosaikUi found no Mosaik node with the key \"{key}\". Register the node with AddKeyedMosaik first.");
+                    ? $"{method} found no Mosaik node. Call AddMosaik first, or pass the key that you gave to AddKeyedMosaik."
+                    : $"{method} found no Mosaik node with the key \"{key}\". Register the node with AddKeyedMosaik first.");
         }
-
-        var (group, page) = (endpoints.MapGroup(pattern), new PageEndpoints(key));
-        group.MapGet("/", page.Guarded(page.ShowAsync));
-        group.MapGet("/events", page.Guarded(page.FollowAsync));
-        group.MapGet("/state.json", page.Guarded(PageEndpoints.TellStateAsync));
-        return group;
     }
 }

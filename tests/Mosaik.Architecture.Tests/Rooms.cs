@@ -66,7 +66,7 @@ internal static class Rooms
             "Mosaik.Collections", "Mosaik", "Mosaik.Hosting",
         ],
         ["Mosaik.FusionCache"] = ["Mosaik.Waiting", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Streams", "Mosaik"],
-        ["Mosaik.Ui"] = ["Mosaik.Networking", "Mosaik.Monitoring", "Mosaik"],
+        ["Mosaik.Ui"] = ["Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Collections", "Mosaik.Monitoring", "Mosaik"],
         ["Mosaik.Tickets"] =
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Diagnostics", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik",

@@ -4,6 +4,7 @@ using Mosaik.Cli.Commands;
 using Mosaik.Cli.Groups;
 using Mosaik.Cli.Values;
 using Mosaik.Collections;
+using Mosaik.Collections.Json;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Hosting.Settings;

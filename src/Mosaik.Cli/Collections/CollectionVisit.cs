@@ -1,4 +1,4 @@
-using Mosaik.Cli.Values;
+using Mosaik.Collections.Json;
 using Mosaik.Quic;
 
 namespace Mosaik.Cli.Collections;

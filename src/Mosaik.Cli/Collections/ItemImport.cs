@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json;
-using Mosaik.Cli.Values;
 using Mosaik.Collections;
+using Mosaik.Collections.Json;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Collections;

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Mosaik.Cli.Values;
+using Mosaik.Collections.Json;
 
 namespace Mosaik.Cli.Collections;
 

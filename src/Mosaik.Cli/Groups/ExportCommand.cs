@@ -2,6 +2,7 @@ using System.CommandLine;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Folders;
 using Mosaik.Cli.Values;
+using Mosaik.Collections.Json;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Journal;

@@ -1,7 +1,11 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
+using Mosaik.Collections.Json;
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups.Driver.Telling;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
@@ -24,6 +28,16 @@ public sealed partial class NetworkCollections
         lock (_lock)
             instance = _open.GetValueOrDefault(ConfiguredIdOf(group));
         return instance is null ? null : (instance.StoreId, _kinds.GetValue(instance, KindOf), instance.Types, instance.State.Items.Count);
+    }
+
+    /// <summary>The local content of an open collection; null if none has the name. The target of a migration hides a source of the same name.</summary>
+    /// <exception cref="MosaikException">The collection cannot be read on this node.</exception>
+    internal (ItemTable Table, CollectionState State)? Browse(StoreId store)
+    {
+        CollectionInstance? instance;
+        lock (_lock)
+            instance = _open.Values.Where(open => open.StoreId == store).MaxBy(static open => open.Gate is not null);
+        return instance is null ? null : (instance.Table.Value, instance.Read());
     }
 
     /// <summary>Whether a collection has changes of a history that has ended here, which are still to be written.</summary>
@@ -49,6 +63,9 @@ public sealed partial class NetworkCollections
         var signature = instance.Group.Signature;
         return Array.Find(KindsOfOneType, k => k.Kind.SignatureOf(instance.StoreId, names, null) == signature).Name ?? "";
     }
+
+    private static ItemTable TableOf((string Role, LayoutUse Use, PostcardConverter Converter)[] keys, ValueCodec? values, string[] names) => new(
+        [.. names.Select((name, i) => i < keys.Length ? (keys[i].Role, name, keys[i].Converter) : ("value", name, values?.Converter))]);
 
     private GroupId ConfiguredIdOf(GroupId group) => _groups.Find(group)?.Context.Definition.Id ?? group;
 }

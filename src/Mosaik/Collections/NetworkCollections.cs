@@ -125,6 +125,7 @@ public sealed partial class NetworkCollections
                 instance = new CollectionInstance(store, options, types)
                 {
                     Values = values,
+                    Table = new(() => TableOf(keys, values, names)),
                     Gate = unused is null ? null : new MigrationGate(store, _context),
                     Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
                 };

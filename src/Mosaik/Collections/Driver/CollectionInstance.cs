@@ -1,4 +1,5 @@
 using Mosaik.Collections.Driver.Migrating;
+using Mosaik.Collections.Json;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups;
@@ -29,6 +30,9 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
 
     /// <summary>The codec of the values; null for a set.</summary>
     public ValueCodec? Values { get; init; }
+
+    /// <summary>Shows the items as text.</summary>
+    public required Lazy<ItemTable> Table { get; init; }
 
     /// <summary>Makes reads current. Set before anybody sees the instance.</summary>
     public ReadBarrier Barrier { get; set; } = null!; // see the summary

@@ -7,7 +7,7 @@ using System.Text.Json;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 
-namespace Mosaik.Cli.Values;
+namespace Mosaik.Collections.Json;
 
 /// <summary>The JSON of a built-in type other than a varint. The real converter of the type checks all that is written.</summary>
 /// <param name="isText">Whether its JSON is always a string.</param>

@@ -3,7 +3,7 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 
-namespace Mosaik.Cli.Values;
+namespace Mosaik.Collections.Json;
 
 /// <summary>Writes and parses JSON that fits on one line.</summary>
 internal static class JsonText

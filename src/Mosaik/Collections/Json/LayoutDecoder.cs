@@ -3,7 +3,7 @@ using System.Text.Json;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 
-namespace Mosaik.Cli.Values;
+namespace Mosaik.Collections.Json;
 
 /// <summary>Writes one postcard value as JSON by following its layout. The bytes and the layout may come from anyone.</summary>
 /// <param name="layout">The layout.</param>

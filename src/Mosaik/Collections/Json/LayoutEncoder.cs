@@ -3,7 +3,7 @@ using System.Text.Json;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 
-namespace Mosaik.Cli.Values;
+namespace Mosaik.Collections.Json;
 
 /// <summary>Encodes JSON as one postcard value by following its layout. It is the inverse of <see cref="LayoutDecoder"/>.</summary>
 /// <param name="layout">The layout, which may come from anyone.</param>

@@ -3,7 +3,7 @@ using System.Text.Json;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
-namespace Mosaik.Cli.Values;
+namespace Mosaik.Collections.Json;
 
 /// <summary>Converts the encoded keys or values of a collection to JSON and back (docs/cli.md#records-and-json-values).</summary>
 internal abstract class JsonForm

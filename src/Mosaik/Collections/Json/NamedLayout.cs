@@ -6,7 +6,7 @@ using System.Text.Json;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
-namespace Mosaik.Cli.Values;
+namespace Mosaik.Collections.Json;
 
 /// <summary>Derives the layout of a built-in type from its wire name. Collections record no layout for those types.</summary>
 internal static class NamedLayout
