@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using System.Net;
 using Mosaik.Collections;
 using Mosaik.Networking;
-using Mosaik.Primitives;
 using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Caching;
