@@ -90,7 +90,7 @@ public sealed class CollectionMigration
             OpenSource = (collections, settings, isWriter) => source.Open(collections, isWriter, own =>
             {
                 var options = own ?? settings ?? new CollectionOptions();
-                return (configure?.Invoke(options) ?? options) with { AffectsReadiness = false };
+                return (configure?.Invoke(options) ?? options) with { AffectsReadiness = false, AllowEmptyStart = false }; // or nothing would be copied
             }),
             Convert = reader => convert((TReader)reader),
         };

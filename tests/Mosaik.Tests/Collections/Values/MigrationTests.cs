@@ -66,6 +66,53 @@ public sealed class MigrationTests : IDisposable
     });
 
     [Fact]
+    public void The_declaration_can_be_restored_after_the_old_data_is_gone() => _stored.Run(async () =>
+    {
+        var (hosts, _) = await FirstReleaseAsync(hasDisks: false);
+        List<Map<string, string>> maps = [];
+        foreach (var host in hosts)
+        {
+            maps.AddRange(await DeployAsync([host], Declared));
+            await ReadyAsync(host);
+        }
+
+        await HasAsync(maps, 10);
+        foreach (var options in (CollectionOptions[])[Quorum, Declared, Declared])
+        {
+            foreach (var host in hosts)
+            {
+                await HasAsync(await DeployAsync([host], options), 10);
+                await ReadyAsync(host);
+            }
+        }
+    });
+
+    [Fact]
+    public void A_source_of_another_type_is_never_started_empty() => _stored.Run(async () =>
+    {
+        var (hosts, _) = await FirstReleaseAsync();
+        var mistaken = CollectionMigration.FromMap<string, long, string>("old", static n => $"{n}", static _ => Quorum with { AllowEmptyStart = true });
+
+        var maps = await DeployAsync(hosts, Quorum with { Migration = mistaken });
+
+        await RefusedAsync(hosts[0], maps[0], "[WireName]");
+    });
+
+    [Fact]
+    public void An_unconvertible_write_during_the_update_stops_it() => _stored.Run(async () =>
+    {
+        var (hosts, old) = await FirstReleaseAsync();
+        var maps = await DeployAsync(hosts[..1], Quorum with { Migration = From(static points => $"{10 / (points + 1)}") });
+        await ReadyAsync(hosts[0]);
+
+        await old[1].SetAsync("bad", -1);
+
+        await RefusedAsync(hosts[0], maps[0], "the conversion has failed");
+        await old[1].RemoveAsync("bad");
+        await ReadyAsync(hosts[0]);
+    });
+
+    [Fact]
     public void Calls_that_are_made_at_the_start_wait_and_keep_their_order() => _stored.Run(async () =>
     {
         var (hosts, _) = await FirstReleaseAsync();

@@ -76,6 +76,22 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         }
     }
 
+    /// <summary>
+    /// Completes the record for a target that is in use although the record was lost. If the source has items, nothing is known about them,
+    /// so they count as late writes.
+    /// </summary>
+    public async Task AdoptAsync(CollectionReader source, Register<string> register, CancellationToken stop)
+    {
+        var seen = await register.GetAsync(stop).ConfigureAwait(false);
+        if (seen.HasValue && MigrationRecord.Parse(seen.Value).IsComplete)
+            return;
+        await source.CatchUpAsync(stop).ConfigureAwait(false);
+        var state = source.State;
+        var digest = state.Items.Count == 0 ? MigrationPlan.DigestOf(state) : MigrationRecord.NoDigest;
+        var record = new MigrationRecord(IsComplete: true, Term: 0, digest, state.Revision, target.State.Revision);
+        await register.CompareExchangeAsync(seen, record.Encode(), stop).ConfigureAwait(false);
+    }
+
     private async Task<bool> LeadsAsync(Term term, CancellationToken stop)
     {
         await target.Barrier.WaitAsync(target.Options.WriteTimeout, stop).ConfigureAwait(false);

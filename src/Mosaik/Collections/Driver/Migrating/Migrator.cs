@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Migrating;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
@@ -33,6 +34,7 @@ internal sealed class Migrator : IAsyncDisposable
     private volatile MigrationParts _parts;
     private (CollectionState Source, MigrationRecord Record, bool HasChanged)? _compared;
     private (CollectionState Source, string? Failure)? _tried;
+    private TimeSpan _nextRehearsal;
 
     public Migrator(CollectionInstance target, MigrationParts parts, MigrationCopier copier, GroupsContext context, ILogger logger)
     {
@@ -115,6 +117,15 @@ internal sealed class Migrator : IAsyncDisposable
             if (hasLateWrites is true && _readiness.Warning is null)
                 CollectionsLog.LateWrites(_logger, _target.StoreId, Source);
             _readiness.Warning = hasLateWrites is true ? LateWrites : null;
+            if (record is not { IsComplete: true } && parts.Record is Register<string> register && register.When.Online().IsMet && parts.Source.When.Online().IsMet)
+                await _copier.AdoptAsync(parts.Source, register, _stop.Token).ConfigureAwait(false);
+            return;
+        }
+
+        if (parts.Source.Shared.ReadObstacle is { Kind: SuspensionKind.DefinitionConflict } conflict)
+        {
+            var difference = conflict.Reason.Split("; restore the earlier definition")[0].TrimEnd('.');
+            Refuse($"its source cannot be opened, because {difference}; give the old type the members, the [WireName] and the Format of the previous release", null);
             return;
         }
 
@@ -159,7 +170,10 @@ internal sealed class Migrator : IAsyncDisposable
                 Hold(step, reason);
                 break;
             case MigrationStep.Copy:
-                Hold(step, $"this node is copying it from {Source:N}");
+                var copying = $"this node is copying it from {Source:N}";
+                if (_readiness.Step != step)
+                    CollectionsLog.MigrationWaits(_logger, _target.StoreId, copying);
+                Hold(step, copying);
                 if (await _copier.CopyAsync(parts.Source, (Register<string>)parts.Record, _stop.Token).ConfigureAwait(false) is { } count)
                     CollectionsLog.Migrated(_logger, count == 0 ? LogLevel.Warning : LogLevel.Information, _target.StoreId, count, Source);
                 break;
@@ -175,10 +189,12 @@ internal sealed class Migrator : IAsyncDisposable
     /// <summary>Converts the source without writing, so that a faulty function stops a rolling update at its first replica.</summary>
     private void Rehearse(CollectionReader source)
     {
-        if (_tried is (_, null))
+        var (state, began) = (source.State, _context.Now);
+        if (_tried is (var tried, null) && (began < _nextRehearsal || state.HasItemsOf(tried)))
             return;
         _copier.Convert(source);
-        _tried = (CollectionState.Empty, null);
+        _tried = (state, null);
+        _nextRehearsal = _context.Now + IdlePoll + (10 * (_context.Now - began)); // the old release keeps writing; spend a tenth of a core at most
     }
 
     private async Task<bool?> CompareAsync(CollectionReader source, MigrationRecord record)
