@@ -9,6 +9,15 @@ internal static class NodeWork
 {
     private static readonly AsyncLocal<object?> Marker = new();
 
+    [ThreadStatic]
+    private static List<Action>? DeferredRegistrations;
+
+    /// <summary>
+    /// Not null while a blocking call is starting its operation on this thread. Waits add their registration here, so that none resumes
+    /// before the async methods above it have awaited each other: the runtime queues a continuation to the pool if it loses that race.
+    /// </summary>
+    public static List<Action>? Deferred => DeferredRegistrations;
+
     /// <summary>Whether the calling code is node work.</summary>
     public static bool IsCurrent => Marker.Value is not null;
 
@@ -28,15 +37,14 @@ internal static class NodeWork
     public static T Block<T>(Func<ValueTask<T>> operation)
     {
         using var scope = Enter();
-        var task = operation();
-        return task.IsCompleted ? task.GetAwaiter().GetResult() : task.AsTask().GetAwaiter().GetResult();
+        return Start(() => operation().AsTask()).GetAwaiter().GetResult();
     }
 
     /// <summary>Blocks on an operation without a result, like the other overload.</summary>
     public static void Block(Func<Task> operation)
     {
         using var scope = Enter();
-        operation().GetAwaiter().GetResult();
+        Start(operation).GetAwaiter().GetResult();
     }
 #pragma warning restore VSTHRD002
 
@@ -49,6 +57,20 @@ internal static class NodeWork
             await source.CancelAsync().ConfigureAwait(false);
         else
             source.Cancel();
+    }
+
+    private static TTask Start<TTask>(Func<TTask> operation)
+    {
+        var (outer, own) = (DeferredRegistrations, DeferredRegistrations = []);
+        try
+        {
+            return operation();
+        }
+        finally
+        {
+            DeferredRegistrations = outer;
+            own.ForEach(static register => register());
+        }
     }
 
     /// <summary>Restores the marker when it is disposed.</summary>

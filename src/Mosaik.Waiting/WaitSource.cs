@@ -130,6 +130,16 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
             _context = ExecutionContext.Capture();
         _state = state;
         _isNodeWork = IsForPool && NodeWork.IsCurrent;
+        if (_isNodeWork && NodeWork.Deferred is { } deferred)
+            Defer(continuation, deferred);
+        else
+            Register(continuation);
+    }
+
+    private void Defer(Action<object?> continuation, List<Action> deferred) => deferred.Add(() => Register(continuation));
+
+    private void Register(Action<object?> continuation)
+    {
         var previous = Interlocked.CompareExchange(ref _continuation, continuation, null);
         if (previous is null)
             return;

@@ -23,6 +23,31 @@ public sealed class NodeWorkTests
     }
 
     [Fact]
+    public void A_blocking_call_registers_its_waits_only_after_its_operation_has_started()
+    {
+        var signal = new Signal();
+        var deferred = NodeWork.Block(() =>
+        {
+            var inner = WaitAsync();
+            var count = NodeWork.Deferred?.Count;
+            signal.Set();
+            return ThenAsync(inner, count);
+        });
+
+        Assert.Equal(1, deferred);
+        Assert.Null(NodeWork.Deferred);
+
+        async Task WaitAsync() => await signal.WaitAsync().ConfigureAwait(false);
+
+        static async ValueTask<int?> ThenAsync(Task inner, int? count)
+        {
+            Assert.False(inner.IsCompleted);
+            await inner.ConfigureAwait(false);
+            return count;
+        }
+    }
+
+    [Fact]
     public async Task Timers_fire_in_the_order_of_their_latest_times_and_cancelled_ones_never()
     {
         var random = new Random(1);

@@ -9,6 +9,10 @@ namespace Mosaik.Waiting;
 internal static class StandbyThread
 {
     private const int MaxThreads = 64;
+
+    /// <summary>A thread that is not in a managed wait is probably compiling or preempted, so it gets this many checks before it is replaced.</summary>
+    private const int ChecksWhileRunning = 20;
+
     private static readonly TimeSpan LongestIdle = TimeSpan.FromSeconds(10);
 
     // Also the lock of all other fields. Every entry is a wait, a timer or a task of a node, which bounds the queue.
@@ -16,7 +20,7 @@ internal static class StandbyThread
     private static Thread? Owner;
     private static int Threads;
     private static bool IsBusy;
-    private static bool HasAdvanced;
+    private static int ChecksSinceAdvance;
 
     [ThreadStatic]
     private static bool IsStandby;
@@ -48,14 +52,14 @@ internal static class StandbyThread
         StarvationMonitor.EnsureRunning();
     }
 
-    /// <summary>Gives the queue to a new thread if the current one has been running the same work since the previous call.</summary>
+    /// <summary>Gives the queue to a new thread if the current one has been stuck in the same work since an earlier call.</summary>
     public static void ReplaceIfBlocked()
     {
         lock (Work)
         {
-            if (IsBusy && !HasAdvanced && Work.Count > 0 && Threads < MaxThreads)
+            var limit = Owner?.ThreadState.HasFlag(ThreadState.WaitSleepJoin) == true ? 1 : ChecksWhileRunning;
+            if (IsBusy && ChecksSinceAdvance++ >= limit && Work.Count > 0 && Threads < MaxThreads)
                 StartThread();
-            HasAdvanced = false;
         }
     }
 
@@ -96,7 +100,7 @@ internal static class StandbyThread
                 return false;
             }
 
-            IsBusy = HasAdvanced = true;
+            (IsBusy, ChecksSinceAdvance) = (true, 0);
         }
 
         item.Execute();

@@ -12,7 +12,7 @@ internal static class StarvationMonitor
     /// <summary>A pool that completes other work is only busy. Node work may then wait for this many intervals.</summary>
     private const int LooksWhileBusy = 10;
 
-    /// <summary>For this many intervals after a stall, node work bypasses the pool.</summary>
+    /// <summary>Node work bypasses the pool until it has been working, or idle, for this many intervals.</summary>
     private const int LooksWhileStarved = 40;
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(25);
@@ -43,11 +43,11 @@ internal static class StarvationMonitor
     private static void Look()
     {
         var completed = ThreadPool.CompletedWorkItemCount;
-        var limit = completed == CompletedByPool ? 1 : LooksWhileBusy;
+        var isStuck = completed == CompletedByPool;
         CompletedByPool = completed;
-        if (LookAtSlots() >= limit)
+        if (LookAtSlots() >= (isStuck ? 1 : LooksWhileBusy))
             Volatile.Write(ref StarvedLooksLeft, LooksWhileStarved);
-        else if (IsStarved)
+        else if (IsStarved && !(isStuck && ThreadPool.PendingWorkItemCount > 0))
             Volatile.Write(ref StarvedLooksLeft, StarvedLooksLeft - 1);
         if (IsStarved)
             Waiting.ForEach(StandbyThread.Enqueue);
