@@ -99,6 +99,26 @@ public sealed class CacheCoreTests
         Assert.Equal((null, 2, 3, 0), (net.Peek(1, 1), net.Peek(1, 2), net.Peek(0, 3), net.Forgotten));
     }
 
+    [Theory]
+    [InlineData(11, false)]
+    [InlineData(30, true)]
+    public void A_link_that_returns_in_one_direction_first_costs_entries_only_if_the_other_stays_down(int seconds, bool losesEntries)
+    {
+        var net = new CoreNet(CoreNet.Usual).With(2);
+        net.Write(0, 1, 1);
+        net.Write(0, 2, 2);
+        net.Run(0.1);
+        net.Delays = static (_, _) => [];
+        net.Write(0, 1, null);
+        net.Run(40);
+        net.Delays = static (from, _) => from == 0 ? [1] : [];
+        net.Run(seconds);
+        Assert.Equal(losesEntries ? null : 2, net.Peek(1, 2));
+        net.Delays = static (_, _) => [1];
+        net.Run(10);
+        Assert.Equal((null, 2, losesEntries), (net.Peek(1, 1), net.Peek(0, 2), net.Forgotten > 0));
+    }
+
     [Fact]
     public void Links_that_return_one_by_one_after_a_partition_cost_no_entry()
     {

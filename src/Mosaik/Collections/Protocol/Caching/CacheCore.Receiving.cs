@@ -70,7 +70,7 @@ internal sealed partial class CacheCore
 
         // After a long partition, its resent values may be rejected for being older than tombstones that have expired here.
         if (message.Clock - sender.Clock > TraceKeptFor)
-            (sender.IsCompared, sender.StalledFor) = (false, 0);
+            sender.IsCompared = false;
         (sender.Node, sender.HeardAt, sender.HasLeft, sender.Values) = (node, _beat, false, message.Values);
         (sender.IsExtended, sender.IsTransferring, sender.Clock) = (message.IsExtended, message.IsTransferring, Math.Max(sender.Clock, message.Clock));
         if (!message.IsBrief || message.To != 0)

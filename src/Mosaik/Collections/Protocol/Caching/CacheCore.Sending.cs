@@ -19,7 +19,7 @@ internal sealed partial class CacheCore
     private int _messages;
 
     /// <summary>Whether <see cref="TakeMessage"/> has one.</summary>
-    public bool HasMessage => HasBroadcast || _addressed.Count > 0 || _transfers.HasDue || _copies.Recipient is not null;
+    public bool HasMessage => HasBroadcast || HasAddressed;
 
     /// <summary>Whether there are writes that the others have not been told of.</summary>
     public bool HasUnsentWrites => _log.Furthest < _log.Written.Number;
@@ -28,6 +28,8 @@ internal sealed partial class CacheCore
     public bool HasWritten => _log.Written.Number > 0;
 
     private bool HasBroadcast => _isDue || _log.HasUnsent || _lookups.HasDue || _renewals.Count > 0 || _refill.Request is not null;
+
+    private bool HasAddressed => _addressed.Count > 0 || _transfers.HasDue || _copies.Recipient is not null;
 
     /// <summary>A sliding entry was read, and <see cref="CacheEntry.Use"/> says that the others are to be told.</summary>
     public void OnUsed(CacheEntry entry, TimeSpan now)
@@ -55,8 +57,7 @@ internal sealed partial class CacheCore
         };
 
         // Broadcasts and replies take turns, so that a burst of this node's writes does not delay the callers on other nodes.
-        var hasOther = _addressed.Count > 0 || _transfers.HasDue || _copies.Recipient is not null;
-        _prefersAddressed = HasBroadcast && !(_prefersAddressed && hasOther);
+        _prefersAddressed = HasBroadcast && !(_prefersAddressed && HasAddressed);
         var isHeartbeat = _prefersAddressed && _isDue;
         Writer? to = null;
         if (_prefersAddressed)

@@ -233,11 +233,16 @@ internal sealed partial class CacheCore
         if (writer.Announced.Number <= writer.Known.Number)
             return;
 
-        // After a long partition, connections return one by one. Giving up early would make both sides invalidate all their older entries.
-        var isReconnecting = writer.Node is not null && clock - writer.Clock > TraceKeptFor;
-        if (++writer.StalledFor > _settings.SilenceBeats + (isReconnecting ? CacheSettings.ReconnectBeats : 0))
+        // After a long partition, each direction of each link returns separately, and the writer resends only once requests reach it.
+        // Giving up early would make both sides invalidate all their older entries.
+        var isReconnecting = writer is { HeardAt: not null, HearsUs: false } || (writer.Node is not null && clock - writer.Clock > TraceKeptFor);
+        if (isReconnecting && writer.ReconnectingFor < CacheSettings.ReconnectBeats)
+            writer.ReconnectingFor++;
+        else
+            writer.StalledFor++;
+        if (writer.StalledFor > _settings.SilenceBeats)
             Skip(writer, writer.Announced);
-        else if (writer.StalledFor % 2 == 0)
+        else if ((writer.StalledFor + writer.ReconnectingFor) % 2 == 0)
             AskForWrites(writer);
     }
 
@@ -250,7 +255,12 @@ internal sealed partial class CacheCore
         _lookups.OnMissed(writes.Stamp);
     }
 
-    private static void Know(Writer writer, WriteMark writes) => (writer.Known, writer.StalledFor, writer.OwesWrites) = (writes, 0, false);
+    private static void Know(Writer writer, WriteMark writes)
+    {
+        writer.Known = writes;
+        writer.StalledFor = writer.ReconnectingFor = 0;
+        writer.OwesWrites = false;
+    }
 
     private void AskForWrites(Writer writer)
     {

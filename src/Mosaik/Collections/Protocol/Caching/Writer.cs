@@ -19,8 +19,11 @@ internal sealed class Writer(ulong id)
     /// <summary>Its last write of which this node has kept no trace.</summary>
     public long Dropped { get; set; }
 
-    /// <summary>For how many beats announced writes have stayed away.</summary>
+    /// <summary>For how many beats announced writes have been missing, apart from <see cref="ReconnectingFor"/>.</summary>
     public int StalledFor { get; set; }
+
+    /// <summary>For how many beats announced writes have been missing while requests for them could not reach it.</summary>
+    public int ReconnectingFor { get; set; }
 
     /// <summary>It is to be asked for the writes behind <see cref="Known"/>.</summary>
     public bool OwesWrites { get; set; }
