@@ -14,6 +14,12 @@ public sealed record ConsensusPlan(int Members, int InFlight, int Size, bool IsF
     /// <summary>Whether every member flushes to a real disk.</summary>
     public bool IsOnDisk { get; init; }
 
+    /// <summary>Whether the callers make linearizable reads instead of writes.</summary>
+    public bool IsRead { get; init; }
+
+    /// <summary>Whether a map has JSON values.</summary>
+    public bool IsJson { get; init; }
+
     public static ConsensusPlan Parse(string variant)
     {
         ArgumentNullException.ThrowIfNull(variant);
@@ -28,6 +34,8 @@ public sealed record ConsensusPlan(int Members, int InFlight, int Size, bool IsF
                 ["feed"] => plan with { IsFeed = true },
                 ["available"] => plan with { IsAvailable = true },
                 ["disk"] => plan with { IsOnDisk = true },
+                ["read"] => plan with { IsRead = true },
+                ["json"] => plan with { IsJson = true },
                 ["log"] => plan with { HasLog = true },
                 _ => throw new ArgumentOutOfRangeException(nameof(variant), part, "unknown part of a variant"),
             };

@@ -8,7 +8,7 @@ using Mosaik.Bench.Peers.Messaging;
 namespace Mosaik.Bench.Peers.Consensus;
 
 /// <summary>
-/// A client of etcd's leader: puts of 64 bytes under 256 keys. The three servers are started by bench/peers.sh.
+/// A client of etcd's leader: puts or linearizable gets of 64 bytes under 256 keys. The three servers are started by bench/peers.sh.
 /// </summary>
 public sealed class EtcdClientRole : ConsensusMember
 {
@@ -24,8 +24,12 @@ public sealed class EtcdClientRole : ConsensusMember
 
     protected override double OtherCpuSeconds() => Brokers.CpuSeconds("etcd");
 
-    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all) =>
+    protected override async Task OpenAsync(IPEndPoint own, IPEndPoint[] all)
+    {
         _client = await ConnectToLeaderAsync(Plan.IsOnDisk ? Brokers.EtcdDiskPorts : null);
+        foreach (var key in Plan.IsRead ? _keys : [])
+            await _client.PutAsync(new PutRequest { Key = key, Value = ByteString.CopyFrom(new byte[Plan.Size]) });
+    }
 
     protected override Task WaitForLeadershipAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
@@ -33,7 +37,10 @@ public sealed class EtcdClientRole : ConsensusMember
     {
         var key = _keys[Interlocked.Increment(ref _next) & (Keys - 1)];
         // The client is set by OpenAsync.
-        await _client!.PutAsync(new PutRequest { Key = key, Value = UnsafeByteOperations.UnsafeWrap(command) });
+        if (!Plan.IsRead)
+            await _client!.PutAsync(new PutRequest { Key = key, Value = UnsafeByteOperations.UnsafeWrap(command) });
+        else if ((await _client!.GetAsync(new RangeRequest { Key = key })).Count == 0)
+            throw new InvalidDataException("A key is missing.");
     }
 
     protected override bool IsLossOfLeadership(Exception failure) => failure is Grpc.Core.RpcException;

@@ -1,20 +1,22 @@
 using System.Globalization;
 using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Contracts.Consensus;
 using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>C1 to C3: what collections cost on one node, over the network, and to a node that comes late. W3: a cache.</summary>
+/// <summary>C1 to C4: what collections cost on one node, over the network, and to a node that comes late. W3: a cache.</summary>
 internal static class CollectionWorkloads
 {
     private const string OneSource = "one-source";
 
-    public static IReadOnlyList<Workload> All { get; } = [C1(), C2(), C3(), W3()];
+    public static IReadOnlyList<Workload> All { get; } = [C1(), C2(), C3(), C4(), W3()];
 
     public static INodeRole? CreateRole(string name) => name switch
     {
         "collection-member" => new CollectionMember(isLate: false),
         "collection-late" => new CollectionMember(isLate: true),
+        "map-member" => new MapMember(),
         "cache-node" => new CacheNode(),
         "redis-cache-client" => new RedisCacheClient(),
         _ => null,
@@ -74,6 +76,29 @@ internal static class CollectionWorkloads
             _ => null,
         },
     };
+
+    private static Workload C4() => new(
+        "C4", "a map with JSON values on three nodes: writes and linearizable reads of 128 callers on a follower", "rate",
+        ["write", "read"], 2, [Placement.Free])
+    {
+        Ours = static variant => MapOfThree("mosaik", variant, ",json"),
+        Peers = static variant =>
+        [
+            () => MapOfThree("postcard", variant, ""),
+            () => new ClusterSide("etcd", "etcd-client", PlanOf(variant), 1, "1/s", Catalog.CreateRole) { Missing = Brokers.WhyMissing("etcd") },
+        ],
+        Targets = static (variant, peer) => (variant, peer) switch
+        {
+            (_, "postcard") => new Target(0.5, null),
+            ("read", "etcd") => new Target(5, null),
+            _ => null,
+        },
+    };
+
+    private static ClusterSide MapOfThree(string name, string variant, string format) =>
+        new(name, "map-member", PlanOf(variant) + format, 3, "1/s", Catalog.CreateRole) { IsEncrypted = true };
+
+    private static string PlanOf(string variant) => variant == "read" ? "inflight=128,read" : "inflight=128";
 
     private static Workload W3() => new(
         "W3", "a cache of three nodes: get and set of 1 KB; a set counts when the other two have it", "rate",

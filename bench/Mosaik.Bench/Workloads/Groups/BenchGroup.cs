@@ -26,13 +26,7 @@ internal sealed class BenchGroup : IAsyncDisposable
     public static async Task<BenchGroup> StartAsync(IPEndPoint own, IPEndPoint[] all, ConsensusPlan plan)
     {
         var folder = plan.IsOnDisk ? new DiskFolder() : null;
-        var network = await Network.StartAsync("bench", new NetworkOptions
-        {
-            SecretKey = KeyOf(own),
-            DataDirectory = folder?.Path,
-            BindAddresses = [own],
-            Relay = RelayMode.Disabled,
-        });
+        var network = await StartNodeAsync(own, folder?.Path);
         var options = plan.IsAvailable ? new GroupOptions() : GroupOptions.Replicas(all.Length) with
         {
             VoterReplacementDelay = ElectionTimes.Longest,
@@ -64,6 +58,28 @@ internal sealed class BenchGroup : IAsyncDisposable
         return started;
     }
 
+    /// <summary>Starts a node whose key follows from its address.</summary>
+    public static async Task<Network> StartNodeAsync(IPEndPoint own, string? dataDirectory) => await Network.StartAsync("bench", new NetworkOptions
+    {
+        SecretKey = KeyOf(own),
+        DataDirectory = dataDirectory,
+        BindAddresses = [own],
+        Relay = RelayMode.Disabled,
+    });
+
+    /// <summary>Contacts nodes that start at the same time as this one.</summary>
+    public static Task IntroduceAsync(Network network, IEnumerable<IPEndPoint> others) => Task.WhenAll(others.Select(async other =>
+    {
+        try
+        {
+            await network.SyncWithAsync(new EndpointAddress(KeyOf(other).PeerId, new TransportAddress.Ip(other)));
+        }
+        catch (MosaikException)
+        {
+            // That node has not started yet, and will contact this one.
+        }
+    }));
+
     public async ValueTask DisposeAsync()
     {
         await Group.DisposeAsync();
@@ -76,18 +92,7 @@ internal sealed class BenchGroup : IAsyncDisposable
     private async Task MeetAsync(IPEndPoint own, IPEndPoint[] all)
     {
         var others = all.Where(a => !a.Equals(own)).ToList();
-        // Whoever is not there yet will come by itself.
-        await Task.WhenAll(others.Select(async other =>
-        {
-            try
-            {
-                await _network.SyncWithAsync(new EndpointAddress(KeyOf(other).PeerId, new TransportAddress.Ip(other)));
-            }
-            catch (MosaikException)
-            {
-                // It meets this node instead.
-            }
-        }));
+        await IntroduceAsync(_network, others);
         await Group.Bonds.WhenAny(b => b.Count >= others.Count);
         await Group.When.RosterComplete();
     }
