@@ -120,6 +120,21 @@ public sealed class CacheCoreTests
     }
 
     [Fact]
+    public void Nodes_that_miss_the_same_write_copy_from_the_node_that_has_it()
+    {
+        var net = new CoreNet(CoreNet.Usual).With(4);
+        net.Write(0, 1, 1);
+        net.Write(0, 2, 2);
+        net.Run(0.1);
+        net.Delays = static (from, to) => from == 3 && to != 2 ? [] : [1];
+        net.Write(3, 1, null);
+        net.Cores.Remove(3);
+        net.Run(15);
+        Assert.True(net.Forgotten > 0);
+        Assert.All(net.Cores.Keys, place => Assert.Equal((null, 2), (net.Peek(place, 1), net.Peek(place, 2))));
+    }
+
+    [Fact]
     public void Links_that_return_one_by_one_after_a_partition_cost_no_entry()
     {
         var net = new CoreNet(CoreNet.Usual).With(3);

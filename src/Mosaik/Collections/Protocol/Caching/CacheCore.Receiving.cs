@@ -83,7 +83,7 @@ internal sealed partial class CacheCore
         sender.HasUnacknowledged |= message.After != message.Before;
         if (message.WantsReceipt || message.Questions.Count > 0)
             Address(sender);
-        if (sender.IsMember && !sender.IsCompared && message.Values > Table.Values)
+        if (sender.IsMember && !sender.IsCompared && message.Values > Table.ValidValues)
             _refill.Want();
         sender.IsCompared |= sender.IsMember;
         sender.WasMember |= sender.IsMember;

@@ -49,7 +49,7 @@ internal sealed partial class CacheCore
         {
             From = _id,
             Clock = _clock.Next(now),
-            Values = Table.Values,
+            Values = Table.ValidValues,
             Lost = _log.Lost,
             Before = _log.Sent,
             After = _log.Sent,

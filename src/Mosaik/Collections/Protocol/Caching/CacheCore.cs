@@ -38,7 +38,7 @@ internal sealed partial class CacheCore
         _log = new WriteLog(settings.LoggedWrites);
         _lookups = new LookupSet(id, settings, _writers, _clock);
         _receipts = new Receipts(settings, _writers);
-        _refill = new Refill(settings, _writers);
+        _refill = new Refill(settings, _writers, Table);
         _transfers = new Transfers(settings, Table, _writers);
         _copies = new Copies(settings, Table, _transfers);
     }

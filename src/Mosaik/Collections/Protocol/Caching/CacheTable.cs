@@ -33,6 +33,9 @@ internal sealed class CacheTable
     /// <summary>Entries with a value; those that have expired count until they are swept.</summary>
     public int Values { get; private set; }
 
+    /// <summary>The values that are not doubted, which a copy from this node would contain.</summary>
+    public int ValidValues { get; private set; }
+
     /// <summary>Values that have had to make room, ever.</summary>
     public long Evictions { get; private set; }
 
@@ -99,6 +102,7 @@ internal sealed class CacheTable
             (entry.IsDoubted, entry.EndsAt) = (true, end < entry.EndsAt ? end : entry.EndsAt);
         }
 
+        ValidValues -= count;
         (EarliestStamp, _doubtedUpTo) = (_doubtedUpTo + 1, -1);
         return count;
     }
@@ -172,5 +176,6 @@ internal sealed class CacheTable
         _tombstoneBytes += entry.Value is null ? sign * entry.Bytes : 0;
         Bytes += sign * entry.Bytes;
         Values += entry.Value is null ? 0 : sign;
+        ValidValues += entry.Value is null || entry.IsDoubted ? 0 : sign;
     }
 }

@@ -4,10 +4,15 @@ namespace Mosaik.Collections.Protocol.Caching;
 /// Getting all values of the fullest member, page by page: when a node is new, and when it has had to forget. Without it entries that
 /// nobody reads would be gone once each node has been restarted.
 /// </summary>
-internal sealed class Refill(CacheSettings settings, WriterSet writers)
+internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTable table)
 {
+    /// <summary>Bounds the cost when the members' counts differ for other reasons, such as eviction.</summary>
+    private const int MaxExtraCopies = 2;
+
     private bool _isWanted;
     private Writer? _source;
+    private int _promisedValues, _extraCopies;
+    private bool _hasSourceShrunk;
     private long _page;
     private long _askedAt;
 
@@ -17,7 +22,7 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers)
     public bool IsIdle => !_isWanted && _source is null;
 
     /// <summary>Asks for a copy; after the one that is under way, if there is one.</summary>
-    public void Want() => _isWanted = true;
+    public void Want() => (_isWanted, _extraCopies) = (true, 0);
 
     /// <summary>Begins a copy that is wanted, and again one whose source has failed.</summary>
     public void Advance(long beat)
@@ -26,10 +31,14 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers)
             _askedAt = beat;
         if (_source is not null && (!_source.IsMember || beat - _askedAt > settings.SilenceBeats))
             (_source, _isWanted) = (null, true);
-        if (_source is not null || !_isWanted)
+        if (_source is not null || !(_isWanted || _hasSourceShrunk))
             return;
-        (_isWanted, _page) = (false, 0);
-        _source = writers.All.Where(static w => w.IsMember && w.Values > 0).MaxBy(static w => w.Values);
+
+        // Nodes that miss the same writes begin to doubt at the same time, and may choose each other by counts that are already stale.
+        var least = _isWanted ? 0 : table.ValidValues;
+        (_isWanted, _hasSourceShrunk, _page) = (false, false, 0);
+        _source = writers.All.Where(w => w.IsMember && w.Values > least).MaxBy(static w => w.Values);
+        _promisedValues = _source?.Values ?? 0;
         Ask(beat);
     }
 
@@ -41,7 +50,11 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers)
             return false;
         _page++;
         if (page.IsLast)
+        {
+            _hasSourceShrunk = from.Values < _promisedValues && _extraCopies++ < MaxExtraCopies;
             _source = null;
+        }
+
         Ask(beat);
         return true;
     }

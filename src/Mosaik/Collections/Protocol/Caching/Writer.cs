@@ -40,7 +40,7 @@ internal sealed class Writer(ulong id)
     /// <summary>How many of this node's writes it knows.</summary>
     public long Confirmed { get; set; }
 
-    /// <summary>How many values it has.</summary>
+    /// <summary>How many valid values it has.</summary>
     public int Values { get; set; }
 
     /// <summary>Whether it has ever been a member.</summary>
