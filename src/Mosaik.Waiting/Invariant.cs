@@ -5,12 +5,20 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// What always holds inside a core. It is checked where the symbol CHECKED is defined, which is in debug builds, and so in all tests,
-/// and in the configuration Checked, in which the simulation runs; the calls are not compiled into released code.
+/// Assertions about the state of a core. <see cref="Holds"/> is compiled only into Debug and Checked builds, which the tests and the
+/// simulation use. <see cref="Always"/> is also in release builds.
 /// </summary>
 internal static class Invariant
 {
-    /// <summary>Ends the caller with the rule that is broken. The condition costs nothing in released code.</summary>
+    /// <summary>Checks a constant-time condition whose violation would corrupt data. The exception stops the core's group or lock.</summary>
+    /// <exception cref="InvariantException">The condition is false.</exception>
+    public static void Always([DoesNotReturnIf(false)] bool condition, string rule)
+    {
+        if (!condition)
+            throw new InvariantException(rule);
+    }
+
+    /// <summary>Checks a condition in tests and in the simulation. A release build does not evaluate it.</summary>
     /// <exception cref="InvariantException">The condition is false.</exception>
     [Conditional("CHECKED")]
     public static void Holds(

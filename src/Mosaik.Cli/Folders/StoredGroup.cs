@@ -25,7 +25,7 @@ internal sealed record StoredGroup(GroupId Id, GroupFile About, Safety Safety, I
     public bool HasRoster => Safety.RosterSize > 0;
 
     /// <summary>The last entry that is known to be committed.</summary>
-    public ulong Committed => Math.Min(Restored.Committed.Value, Log.Last.Index.Value);
+    public ulong Committed => Math.Min(Restored.HardState.Committed.Value, Log.Last.Index.Value);
 
     /// <summary>Reads and checks all that a start reads.</summary>
     /// <exception cref="IOException">It is damaged, or of a later version.</exception>

@@ -51,7 +51,7 @@ internal static class InspectCommand
         output.WriteLine($"safety:     {GroupCommands.Shown(group.About.Safety)}");
         output.WriteLine($"condition:  {ListCommand.ConditionOf(group)}");
         output.WriteLine(
-            $"term:       {group.Restored.Term}, voted for {group.Restored.Vote?.ToString() ?? "no node"}");
+            $"term:       {group.Restored.HardState.Term}, voted for {group.Restored.HardState.Vote?.ToString() ?? "no node"}");
         output.WriteLine($"last entry: {group.Log.Last.Index} (term {group.Log.Last.Term})");
         output.WriteLine($"committed:  at least {group.Committed}");
         if (parsed.GetValue(Entries) is { } range)

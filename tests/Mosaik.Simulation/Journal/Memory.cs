@@ -22,7 +22,7 @@ internal sealed record Memory(ulong Term, GroupMember? Vote, IReadOnlyList<(ulon
 
         foreach (var entry in log.GetRange(log.Available))
             entries.Add((entry.Term.Value, Number(entry.Bytes.Span)));
-        return new Memory(restored.Term.Value, restored.Vote, entries, (int)restored.Committed.Value);
+        return new Memory(restored.HardState.Term.Value, restored.HardState.Vote, entries, (int)restored.HardState.Committed.Value);
     }
 
     public static byte[] BytesOf(ulong value)

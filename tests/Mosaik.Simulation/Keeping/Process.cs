@@ -1,5 +1,6 @@
 using System.Text;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
@@ -13,9 +14,11 @@ internal sealed class Process : IStateStore
     private readonly DisksWorld _world;
     private readonly EventLoop _loop;
     private readonly JournalCore _journal;
+    private readonly JournalWriter _writer;
+    private readonly Queue<(JournalJob Job, Exception? Error)> _completed = new();
     private readonly Queue<Action> _inputs = new();
     private TimeSpan _wakesAt = TimeSpan.MaxValue;
-    private bool _isHeld;
+    private bool _isHeld, _isLogReplaced;
 
     public Process(DisksWorld world, Place place, OpenedJournal opened)
     {
@@ -37,10 +40,12 @@ internal sealed class Process : IStateStore
             ReplayBatchSize = 7,
         };
         var sync = plan.Tail is { } tail ? new StateScheme(this) { TailEntries = tail } : null;
-        _journal = new JournalCore(opened, new JournaledLog(opened.Log), sync?.State, plan.IsMajority, plan.Limits);
-        Core = new RaftCore(Settings, _journal.Log, Machine, world.Random, sync);
+        _journal = new JournalCore(opened, sync?.State, plan.IsMajority, plan.Limits);
+        _writer = new JournalWriter(opened);
+        Log = opened.Log;
+        Core = new RaftCore(Settings, Log, Machine, world.Random, sync);
         opened.Load(sync?.State);
-        Core.Start(opened.Memory, _loop.Now, Effects);
+        Core.Start(opened.HardState, opened.Roster, _loop.Now, Effects);
         place.OnDisk = Log.Last.Index;
     }
 
@@ -54,7 +59,7 @@ internal sealed class Process : IStateStore
 
     public RaftCore Core { get; }
 
-    public ILogStore Log => _journal.Log;
+    public ILogStore Log { get; }
 
     public RaftEffects Effects { get; } = new();
 
@@ -70,7 +75,7 @@ internal sealed class Process : IStateStore
     public bool IsAlive => Place.Process == this;
 
     /// <summary>Whether all that it knows is on its disk, with an empty batch behind it.</summary>
-    public bool IsSettled => _journal.IsSettled(Core);
+    public bool IsSettled => _journal.IsIdle;
 
     /// <summary>Something for the core: at once, unless it has to wait for the disk.</summary>
     public void Give(Action input)
@@ -85,7 +90,12 @@ internal sealed class Process : IStateStore
             return;
         try
         {
-            _journal.Advance(Core, _loop.Now, Effects);
+            while (_completed.TryDequeue(out var done))
+            {
+                if (_journal.Complete(done.Job, done.Error, _writer.Usage) is { } durable)
+                    Core.OnDurable(durable, _loop.Now, Effects);
+            }
+
             if (!_isHeld && !_journal.IsBacklogged)
             {
                 while (_inputs.TryDequeue(out var input))
@@ -94,7 +104,10 @@ internal sealed class Process : IStateStore
             }
 
             Core.Flush(_loop.Now, Effects);
-            _journal.Plan(Core, _loop.Now);
+            var request = Effects.Write ?? throw new InvalidOperationException("A member with a disk issues a write request in each step.");
+            _isLogReplaced |= request.ReplacesLog;
+            _journal.Accept(request);
+            _journal.Plan(_loop.Now);
         }
         catch (IOException error)
         {
@@ -103,8 +116,12 @@ internal sealed class Process : IStateStore
         }
 
         while (_journal.Jobs.TryDequeue(out var job))
-            Run(job, job == _journal.Writing && !_journal.Log.IsReplaced ? Log.Last.Index : null);
-        _isHeld = _journal.Holds(Core);
+        {
+            _isLogReplaced &= job is not JournalJob.Checkpoint;
+            Run(job, job is JournalJob.Batch && !_isLogReplaced ? Log.Last.Index : null);
+        }
+
+        _isHeld = _journal.MustSync;
         if (!_isHeld)
             _world.CarryOut(this);
         WakeLater();
@@ -119,23 +136,24 @@ internal sealed class Process : IStateStore
         Machine.Load(pieces.SelectMany(static piece => Encoding.UTF8.GetString(piece.Span).Split('\n')));
 
     // The work is done at some moment of its time, and the loop hears of it later.
-    private void Run(DiskJob job, LogIndex? last) => _loop.Schedule(_loop.Now + _world.DiskTime(), () =>
+    private void Run(JournalJob job, LogIndex? last) => _loop.Schedule(_loop.Now + _world.DiskTime(), () =>
     {
         if (!IsAlive)
             return;
-        job.Run();
-        if (job.Error is null && last is { } index)
+        var work = new DiskJob(() => _writer.Execute(job));
+        work.Run();
+        if (work.Error is null && last is { } index)
             Place.OnDisk = index;
         _loop.Schedule(_loop.Now + (_world.DiskTime() / 4), () =>
         {
-            job.IsDone = true;
+            _completed.Enqueue((job, work.Error));
             Turn();
         });
     });
 
     private void WakeLater()
     {
-        var next = _journal.NextDeadline(Core);
+        var next = _journal.NextDeadline;
         if (!_isHeld && !_journal.IsBacklogged)
             next = _inputs.Count > 0 ? _loop.Now : Core.NextDeadline < next ? Core.NextDeadline : next;
         if (next >= _wakesAt)

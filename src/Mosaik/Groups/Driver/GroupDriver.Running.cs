@@ -27,7 +27,7 @@ internal sealed partial class GroupDriver
                 Begin(settings, journal);
                 await RunTurnsAsync().ConfigureAwait(false);
                 while (Keeper is { } keeper && !TrySettle(keeper))
-                    await _membership.WaitForDiskAsync(TimeUntil(keeper.NextDeadline(_core))).ConfigureAwait(false);
+                    await _membership.WaitForDiskAsync(TimeUntil(keeper.NextDeadline)).ConfigureAwait(false);
             }
             while (!_ending.IsDue);
         }
@@ -66,13 +66,13 @@ internal sealed partial class GroupDriver
         {
             _context.Prepare?.Invoke();
             _context.Prepare = null;
-            _core = new RaftCore(settings, Keeper?.Log ?? _parts.Log, _parts.Machine, _context.Random, _parts.Sync);
+            _core = new RaftCore(settings, _parts.Log, _parts.Machine, _context.Random, _parts.Sync);
             _calls.Attach(_core);
             opened?.Load(_parts.Sync?.State);
             if (opened is null)
                 _core.Start(_context.Now, _batches.Filling);
             else
-                _core.Start(opened.Memory, _context.Now, _batches.Filling);
+                _core.Start(opened.HardState, opened.Roster, _context.Now, _batches.Filling);
 
             // Until its own tickets have been looked at a node takes no part.
             if (_context.Options.Tickets.Count > 0)
@@ -109,7 +109,7 @@ internal sealed partial class GroupDriver
         _loop.Enter();
         try
         {
-            return keeper.TrySettle(_core, _batches.Filling);
+            return keeper.TrySettle();
         }
         finally
         {

@@ -187,7 +187,8 @@ internal sealed partial class GroupDriver : IBondObserver
         try
         {
             TakePulses();
-            Keeper?.Advance(_core, _batches.Filling);
+            if (Keeper?.Advance() is { } durable)
+                _core.OnDurable(durable, _context.Now, _batches.Filling);
             _membership.Apply(_bonds);
             _loop.RunItems();
             TakeCatalog();
@@ -201,9 +202,9 @@ internal sealed partial class GroupDriver : IBondObserver
                 _calls.OnBatch(_core.LogPosition.Index);
 
             // Whatever has to be on the disk before something leaves is waited for here, and nowhere else.
-            Keeper?.Plan(_core);
+            Keeper?.Persist(_batches.Filling.Write);
             EndTurnOfMember();
-            _isHeld = Keeper?.Holds(_core) == true;
+            _isHeld = Keeper?.MustSync == true;
             return _isHeld ? null : _batches.HandOver(_membership.Publish(_core));
         }
         finally
@@ -326,7 +327,7 @@ internal sealed partial class GroupDriver : IBondObserver
 
     private TimeSpan TimeToNextDeadline()
     {
-        var next = Keeper?.NextDeadline(_core) ?? TimeSpan.MaxValue;
+        var next = Keeper?.NextDeadline ?? TimeSpan.MaxValue;
         if (_bonds.NextDeadline is { } other && other < next)
             next = other;
         if (IsStalled)

@@ -63,7 +63,7 @@ public sealed class StoredGroupTests : IDisposable
         await _stored.CutAsync(hosts);
         using var files = JournalFiles.Open(
             hosts[0].FolderOf(group.Id), group.Id, default, Mosaik.Quic.RandomSource.Cryptographic, new InMemoryLogStore(), out var restored);
-        Assert.Equal(Term.One, restored.Term);
+        Assert.Equal(Term.One, restored.HardState.Term);
     });
 
     [Fact]

@@ -1,15 +1,15 @@
-namespace Mosaik.Groups.Protocol.Journal;
+namespace Mosaik.Groups.Driver.Keeping;
 
-/// <summary>Something that blocks on the disk. A core asks for it, and its owner runs it where that does no harm.</summary>
+/// <summary>Work that blocks on the disk, and therefore runs on a thread of <see cref="DiskWorkers"/>.</summary>
 internal sealed class DiskJob(Action body)
 {
     /// <summary>What it threw.</summary>
     public Exception? Error { get; private set; }
 
-    /// <summary>Set by the owner of the core, between two inputs, when <see cref="Run"/> has returned.</summary>
+    /// <summary>Set on the group's loop after <see cref="Run"/> has returned.</summary>
     public bool IsDone { get; set; }
 
-    /// <summary>Does it; never throws.</summary>
+    /// <summary>Runs the work, and stores its exception in <see cref="Error"/>.</summary>
     public void Run()
     {
         try
@@ -18,7 +18,7 @@ internal sealed class DiskJob(Action body)
         }
         catch (Exception error)
         {
-            Error = error; // for the core to judge
+            Error = error;
         }
     }
 }

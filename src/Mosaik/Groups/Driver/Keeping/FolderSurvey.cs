@@ -31,7 +31,7 @@ internal sealed record FolderSurvey(IReadOnlyList<GroupSighting> Groups, IReadOn
             return new FolderSurvey(groups, [], others);
         var (log, restored) = SeedConversion.Read(data.Groups.Open($"{own.BaseId}"), own.BaseId, context.Random);
         groups[seed] = groups[seed] with { Seed = log.Last };
-        return new FolderSurvey(groups, restored.Peers, others);
+        return new FolderSurvey(groups, restored.HardState.KnownPeers, others);
     }
 
     private static bool Competes(GroupContext context, GroupId id, GroupFile file)

@@ -4,6 +4,7 @@ using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
@@ -33,16 +34,18 @@ internal sealed class GroupKeeper
     private readonly (Task Free, Action Release) _lease;
     private readonly StorageMetrics _metrics;
     private readonly RejoinTimer _retry;
-    private (GroupFolder Folder, IKeptState? Machine, RaftSettings Settings)? _open;
-    private JournalCore? _journal;
+    private readonly ILogStore _log;
+    private readonly List<(JournalJob Job, DiskJob Work)> _running = [];
+    private GroupFolder? _folder;
+    private (JournalCore Core, JournalWriter Writer)? _journal;
     private (DiskJob? Job, TimeSpan Since, TimeSpan LookAt, int Looks) _watched;
     private DiskJob? _reopening;
     private OpenedJournal? _reopened;
     private LayoutRecorder? _recorder;
 
-    public GroupKeeper(GroupContext context, DataFolder data, DiskJobs jobs, ILogStore memory)
+    public GroupKeeper(GroupContext context, DataFolder data, DiskJobs jobs, ILogStore log)
     {
-        Log = new JournaledLog(memory);
+        _log = log;
         (_context, _data, _jobs, _id, _lease) = (context, data, jobs, context.GroupId, data.Reserve(context.GroupId));
         _metrics = new StorageMetrics(context);
         _retry = new RejoinTimer(context);
@@ -51,9 +54,6 @@ internal sealed class GroupKeeper
 
     /// <summary>The suspension of a member whose disk is full.</summary>
     public static GroupSuspension Full { get; } = new(SuspensionKind.Rejoining, "its disk is full, and it rejoins when space has been freed");
-
-    /// <summary>The log for the core. It is filled when the directory is opened.</summary>
-    public JournaledLog Log { get; }
 
     /// <inheritdoc cref="StorageMetrics.Totals"/>
     public DiskTotals Totals => _metrics.Totals;
@@ -64,8 +64,25 @@ internal sealed class GroupKeeper
     /// <inheritdoc cref="JournalCore.IsBacklogged"/>
     public bool IsBacklogged => Outage is null && Journal.IsBacklogged;
 
-    private JournalCore Journal => _journal ?? throw new InvalidOperationException(
-        "The group's directory is not open.");
+    /// <inheritdoc cref="JournalCore.MustSync"/>
+    /// <remarks>During an outage nothing is sent at all.</remarks>
+    public bool MustSync => Outage is null && Journal.MustSync;
+
+    /// <summary>When the loop has to call <see cref="Advance"/> again.</summary>
+    public TimeSpan NextDeadline
+    {
+        get
+        {
+            if (IsFull)
+                return _jobs.IsIdle ? _retry.Deadline : TimeSpan.MaxValue;
+            var next = Journal.IsWriting ? _watched.LookAt : Journal.NextDeadline;
+            return _recorder?.NextDeadline is { } retry && retry < next ? retry : next;
+        }
+    }
+
+    private JournalCore Journal => Opened.Core;
+
+    private (JournalCore Core, JournalWriter Writer) Opened => _journal ?? throw new InvalidOperationException("The group's directory is not open.");
 
     private bool IsFull => ReferenceEquals(Outage, Full);
 
@@ -83,21 +100,20 @@ internal sealed class GroupKeeper
         await _jobs.WaitForAsync(_lease.Free).ConfigureAwait(false);
         try
         {
-            await _jobs.RunAsync(() => _reopened = Open(settings, machine, seed, converts)).ConfigureAwait(false);
+            await _jobs.RunAsync(() => _reopened = Open(settings, seed, converts)).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             throw _data.Explain(Path, error);
         }
 
-        if (_reopened is null)
+        if (TakeOpened() is not { } opened)
             return null;
-        var opened = TakeOpened();
-        Log.Flushed = Log.Last.Index;
+        _journal = (new JournalCore(opened, machine, settings.IsDurable, _data.Limits), new JournalWriter(opened));
         if (opened.Damage is { } damage)
             StorageLog.PutAside(_context.Logger, _id, Path, damage);
         else if (!opened.IsNew)
-            StorageLog.Restored(_context.Logger, _id, Log.Last, opened.Memory.Committed, opened.Memory.Term);
+            StorageLog.Restored(_context.Logger, _id, _log.Last, opened.HardState.Committed, opened.HardState.Term);
         foreach (var name in opened.Files.SkippedStates)
             StorageLog.SnapshotSkipped(_context.Logger, _id, name, Path);
         settings.MayFound &= !opened.IsRenewed;
@@ -109,51 +125,37 @@ internal sealed class GroupKeeper
         return opened;
     }
 
-    /// <inheritdoc cref="JournalCore.Holds"/>
-    /// <remarks>During an outage nothing is sent at all.</remarks>
-    public bool Holds(RaftCore core) => Outage is null && Journal.Holds(core);
-
-    /// <summary>When the loop has to look again.</summary>
-    public TimeSpan NextDeadline(RaftCore core)
-    {
-        if (IsFull)
-            return _jobs.IsIdle ? _retry.Deadline : TimeSpan.MaxValue;
-        var next = Journal.Writing is null ? Journal.NextDeadline(core) : _watched.LookAt;
-        return _recorder?.NextDeadline is { } retry && retry < next ? retry : next;
-    }
-
-    /// <summary>Before the inputs of a turn: the core learns what is on the disk.</summary>
+    /// <summary>Before the inputs of a step: takes in the completed jobs.</summary>
+    /// <returns>The index that has become durable, if a batch has completed.</returns>
     /// <exception cref="StorageException">The disk has failed.</exception>
-    public void Advance(RaftCore core, RaftEffects effects)
+    public LogIndex? Advance()
     {
         _jobs.TakeDone();
         try
         {
-            if (IsFull)
-            {
-                Recover();
-                return;
-            }
-
-            Journal.Advance(core, _context.Now, effects);
-            Watch();
+            if (!IsFull)
+                return CompleteJobs();
+            Recover();
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             OnError(error);
         }
+
+        return null;
     }
 
-    /// <summary>After the inputs of a turn: what they have changed goes to the disk.</summary>
+    /// <summary>After the inputs of a step: passes Raft's write request to the journal, and starts the jobs that are due.</summary>
     /// <exception cref="StorageException">The disk has failed.</exception>
-    public void Plan(RaftCore core)
+    public void Persist(WriteRequest? request)
     {
+        if (request is not null)
+            Journal.Accept(request);
         if (IsFull)
             return;
-        var now = _context.Now;
         try
         {
-            Journal.Plan(core, now);
+            Journal.Plan(_context.Now);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -163,23 +165,21 @@ internal sealed class GroupKeeper
 
         if (_context.Layouts is { } layouts)
             _recorder?.Plan(layouts.Record);
-        if (Journal.TakeSaveError() is { } failure)
+        if (Journal.TakeSnapshotError() is { } failure)
             StorageLog.StateNotSaved(_context.Logger, failure, _id, Path);
-        if (Journal.Writing is { } job && job != _watched.Job)
-            _watched = (job, now, now + LookInterval, 0);
-        while (Journal.Jobs.TryDequeue(out var next))
-            _jobs.Start(next);
+        while (Journal.Jobs.TryDequeue(out var job))
+            Start(job);
     }
 
-    /// <summary>The group is being left: a turn that writes what is left. Returns whether there is nothing more to wait for.</summary>
-    public bool TrySettle(RaftCore core, RaftEffects effects)
+    /// <summary>Writes what is pending while the group is being left. Returns whether nothing is left to wait for.</summary>
+    public bool TrySettle()
     {
         if (IsFull)
             return true;
         Journal.Close();
-        Advance(core, effects);
-        Plan(core);
-        return IsFull || Journal.IsSettled(core);
+        Advance();
+        Persist(null);
+        return IsFull || Journal.IsIdle;
     }
 
     /// <summary>The error for a folder that has less than others know it to have had. It is marked when it is closed.</summary>
@@ -206,9 +206,10 @@ internal sealed class GroupKeeper
         {
             await _lease.Free.ConfigureAwait(false);
             await _jobs.DrainAsync().ConfigureAwait(false);
-            _journal?.Dispose();
+            _journal?.Core.AbandonSnapshot();
+            _journal?.Writer.Dispose();
             _reopened?.Files.Dispose();
-            if (_journal is not null && _open is { Folder: var folder } && cause is StorageException { Problem: StorageProblem.OldCopy })
+            if (_journal is not null && _folder is { } folder && cause is StorageException { Problem: StorageProblem.OldCopy })
                 await _data.Workers.RunAsync(folder.MarkAsOldCopy).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
@@ -221,7 +222,7 @@ internal sealed class GroupKeeper
         }
     }
 
-    private OpenedJournal? Open(RaftSettings settings, IKeptState? machine, GroupId? seed, bool converts)
+    private OpenedJournal? Open(RaftSettings settings, GroupId? seed, bool converts)
     {
         var disk = _data.Groups.Open($"{_id}");
         _data.Groups.FlushNames(); // a process that was killed may have made the folder only
@@ -241,20 +242,45 @@ internal sealed class GroupKeeper
         var record = _context.Layouts?.Record;
         var about = _context.About with { ConvertedFrom = seed?.ToString(null, null), Layout = record?.Text };
         var folder = new GroupFolder(disk, _id, about, settings.Voters);
-        _open = (folder, machine, settings);
+        _folder = folder;
         _recorder = record is null ? null : new LayoutRecorder(_context, _jobs, folder, record);
 
         // The only voter has nobody to get its memory from.
         var isOnlyVoter = settings is { Voters: 1, DesiredVoters: 1, IsVoter: true };
-        return folder.Open(Log.Memory, mayRenew: !isOnlyVoter, _context.Random, _data.Limits.Segments);
+        return folder.Open(_log, mayRenew: !isOnlyVoter, _context.Random, _data.Limits.Segments);
     }
 
-    private OpenedJournal TakeOpened()
+    private OpenedJournal? TakeOpened()
     {
-        var (opened, (_, machine, settings)) = (_reopened!, _open!.Value); // the job that has just completed has set both
+        var opened = _reopened;
         _reopened = null;
-        _journal = new JournalCore(opened, Log, machine, settings.IsDurable, _data.Limits);
         return opened;
+    }
+
+    private void Start(JournalJob job)
+    {
+        var writer = Opened.Writer;
+        var work = new DiskJob(() => writer.Execute(job));
+        if (job is JournalJob.Batch)
+            _watched = (work, _context.Now, _context.Now + LookInterval, 0);
+        _running.Add((job, work));
+        _jobs.Start(work);
+    }
+
+    private LogIndex? CompleteJobs()
+    {
+        LogIndex? durable = null;
+        for (var i = _running.Count - 1; i >= 0; i--)
+        {
+            var (job, work) = _running[i];
+            if (!work.IsDone)
+                continue;
+            _running.RemoveAt(i);
+            durable = Journal.Complete(job, work.Error, Opened.Writer.Usage) ?? durable;
+        }
+
+        Watch();
+        return durable;
     }
 
     private void OnError(Exception error)
@@ -274,13 +300,17 @@ internal sealed class GroupKeeper
             _reopening = null;
             if (job.Error is { } error)
                 ExceptionDispatchInfo.Throw(error);
-            Log.Resume(TakeOpened().Log.Available);
+            var opened = TakeOpened()!; // The job has succeeded.
+            _running.Clear();
+            Journal.Resume(opened);
+            _journal = (Journal, new JournalWriter(opened));
             Outage = null;
         }
         else if (_context.Now >= _retry.Deadline)
         {
-            var (incarnation, flushed) = (Journal.Incarnation, Log.Flushed);
-            Journal.Dispose();
+            var (incarnation, flushed) = (Opened.Writer.Incarnation, Journal.Durable);
+            Journal.AbandonSnapshot();
+            Opened.Writer.Dispose();
             _jobs.Start(_reopening = new DiskJob(() => Reopen(incarnation, flushed)));
         }
     }
@@ -289,7 +319,7 @@ internal sealed class GroupKeeper
     {
         // Reading the journal is expensive, so a segment's worth of space is tried first.
         JournalFiles.PrepareSegment(_data.Groups.Open($"{_id}"), _data.Limits.Segments.Smallest);
-        _reopened = _open!.Value.Folder.Open(new InMemoryLogStore(), mayRenew: false, _context.Random, _data.Limits.Segments); // it was open before
+        _reopened = _folder!.Open(new InMemoryLogStore(), mayRenew: false, _context.Random, _data.Limits.Segments); // it was open before
         if (_reopened.Files.Incarnation != incarnation || _reopened.Log.Last.Index < flushed)
             throw new IOException("Files were removed from the directory while the group was running.");
     }
@@ -297,14 +327,14 @@ internal sealed class GroupKeeper
     private void OnCompleted(DiskJob job)
     {
         if (job == _watched.Job && job.Error is null && _journal is { } journal)
-            _metrics.Flushed(_context.Now - _watched.Since, journal.Bytes);
+            _metrics.Flushed(_context.Now - _watched.Since, journal.Writer.Usage.LogBytes + journal.Writer.Usage.SnapshotBytes);
     }
 
     private void Watch()
     {
-        if (Journal.Writing is null)
+        if (!Journal.IsWriting)
             Outage = null;
-        if (Journal.Writing is null || _context.Now < _watched.LookAt)
+        if (!Journal.IsWriting || _context.Now < _watched.LookAt)
             return;
         _watched = _watched with { LookAt = _context.Now + LookInterval, Looks = _watched.Looks + 1 };
         if (_watched.Looks == 1)

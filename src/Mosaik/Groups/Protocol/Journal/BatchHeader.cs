@@ -27,6 +27,9 @@ internal readonly record struct BatchHeader(
 
     private static ReadOnlySpan<byte> Magic => "MOSKBAT1"u8;
 
+    /// <summary>The bytes that a batch with such a body occupies in a segment.</summary>
+    public static long SizeOfBatch(long bodyBytes) => JournalBlock.RoundUp(Length + bodyBytes);
+
     /// <summary>Writes the head in front of a body that is in place already.</summary>
     public void Write(Span<byte> batch)
     {

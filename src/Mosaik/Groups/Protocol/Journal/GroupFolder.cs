@@ -1,5 +1,4 @@
 using Mosaik.Groups.Protocol.Raft;
-using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Storage;
@@ -53,7 +52,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
     /// <param name="journal">Of a member that does not run, and has entries.</param>
     /// <param name="self">Its peer.</param>
     public static void Recover(OpenedJournal journal, PeerId self) =>
-        Recover(journal.Files, journal.Log.Last.Index, journal.Memory.Term, self, TargetSizeOf(journal));
+        Recover(journal.Files, journal.Log.Last.Index, journal.HardState.Term, self, TargetSizeOf(journal));
 
     /// <summary>The same for files whose log ends at an index, in a term.</summary>
     public static void Recover(JournalFiles files, LogIndex last, Term current, PeerId self, int? targetSize = null)
@@ -87,7 +86,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
                 return RosterEntry.TargetSizeOf(entry.Bytes.Span);
         }
 
-        return journal.Memory.Roster?.Entry.Roster.TargetSize;
+        return journal.Roster?.Entry.Roster.TargetSize;
     }
 
     private OpenedJournal Renew(string damage, ILogStore log, RandomSource random, SegmentSizes sizes)
@@ -109,7 +108,12 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
                 files.Write(new JournalBatch(), Term.Zero, null, LogIndex.Zero);
             if (_about with { Condition = condition } is var wanted && wanted != found)
                 wanted.Write(disk);
-            return new OpenedJournal(files, log, restored, MemoryOf(restored)) { IsRenewed = condition == FolderCondition.Renewed, IsNew = isNew };
+            return new OpenedJournal(files, log, restored, restored.HardState)
+            {
+                Roster = RosterOf(restored),
+                IsRenewed = condition == FolderCondition.Renewed,
+                IsNew = isNew,
+            };
         }
         catch
         {
@@ -118,25 +122,12 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         }
     }
 
-    private Remembered MemoryOf(RestoredLog restored)
+    private (LogIndex, RosterEntry)? RosterOf(RestoredLog restored)
     {
-        (LogIndex, RosterEntry)? roster = null;
-        if (restored.State is { Header.RosterIndex.IsZero: false } state)
-        {
-            if (state.Pieces.Count == 0 || !RosterEntry.TryRead(state.Pieces[0].Span, voters, out var entry) || entry is null)
-                throw new IOException(
-                    $"The snapshot at entry {state.Header.Cursor.Index} has a voter set that this version of Mosaik "
-                    + "cannot read.");
-            roster = (state.Header.RosterIndex, entry);
-        }
-
-        return new Remembered(restored.Term, restored.Vote, restored.Committed)
-        {
-            Roster = roster,
-            Lineage = restored.Lineage,
-            IsMixed = restored.IsMixed,
-            Company = restored.Peers,
-            Marks = restored.DiskMarks,
-        };
+        if (restored.State is not { Header.RosterIndex.IsZero: false } state)
+            return null;
+        return state.Pieces.Count > 0 && RosterEntry.TryRead(state.Pieces[0].Span, voters, out var entry) && entry is not null
+            ? (state.Header.RosterIndex, entry)
+            : throw new IOException($"The snapshot at entry {state.Header.Cursor.Index} has a voter set that this version of Mosaik cannot read.");
     }
 }

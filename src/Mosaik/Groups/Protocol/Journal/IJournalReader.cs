@@ -21,9 +21,9 @@ internal interface IJournalReader
     /// <summary>Available: to which founding entries of the first term belong, and whether there were plain members.</summary>
     void Found(UniqueId? lineage, bool isMixed);
 
-    /// <inheritdoc cref="Remembered.Company"/>
+    /// <inheritdoc cref="HardState.KnownPeers"/>
     void Company(IReadOnlyList<PeerId> peers);
 
-    /// <inheritdoc cref="Remembered.Marks"/>
+    /// <inheritdoc cref="HardState.Watermarks"/>
     void Marks(IReadOnlyList<DiskMark> marks);
 }

@@ -1,7 +1,9 @@
 using System.Runtime.InteropServices;
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Journal;
 
@@ -31,6 +33,9 @@ internal sealed class JournalBatch
         Resized = 7,
     }
 
+    /// <summary>Whether entries begin with their <see cref="EntryKind"/>, as in Majority.</summary>
+    public bool HasEntryKinds { get; init; }
+
     /// <summary>Bytes of the entries in it.</summary>
     public long EntryBytes { get; private set; }
 
@@ -41,8 +46,41 @@ internal sealed class JournalBatch
     public long MostBytes => EntryBytes + ((long)_entries.Count * MostPerEntry) + ((long)_records.Count * MostPerRecord)
         + MostFor(_company?.Count) + MostFor(_marks?.Count);
 
-    /// <summary>At most so many bytes are added by what a batch says besides the log, about so many members.</summary>
-    public static int MostForHints(int members) => (3 * MostPerRecord) + (members * MostPerMember);
+    /// <summary>An upper bound for the bytes that <see cref="AddMetadata"/> adds.</summary>
+    public static int MaxMetadataBytes(in HardState state) => (3 * MostPerRecord) + ((state.KnownPeers.Count + state.Watermarks.Count) * MostPerMember);
+
+    /// <summary>Adds the log changes of a request that does not replace the log.</summary>
+    public void Add(WriteRequest request)
+    {
+        if (request.TruncateFrom is { } from)
+            Truncate(from);
+        for (var i = 0; i < request.Entries.Count; i++)
+        {
+            var entry = request.Entries[i];
+            Append(new LogIndex(request.FirstIndex.Value + (ulong)i), entry.Term, entry.Bytes);
+        }
+    }
+
+    /// <summary>Adds the changed parts of the hard state that a batch's header does not contain.</summary>
+    public void AddMetadata(in HardState state, in HardState since)
+    {
+        if (state.Lineage != since.Lineage || state.IsMixed != since.IsMixed)
+            Found(state.Lineage, state.IsMixed);
+        if (!ReferenceEquals(state.KnownPeers, since.KnownPeers) && !state.KnownPeers.SequenceEqual(since.KnownPeers))
+            Company(state.KnownPeers);
+        if (!ReferenceEquals(state.Watermarks, since.Watermarks) && !state.Watermarks.SequenceEqual(since.Watermarks))
+            Marks(state.Watermarks);
+    }
+
+    /// <summary>Adds a range of a log's entries.</summary>
+    public void Append(ILogStore log, LogIndex after, LogIndex last)
+    {
+        for (var index = after.Next; index <= last; index = index.Next)
+        {
+            Invariant.Always(log.TryGet(index, out var entry), "entries that are not durable are still in memory");
+            Append(index, entry.Term, entry.Bytes);
+        }
+    }
 
     /// <summary>An entry that follows the last one.</summary>
     public void Append(LogIndex index, Term term, ReadOnlyMemory<byte> bytes)
@@ -54,10 +92,11 @@ internal sealed class JournalBatch
             _records.Add(new Record(Kind.Entries, index, term, 1));
         _entries.Add(bytes);
         EntryBytes += bytes.Length;
-    }
 
-    /// <summary>Marks a batch with a roster entry of a resized group, so that an earlier version reports a newer format.</summary>
-    public void MarkResized() => _records.Add(new Record(Kind.Resized, default, default, 0));
+        // An earlier release cannot read the configuration entry of a resized group. This record makes it report a newer format.
+        if (HasEntryKinds && RosterEntry.IsSized(bytes.Span))
+            _records.Add(new Record(Kind.Resized, default, default, 0));
+    }
 
     /// <inheritdoc cref="IJournalReader.Truncate"/>
     public void Truncate(LogIndex at) => _records.Add(new Record(Kind.Truncate, at, default, 0));

@@ -1,110 +1,92 @@
 using System.Runtime.ExceptionServices;
-using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Remembering;
 
 namespace Mosaik.Groups.Protocol.Journal;
 
-// States: saved so that old segments can go, and whenever the log was replaced by the state of another member.
+// A snapshot is saved to compact the log, and after a snapshot from another member has replaced the log.
 internal sealed partial class JournalCore
 {
-    private readonly Saving _saving;
+    private StateSaver? _saver;
+    private SnapshotPoint _applied;
+    private LogCursor _lastSnapshot;
+    private TimeSpan _snapshotRetryAt;
+    private Exception? _snapshotError;
 
-    private bool MustSave => Log.IsReplaced && _machine?.NeedsOldLog != true;
+    // The size of all entries that were read or appended.
+    private long _entryBytes;
 
-    /// <summary>Why a state could not be saved that will be tried again; once for each.</summary>
-    public Exception? TakeSaveError()
+    private bool MustSnapshot => _pending.NeedsSnapshot && _machine?.NeedsOldLog != true;
+
+    /// <summary>Returns, once, the error of a snapshot that will be retried.</summary>
+    public Exception? TakeSnapshotError()
     {
-        (var error, _saving.Error) = (_saving.Error, null);
+        var error = _snapshotError;
+        _snapshotError = null;
         return error;
     }
 
-    /// <summary>After a failure, when no job runs any more.</summary>
-    public void Dispose()
+    /// <summary>Releases the state machine's snapshot, if one is being saved. No job may be running.</summary>
+    public void AbandonSnapshot()
     {
-        _saving.Saver?.Abandon();
-        _saving.Saver?.Writer?.Dispose();
-        _files.Dispose();
+        _saver?.Abandon();
+        _saver = null;
     }
 
-    private void PlanState(RaftCore core, TimeSpan now)
+    private void PlanSnapshot(TimeSpan now)
     {
-        if (_saving.Saver is { IsGone: true } gone)
+        if (_saver is { IsDiscarded: true } discarded)
         {
-            if (gone.Error is { } error && Log.IsReplaced && !Log.IsPinLost)
+            if (discarded.Error is { } error && _pending.NeedsSnapshot && !discarded.IsObsolete)
                 ExceptionDispatchInfo.Throw(error);
-            if (gone.Error is not null)
-                (_saving.Error, _saving.NotBefore) = (gone.Error, now + _limits.SaveRetry);
-            _saving.Saver = null;
-            Log.Pin(null);
+            if (discarded.Error is not null)
+                (_snapshotError, _snapshotRetryAt) = (discarded.Error, now + _limits.SaveRetry);
+            _saver = null;
         }
 
-        // While a batch is written the files are the job's, and the name of the state may still be in use.
-        if (_saving.Saver is null && _writing is null && (Log.IsReplaced ? MustSave : IsStateDue(core, now)))
-        {
-            var cursor = core.Committed;
-            _saving.Saver = _machine is null
-                ? new StateSaver(_files.Disk, cursor, null, new SavedEntries(Log, cursor.Index))
-                : new StateSaver(_files.Disk, cursor, core.CommittedRosterEntry, _machine.Save());
-            Log.Pin(cursor.Index);
-        }
-
-        if (Log.IsPinLost || (_isClosing && !Log.IsReplaced))
-            _saving.Saver?.Abandon();
-        if (_saving.Saver?.NextJob() is { } job)
+        // A checkpoint in flight still uses the name of the temporary file.
+        if (_saver is null && !_isWriting && (_pending.NeedsSnapshot ? MustSnapshot : IsCompactionDue(now)))
+            _saver = BeginSnapshot();
+        if (_isClosing && !_pending.NeedsSnapshot)
+            _saver?.Abandon();
+        if (_saver?.NextJob() is { } job)
             Jobs.Enqueue(job);
     }
 
     /// <remarks>
-    /// Each state is paid for by as many bytes of segments, so that a large one is written seldom. Entries are written again only where
-    /// most of the segments is the room behind small batches.
+    /// The log must have grown by the size of the last snapshot, which bounds write amplification. A snapshot that consists of the entries is
+    /// worthwhile only if most of the log is the padding of small batches.
     /// </remarks>
-    private bool IsStateDue(RaftCore core, TimeSpan now)
+    private bool IsCompactionDue(TimeSpan now)
     {
-        var worth = _machine is null ? Math.Max(_saving.Bytes, 2 * Log.EntryBytes) : _saving.Bytes;
-        return _files.Size >= Math.Max(_limits.SaveAfterBytes, worth) && !_isClosing && now >= _saving.NotBefore
-            && core.State == RaftState.Running && !core.Committed.Index.IsZero && core.Committed != _saving.Cursor;
+        var cost = _machine is null ? Math.Max(_usage.SnapshotBytes, 2 * _entryBytes) : _usage.SnapshotBytes;
+        return _usage.LogBytes >= Math.Max(_limits.SaveAfterBytes, cost) && !_isClosing && now >= _snapshotRetryAt
+            && _applied.IsConsistent && !_applied.Cursor.Index.IsZero && _applied.Cursor != _lastSnapshot;
     }
 
-    private void GoOnFrom(StateSaver saver, RaftCore core, TimeSpan now)
+    private StateSaver BeginSnapshot()
     {
-        var (memory, cursor, writer) = (MemoryOf(core), saver.Cursor, saver.Writer!); // complete, so there is one
-        var rest = new JournalBatch();
+        var cursor = _applied.Cursor;
+        var suffix = new JournalBatch { HasEntryKinds = _isSynchronous };
 
-        // No older state leads here, even if its log has an entry of that index and term.
-        if (Log.IsReplaced)
-            rest.Truncate(LogIndex.One);
-        rest.BeginBehind(cursor);
-        for (var index = cursor.Index.Next; Log.TryGet(index, out var entry); index = index.Next)
-            rest.Append(index, entry.Term, entry.Bytes);
-        NoteHints(rest, memory, new Remembered(default, null, default));
-
-        // What the state has, the journal before it must have too: the older state leads here through it.
-        var before = _spare = Log.Take(_spare);
-        NoteHints(before, memory, before.IsEmpty ? memory : _begun);
-        (_saving.Saver, _saving.Cursor, _saving.Bytes, _isSealed) = (null, cursor, writer.Length, false);
-        Log.Pin(null);
-        Begin(memory, now, () =>
-        {
-            using (writer)
-            {
-                if (!before.IsEmpty)
-                    _files.Write(before, memory.Term, memory.Vote, memory.Committed);
-                _files.GoOnFrom(writer, cursor, saver.RosterIndex, rest, memory.Term, memory.Vote, memory.Committed, _machine is null);
-            }
-        });
+        // The older snapshot must not be combined with the new log, even if its own log has an entry with this index and term.
+        if (_pending.NeedsSnapshot)
+            suffix.Truncate(LogIndex.One);
+        suffix.BeginBehind(cursor);
+        suffix.Append(_log, after: cursor.Index, _log.Last.Index);
+        return _machine is null
+            ? new StateSaver(_applied with { Roster = null }, new SavedEntries(_log, cursor.Index), suffix)
+            : new StateSaver(_applied, _machine.Save(), suffix);
     }
 
-    /// <summary>The last state, and the next one.</summary>
-    private sealed class Saving
+    private JournalJob.Checkpoint CheckpointOf(StateSaver saver)
     {
-        public LogCursor Cursor { get; set; }
-
-        public long Bytes { get; set; }
-
-        public StateSaver? Saver { get; set; }
-
-        public TimeSpan NotBefore { get; set; }
-
-        public Exception? Error { get; set; }
+        saver.Suffix.AddMetadata(_requested, since: HardState.Empty);
+        var changes = _pending.BeginBatch(isCheckpoint: true);
+        if (!changes.IsEmpty)
+            changes.AddMetadata(_requested, since: _begun);
+        _saver = null;
+        _lastSnapshot = saver.Point.Cursor;
+        _isSealed = false;
+        return new JournalJob.Checkpoint(changes, _requested, saver.Point, saver.Suffix, IsEntries: _machine is null);
     }
 }

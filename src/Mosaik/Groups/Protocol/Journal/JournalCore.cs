@@ -1,184 +1,190 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.ExceptionServices;
-using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Journal;
 
 /// <summary>
-/// Keeps on the disk what a <see cref="RaftCore"/> has to remember: decides what is written when, and tells the core what is there
-/// (docs/protocol/storage.md#writing).
+/// The write-ahead log of a group as a pure state machine: it turns Raft's <see cref="WriteRequest"/>s into <see cref="JournalJob"/>s, and
+/// completed jobs into a durable index (docs/protocol/storage.md#writing).
 /// </summary>
 /// <remarks>
-/// <para>Its owner calls <see cref="Advance"/> before the inputs of a turn and <see cref="Plan"/> after them, runs the <see cref="Jobs"/>
-/// beside the loop, and lets no effects of the core leave while this <see cref="Holds"/> them.</para>
-/// <para>One batch is written at a time, and takes all that came meanwhile. Beside it the next segment is filled with zeros, and a state is
-/// saved. An error of the first ends the group, for nobody knows what it has left; the others are tried again.</para>
+/// <para>After each step of Raft, the owner calls <see cref="Accept"/> and <see cref="Plan"/>, starts the <see cref="Jobs"/>, and holds back
+/// Raft's effects while <see cref="MustSync"/> is true. It reports each finished job to <see cref="Complete"/>.</para>
+/// <para>One batch is in flight at a time, and the next one contains everything that arrived meanwhile (group commit). A failed batch is
+/// fatal, because the content of the file is unknown afterwards. A failed preallocation or snapshot is retried.</para>
 /// </remarks>
 internal sealed partial class JournalCore
 {
-    private readonly JournalFiles _files;
+    private readonly ILogStore _log;
     private readonly IKeptState? _machine;
     private readonly JournalLimits _limits;
-    private readonly bool _isAwaited;
+    private readonly bool _isSynchronous;
+    private readonly PendingLog _pending;
 
-    // What the last batch says that was begun, and the last one that was flushed.
-    private Remembered _begun;
-    private Remembered _flushed;
-    private DiskJob? _writing;
-    private JournalBatch _spare = new();
-    private TimeSpan _writtenAt;
+    // The hard state of the last request, of the last batch that began, and of the last batch that completed.
+    private HardState _requested, _begun, _durable;
+    private JournalUsage _usage;
+    private TimeSpan _lastBatchAt;
+    private ulong _preallocatedAfter;
+    private bool _isWriting, _isPreallocating, _isClosing;
 
-    // Whether the last batch is empty: then no other can be taken for an unfinished write.
+    // Whether the last batch is empty. It proves that the batch before it was complete, so that corruption there is not taken for a torn write.
     private bool _isSealed;
-    private bool _isClosing;
 
-    private DiskJob? _preparing;
-    private ulong _preparedBehind;
-
-    /// <param name="journal">As it was opened.</param>
-    /// <param name="log">The log of the core, over the entries that were read.</param>
-    /// <param name="machine">Saves the state; null = it cannot, and all entries are kept.</param>
-    /// <param name="isAwaited">Whether the core answers only for what is flushed.</param>
-    /// <param name="limits">Sizes and times.</param>
-    public JournalCore(OpenedJournal journal, JournaledLog log, IKeptState? machine, bool isAwaited, JournalLimits limits)
+    /// <param name="journal">What was read from the disk. Its log is the one that Raft continues, and this class only reads it.</param>
+    /// <param name="machine">Takes snapshots, or null if the state machine cannot.</param>
+    /// <param name="isSynchronous">Whether Raft acknowledges only what is durable, as in Majority.</param>
+    /// <param name="limits">The sizes and intervals.</param>
+    public JournalCore(OpenedJournal journal, IKeptState? machine, bool isSynchronous, JournalLimits limits)
     {
-        (_files, _machine, _isAwaited, _limits) = (journal.Files, machine, isAwaited, limits);
-        (Log, log.EntryBytes, log.HasKinds) = (log, journal.Restored.EntryBytes, isAwaited);
-        _begun = _flushed = journal.Memory;
-        _saving = new Saving { Bytes = journal.Restored.State?.Bytes ?? 0, Cursor = journal.Restored.State?.Header.Cursor ?? default };
+        (_log, _machine, _isSynchronous, _limits) = (journal.Log, machine, isSynchronous, limits);
+        _pending = new PendingLog(_log.Last.Index, hasEntryKinds: isSynchronous);
+        _requested = journal.HardState;
+        Load(journal);
     }
 
-    /// <summary>The log for the core.</summary>
-    public JournaledLog Log { get; }
+    /// <summary>The jobs to start. The owner removes them.</summary>
+    public Queue<JournalJob> Jobs { get; } = new();
 
-    /// <inheritdoc cref="JournalFiles.Incarnation"/>
-    public Incarnation Incarnation => _files.Incarnation;
+    /// <inheritdoc cref="PendingLog.Durable"/>
+    public LogIndex Durable => _pending.Durable;
 
-    /// <summary>What is to be run; the owner takes them out.</summary>
-    public Queue<DiskJob> Jobs { get; } = new();
+    /// <summary>Whether a batch is in flight.</summary>
+    public bool IsWriting => _isWriting;
 
-    /// <summary>The batch that is being written.</summary>
-    public DiskJob? Writing => _writing;
+    /// <summary>Whether so much waits for the disk that Raft must not get more input (backpressure).</summary>
+    public bool IsBacklogged => _pending.Batch.EntryBytes > _limits.BacklogBytes || _saver?.Suffix.EntryBytes > 8 * _limits.BacklogBytes;
 
-    /// <summary>What a start would have to read. Asked between two batches.</summary>
-    public long Bytes => _files.Size + _saving.Bytes;
+    /// <summary>Whether Raft's effects have to wait, because its term or vote is not durable yet.</summary>
+    public bool MustSync => _isSynchronous && !_requested.HasSameVote(_durable);
 
-    /// <summary>Whether so much waits for the disk that the core must not be given more.</summary>
-    public bool IsBacklogged => Log.Notes.EntryBytes > _limits.BacklogBytes || Log.PinnedBytes > 8 * _limits.BacklogBytes;
+    /// <summary>Whether everything is on the disk and no job is running.</summary>
+    public bool IsIdle => !_isWriting && !_isPreallocating && _saver is null && !MustSnapshot && NextDeadline == TimeSpan.MaxValue;
 
-    /// <summary>Whether the core's term or vote is not on the disk yet, and it has promised that it would be.</summary>
-    public bool Holds(RaftCore core) => _isAwaited && (core.Term != _flushed.Term || core.VotedFor != _flushed.Vote);
+    /// <summary>When <see cref="Plan"/> will start a batch, unless a job completes first.</summary>
+    public TimeSpan NextDeadline => _isWriting || (_isPreallocating && NeedsSegment) ? TimeSpan.MaxValue : BatchDueAt;
 
-    /// <summary>Whether everything is on the disk, and nothing is under way.</summary>
-    public bool IsSettled(RaftCore core) => _writing is null && _preparing is null && _saving.Saver is null && !MustSave
-        && NextDeadline(core) == TimeSpan.MaxValue;
+    /// <summary>Whether the next batch may start a new segment, which it must not do while that segment is being preallocated.</summary>
+    private bool NeedsSegment => !_usage.HasRoomFor(_pending.Batch.MostBytes + JournalBatch.MaxMetadataBytes(_requested));
 
-    /// <summary>When <see cref="Plan"/> has something to do, if no job ends before.</summary>
-    public TimeSpan NextDeadline(RaftCore core) =>
-        _writing is not null || (_preparing is not null && NeedsSegment(core)) ? TimeSpan.MaxValue : DueAt(core);
-
-    /// <summary>The group ends: what is left is written at once, and no state that is not needed.</summary>
-    public void Close() => _isClosing = true;
-
-    /// <summary>Takes in the jobs that are done.</summary>
-    /// <exception cref="IOException">A batch could not be written.</exception>
-    public void Advance(RaftCore core, TimeSpan now, RaftEffects effects)
+    private TimeSpan BatchDueAt
     {
-        // A segment that could not be prepared is made when it is needed, and fails then if it must.
-        if (_preparing is { IsDone: true })
-            _preparing = null;
-        if (_writing is not { IsDone: true } written)
-            return;
-        if (written.Error is { } error)
-            ExceptionDispatchInfo.Throw(error);
-        (_writing, _flushed) = (null, _begun);
-        _spare.Clear();
-        Log.Flushed = Log.Intact;
-        core.OnStored(Log.Intact, now, effects);
-    }
-
-    /// <summary>Asks for the jobs that are due.</summary>
-    /// <exception cref="IOException">A state that the log begins behind could not be saved.</exception>
-    public void Plan(RaftCore core, TimeSpan now)
-    {
-        PlanState(core, now);
-        if (_writing is not null)
-            return;
-        if (_saving.Saver is { IsComplete: true } saver && _preparing is null)
+        get
         {
-            GoOnFrom(saver, core, now);
+            if (!_pending.Batch.IsEmpty || !_requested.HasSameVote(_begun))
+                return _isSynchronous || _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.LazyInterval;
+            if (_isSealed && (_pending.NeedsSnapshot || _requested == _begun))
+                return TimeSpan.MaxValue;
+            return _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.IdleAfter;
+        }
+    }
+
+    /// <summary>Takes over the changes of one step of Raft.</summary>
+    public void Accept(WriteRequest request)
+    {
+        Invariant.Always(request.HardState.Term >= _requested.Term, "the term never decreases");
+        Invariant.Holds(!_isSynchronous || _requested.Vote is null || request.HardState.Term > _requested.Term || request.HardState.HasSameVote(_requested));
+        _pending.Add(request);
+        _saver?.Add(request);
+        _requested = request.HardState;
+        _applied = request.Applied;
+        for (var i = 0; i < request.Entries.Count; i++)
+            _entryBytes += request.Entries[i].Bytes.Length;
+    }
+
+    /// <summary>Adds the jobs that are due to <see cref="Jobs"/>.</summary>
+    /// <exception cref="IOException">A snapshot that the log depends on could not be saved.</exception>
+    public void Plan(TimeSpan now)
+    {
+        PlanSnapshot(now);
+        if (_isWriting)
+            return;
+        if (_saver is { IsComplete: true } saver && !_isPreallocating)
+        {
+            Begin(CheckpointOf(saver), now);
             return;
         }
 
-        if (!NeedsSegment(core))
-            PrepareSegment();
-        if (now >= NextDeadline(core))
-            WriteBatch(core, now);
+        if (!NeedsSegment)
+            PlanPreallocation();
+        if (now >= NextDeadline)
+            Begin(NextBatch(), now);
     }
 
-    /// <summary>Whether the next batch may begin a segment: it must not while that is being filled with zeros.</summary>
-    private bool NeedsSegment(RaftCore core) =>
-        !_files.HasRoomFor(Log.Notes.MostBytes + JournalBatch.MostForHints(core.Company.Count + core.Marks.Count));
-
-    private TimeSpan DueAt(RaftCore core)
+    /// <summary>Takes the outcome of a job.</summary>
+    /// <param name="job">The job.</param>
+    /// <param name="error">What it threw, if anything.</param>
+    /// <param name="usage">The writer's current <see cref="JournalWriter.Usage"/>.</param>
+    /// <returns>The index to pass to Raft as durable, if the job was a batch.</returns>
+    /// <exception cref="IOException">A batch has failed.</exception>
+    public LogIndex? Complete(JournalJob job, Exception? error, JournalUsage usage)
     {
-        if (!Log.Notes.IsEmpty || core.Term != _begun.Term || core.VotedFor != _begun.Vote)
-            return _isAwaited || _isClosing ? TimeSpan.Zero : _writtenAt + _limits.LazyInterval;
-        if (_isSealed && (Log.IsReplaced || !HasHints(core)))
-            return TimeSpan.MaxValue;
-        return _isClosing ? TimeSpan.Zero : _writtenAt + _limits.IdleAfter;
+        // A segment whose preallocation has failed is created by the batch that needs it, which then reports the error.
+        _isPreallocating &= job is not JournalJob.Preallocate;
+        if (job is JournalJob.Snapshot)
+            _saver?.OnCompleted(error);
+        if (job is not JournalJob.Batch batch)
+            return null;
+        if (error is not null)
+            ExceptionDispatchInfo.Throw(error);
+        Invariant.Always(_isWriting && batch.HardState == _begun, "batches complete in the order in which they began");
+        _isWriting = false;
+        _durable = batch.HardState;
+        _usage = usage;
+        _pending.EndBatch();
+        return _pending.Durable;
     }
 
-    private bool HasHints(RaftCore core) => core.Committed.Index != _begun.Committed || core.FoundingLineage != _begun.Lineage
-        || core.IsMixed != _begun.IsMixed || IsNews(core.Company, _begun.Company) || IsNews(core.Marks, _begun.Marks);
+    /// <summary>Prepares for shutdown: what is pending is written immediately, and only a snapshot that the log depends on is saved.</summary>
+    public void Close() => _isClosing = true;
 
-    private static bool IsNews<T>(IReadOnlyList<T> now, IReadOnlyList<T> before) => !ReferenceEquals(now, before) && !now.SequenceEqual(before);
-
-    private static Remembered MemoryOf(RaftCore core) => new(core.Term, core.VotedFor, core.Committed.Index)
+    /// <summary>Continues with a journal that was opened again after a failed job. No earlier job may be running or be reported.</summary>
+    public void Resume(OpenedJournal journal)
     {
-        Lineage = core.FoundingLineage,
-        IsMixed = core.IsMixed,
-        Company = core.Company,
-        Marks = core.Marks,
-    };
-
-    /// <summary>Notes what has changed besides the log.</summary>
-    private static void NoteHints(JournalBatch batch, Remembered now, Remembered before)
-    {
-        if (now.Lineage != before.Lineage || now.IsMixed != before.IsMixed)
-            batch.Found(now.Lineage, now.IsMixed);
-        if (IsNews(now.Company, before.Company))
-            batch.Company(now.Company);
-        if (IsNews(now.Marks, before.Marks))
-            batch.Marks(now.Marks);
+        AbandonSnapshot();
+        Jobs.Clear();
+        _isWriting = _isPreallocating = _isSealed = false;
+        _preallocatedAfter = 0;
+        _pending.Resume(journal.Log.Available, _log);
+        Load(journal);
     }
 
-    private void WriteBatch(RaftCore core, TimeSpan now)
+    [MemberNotNull(nameof(_usage))]
+    private void Load(OpenedJournal journal)
     {
-        // Until a replaced log is saved the old one stays as it is, with what was true of it.
-        var memory = Log.IsReplaced ? _begun with { Term = core.Term, Vote = core.VotedFor } : MemoryOf(core);
-        var batch = Log.IsReplaced ? _spare : _spare = Log.Take(_spare);
-        NoteHints(batch, memory, _begun);
-        _isSealed = batch.IsEmpty && memory.Term == _begun.Term && memory.Vote == _begun.Vote;
-        Begin(memory, now, () => _files.Write(batch, memory.Term, memory.Vote, memory.Committed));
+        _begun = _durable = journal.HardState;
+        _usage = journal.Usage;
+        _entryBytes = journal.Restored.EntryBytes;
+        _lastSnapshot = journal.Restored.State?.Header.Cursor ?? default;
     }
 
-    private void Begin(Remembered memory, TimeSpan now, Action write)
+    private JournalJob.Append NextBatch()
     {
-        (_begun, _writtenAt) = (memory, now);
-        Jobs.Enqueue(_writing = new DiskJob(() =>
-        {
-            write();
-            _files.NameNewest();
-        }));
+        // The rest of the hard state describes the new log, so it must not be written next to the old one.
+        var state = _pending.NeedsSnapshot ? _begun with { Term = _requested.Term, Vote = _requested.Vote } : _requested;
+        var batch = _pending.BeginBatch(isCheckpoint: false);
+        batch.AddMetadata(state, since: _begun);
+        _isSealed = batch.IsEmpty && state.HasSameVote(_begun);
+        return new JournalJob.Append(batch, state);
     }
 
-    private void PrepareSegment()
+    private void Begin(JournalJob.Batch job, TimeSpan now)
     {
-        if (_preparing is not null || _isClosing || _files.WantedSegment is not { } length || _preparedBehind == _files.SegmentNumber)
+        _isWriting = true;
+        _begun = job.HardState;
+        _lastBatchAt = now;
+        Jobs.Enqueue(job);
+    }
+
+    private void PlanPreallocation()
+    {
+        if (_isPreallocating || _isClosing || _usage.NextSegmentBytes is not { } bytes || _preallocatedAfter == _usage.Segment)
             return;
-        _preparedBehind = _files.SegmentNumber;
-        Jobs.Enqueue(_preparing = new DiskJob(() => JournalFiles.PrepareSegment(_files.Disk, length)));
+        _preallocatedAfter = _usage.Segment;
+        _isPreallocating = true;
+        Jobs.Enqueue(new JournalJob.Preallocate(bytes));
     }
 }

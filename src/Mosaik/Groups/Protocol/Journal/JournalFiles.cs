@@ -67,6 +67,8 @@ internal sealed partial class JournalFiles : IDisposable
     /// <summary>Where the last batch ends: the segment, and the block that begins there.</summary>
     public (string Name, int Block) End => (NameOf(_segment.Number, SegmentEnding), (int)(_position / JournalBlock.Size));
 
+    private long FreeBytes => _file is null ? 0 : _length - _position;
+
     /// <summary>
     /// Makes room for a segment, so that writing to it later changes nothing but its content: such flushes are faster. May run beside
     /// everything else.
@@ -125,8 +127,8 @@ internal sealed partial class JournalFiles : IDisposable
         file.Flush();
     }
 
-    /// <summary>Whether a batch with a body of so many bytes fits into the current segment.</summary>
-    public bool HasRoomFor(long body) => _file is not null && _position + JournalBlock.RoundUp(BatchHeader.Length + body) <= _length;
+    /// <summary>The current sizes, given that of the newest snapshot.</summary>
+    public JournalUsage UsageWith(long snapshotBytes) => new(SegmentNumber, FreeBytes, WantedSegment, Size, snapshotBytes);
 
     /// <summary>Writes a batch; it is on the disk afterwards.</summary>
     /// <param name="batch">What has changed.</param>
@@ -135,8 +137,8 @@ internal sealed partial class JournalFiles : IDisposable
     /// <param name="committed">What is known to be committed.</param>
     public void Write(JournalBatch batch, Term term, GroupMember? vote, LogIndex committed)
     {
-        var most = MostFor(batch);
-        if (!HasRoomFor(batch.MostBytes))
+        var most = BatchHeader.SizeOfBatch(batch.MostBytes);
+        if (most > FreeBytes)
             BeginSegment(most);
         var buffer = ArrayPool<byte>.Shared.Rent(checked((int)most));
         try
@@ -185,8 +187,6 @@ internal sealed partial class JournalFiles : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _file?.Dispose();
 
-    private static long MostFor(JournalBatch batch) => JournalBlock.RoundUp(BatchHeader.Length + batch.MostBytes);
-
     private static string NameOf(ulong number, string ending) =>
         string.Create(CultureInfo.InvariantCulture, $"{number:x16}{ending}");
 
@@ -202,7 +202,7 @@ internal sealed partial class JournalFiles : IDisposable
         batch.Write(ref writer);
         var length = writer.Position;
         var header = new BatchHeader(_segment.Salt, _nextBatch, 1, length, term, vote, committed);
-        var size = (int)JournalBlock.RoundUp(BatchHeader.Length + length);
+        var size = (int)BatchHeader.SizeOfBatch(length);
         buffer.AsSpan(BatchHeader.Length + length, size - BatchHeader.Length - length).Clear();
         header.Write(buffer);
         _position += size;

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Groups.Protocol.Sync;
 
@@ -7,9 +8,15 @@ namespace Mosaik.Groups.Protocol.Journal;
 /// <param name="Files">Its files.</param>
 /// <param name="Log">The entries behind the state.</param>
 /// <param name="Restored">What was read.</param>
-/// <param name="Memory">What of that a core starts with.</param>
-internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, RestoredLog Restored, Remembered Memory)
+/// <param name="HardState">The hard state that Raft starts with.</param>
+internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, RestoredLog Restored, HardState HardState)
 {
+    /// <summary>In Majority, the configuration entry of the snapshot, and its index.</summary>
+    public (LogIndex Index, RosterEntry Entry)? Roster { get; init; }
+
+    /// <summary>The current sizes of the files.</summary>
+    public JournalUsage Usage => Files.UsageWith(Restored.State?.Bytes ?? 0);
+
     /// <summary>Whether it has ever taken the place of a damaged one: then the group exists, and must not be begun from here.</summary>
     public bool IsRenewed { get; init; }
 

@@ -1,117 +1,88 @@
-using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Remembering;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Journal;
 
-/// <summary>A log whose changes are noted for the next batch. The memory stays what everybody reads.</summary>
-/// <param name="memory">Is filled with what the journal has, before anything is changed here.</param>
-internal sealed class JournaledLog(ILogStore memory) : ILogStore
+/// <summary>The changes of the log that wait for the next batch, and how much of the log is durable.</summary>
+/// <param name="last">The last entry of the journal that was opened.</param>
+/// <param name="hasEntryKinds">The value for <see cref="JournalBatch.HasEntryKinds"/>.</param>
+internal sealed class PendingLog(LogIndex last, bool hasEntryKinds)
 {
-    private LogIndex? _pin;
-    private long _bytesAtPin;
+    private LogIndex _last = last;
+    private JournalBatch _spare = new() { HasEntryKinds = hasEntryKinds };
 
-    /// <summary>What has changed since <see cref="Take"/>.</summary>
-    public JournalBatch Notes { get; private set; } = new();
+    // The end of the batch in flight. A truncation lowers it, because that batch does not contain the entries that replace its own.
+    private LogIndex _inFlight = last;
 
-    /// <summary>
-    /// Up to where the log is still as it was at <see cref="Take"/>: that flush must not vouch for entries that have replaced its own.
-    /// </summary>
-    public LogIndex Intact { get; private set; }
+    /// <summary>The changes since the last batch began.</summary>
+    public JournalBatch Batch { get; private set; } = new() { HasEntryKinds = hasEntryKinds };
 
-    /// <summary>Up to where the disk is known to have the entries that are in memory.</summary>
-    public LogIndex Flushed { get; set; }
+    /// <summary>The index up to which the disk has the current log.</summary>
+    public LogIndex Durable { get; private set; } = last;
 
-    /// <summary>Whether the log begins behind a state of another member: no batch can say that before the state is on the disk.</summary>
-    public bool IsReplaced { get; private set; }
+    /// <summary>Whether the log follows a snapshot that is not on the disk yet. Until it is, no change of the log can be written.</summary>
+    public bool NeedsSnapshot { get; private set; }
 
-    /// <summary>Whether the pinned entry was taken back, so that a state at it is of no use.</summary>
-    public bool IsPinLost { get; private set; }
-
-    /// <summary>Bytes of all entries that were ever appended, in earlier lives too.</summary>
-    public long EntryBytes { get; set; }
-
-    /// <summary>Those since <see cref="Pin"/>.</summary>
-    public long PinnedBytes => _pin is null ? 0 : EntryBytes - _bytesAtPin;
-
-    /// <summary>Whether entries begin with their <see cref="EntryKind"/>, as in Majority.</summary>
-    public bool HasKinds { get; set; }
-
-    /// <summary>The log itself.</summary>
-    public ILogStore Memory => memory;
-
-    public LogRange Available => memory.Available;
-
-    public LogCursor Last => memory.Last;
-
-    /// <summary>Gives the notes away; the next ones go into an empty batch.</summary>
-    public JournalBatch Take(JournalBatch empty)
+    /// <summary>Adds the changes of a request.</summary>
+    public void Add(WriteRequest request)
     {
-        (var notes, Notes, Intact, IsReplaced) = (Notes, empty, Last.Index, false);
-        return notes;
+        var expected = request.TruncateFrom ?? _last.Next;
+        Invariant.Always(request.ReplacesLog || request.FirstIndex == expected, "a write request continues the log of the previous one");
+        _last = new LogIndex(request.FirstIndex.Value + (ulong)request.Entries.Count - 1);
+        if (request.ReplacesLog)
+            Replace();
+        if (request.TruncateFrom is { Previous: var kept })
+        {
+            _inFlight = _inFlight < kept ? _inFlight : kept;
+            Durable = Durable < kept ? Durable : kept;
+        }
+
+        if (!NeedsSnapshot)
+            Batch.Add(request);
     }
 
-    /// <summary>Keeps the entries behind an index while the state at it is saved: the journal will go on with them. Null = none.</summary>
-    public void Pin(LogIndex? index) => (_pin, _bytesAtPin, IsPinLost) = (index, EntryBytes, false);
-
-    public LogIndex Append(Term term, ReadOnlyMemory<byte> entry)
+    /// <summary>Returns the changes for a batch, which are empty while <see cref="NeedsSnapshot"/>.</summary>
+    /// <param name="isCheckpoint">Whether the batch publishes a snapshot, and therefore contains the whole log after it.</param>
+    public JournalBatch BeginBatch(bool isCheckpoint)
     {
-        var index = memory.Append(term, entry);
-        EntryBytes += entry.Length;
-        if (!IsReplaced)
-            Notes.Append(index, term, entry);
-        if (!IsReplaced && HasKinds && RosterEntry.IsSized(entry.Span))
-            Notes.MarkResized();
-        return index;
+        (Batch, _spare) = (_spare, Batch);
+        NeedsSnapshot &= !isCheckpoint;
+        if (!NeedsSnapshot)
+            _inFlight = _last;
+        return _spare;
     }
 
-    public bool TryGet(LogIndex index, out LogEntry entry) => memory.TryGet(index, out entry);
-
-    public IReadOnlyList<LogEntry> GetRange(LogRange range) => memory.GetRange(range);
-
-    public Term? TermAt(LogIndex index) => memory.TermAt(index);
-
-    public void Truncate(LogIndex at)
+    /// <summary>The batch in flight is on the disk.</summary>
+    public void EndBatch()
     {
-        memory.Truncate(at);
-        if (Intact > Last.Index)
-            Intact = Last.Index;
-        if (Flushed > Last.Index)
-            Flushed = Last.Index;
-        IsPinLost |= _pin > Last.Index;
-        if (!IsReplaced)
-            Notes.Truncate(Last.Index.Next);
-    }
-
-    public void PrunePrefix(LogIndex upTo) => memory.PrunePrefix(_pin is { } pin && pin < upTo ? pin : upTo);
-
-    public void ResetTo(LogCursor cursor)
-    {
-        memory.ResetTo(cursor);
-        Replace();
+        _spare.Clear();
+        Durable = _inFlight;
     }
 
     /// <summary>
-    /// The journal was opened again after a failed write, which may or may not have reached the disk. Notes everything after
-    /// <see cref="Flushed"/> again, or asks for a snapshot if those entries are gone.
+    /// The journal was opened again after a failed batch, which may or may not have reached the disk. Writes everything after
+    /// <see cref="Durable"/> again, or asks for a snapshot if those entries have been pruned.
     /// </summary>
     /// <param name="onDisk">The entries that the journal has.</param>
-    public void Resume(LogRange onDisk)
+    /// <param name="log">The log in memory.</param>
+    public void Resume(LogRange onDisk, ILogStore log)
     {
-        Pin(null);
-        if (IsReplaced || Flushed < onDisk.Start || Flushed < memory.Available.Start)
+        _spare.Clear();
+        if (NeedsSnapshot || Durable < onDisk.Start || Durable < log.Available.Start)
         {
             Replace();
             return;
         }
 
-        Notes.Clear();
-        Notes.Truncate(Flushed.Next);
-        for (var index = Flushed.Next; memory.TryGet(index, out var entry); index = index.Next)
-            Notes.Append(index, entry.Term, entry.Bytes);
+        Batch.Clear();
+        Batch.Truncate(Durable.Next);
+        Batch.Append(log, after: Durable, _last);
     }
 
     private void Replace()
     {
-        Notes.Clear();
-        (Intact, Flushed, IsReplaced, IsPinLost, _pin) = (LogIndex.Zero, LogIndex.Zero, true, true, null);
+        Batch.Clear();
+        _inFlight = Durable = LogIndex.Zero;
+        NeedsSnapshot = true;
     }
 }

@@ -22,35 +22,17 @@ internal sealed class RestoredLog : IJournalReader
     /// <summary>The state that the journal goes on from; null when it was read from its first batch.</summary>
     public StoredState? State { get; }
 
-    /// <summary>The term in which the member was.</summary>
-    public Term Term { get; private set; }
-
-    /// <summary>Who it voted for in that term.</summary>
-    public GroupMember? Vote { get; private set; }
-
-    /// <summary>An index that was known to be committed. It may have grown since.</summary>
-    public LogIndex Committed { get; private set; }
-
-    /// <summary>Available: the founding that entries of the first term belong to.</summary>
-    public UniqueId? Lineage { get; private set; }
-
-    /// <summary>Available: whether the group has had plain members.</summary>
-    public bool IsMixed { get; private set; }
-
-    /// <inheritdoc cref="Remembered.Company"/>
-    public IReadOnlyList<PeerId> Peers { get; private set; } = [];
-
-    /// <inheritdoc cref="Remembered.Marks"/>
-    public IReadOnlyList<DiskMark> DiskMarks { get; private set; } = [];
+    /// <summary>The hard state after the last batch that was read.</summary>
+    public HardState HardState { get; private set; } = HardState.Empty;
 
     /// <summary>Bytes of the entries that were read.</summary>
     public long EntryBytes { get; private set; }
 
     /// <summary>Whether nothing was ever written.</summary>
-    public bool IsEmpty => State is null && Term.IsZero && _log.Last.IsZero;
+    public bool IsEmpty => State is null && HardState.Term.IsZero && _log.Last.IsZero;
 
     /// <summary>What the head of a batch says; the later one counts.</summary>
-    public void Take(in BatchHeader batch) => (Term, Vote, Committed) = (batch.Term, batch.Vote, batch.Committed);
+    public void Take(in BatchHeader batch) => HardState = HardState with { Term = batch.Term, Vote = batch.Vote, Committed = batch.Committed };
 
     /// <inheritdoc/>
     public void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes)
@@ -73,15 +55,15 @@ internal sealed class RestoredLog : IJournalReader
         _log.Truncate(cursor.Index.Next);
 
         // Its batch says all that is to be known besides the log.
-        (Lineage, IsMixed, Peers, DiskMarks) = (null, false, [], []);
+        HardState = HardState.Empty with { Term = HardState.Term, Vote = HardState.Vote, Committed = HardState.Committed };
     }
 
     /// <inheritdoc/>
-    public void Found(UniqueId? lineage, bool isMixed) => (Lineage, IsMixed) = (lineage, isMixed);
+    public void Found(UniqueId? lineage, bool isMixed) => HardState = HardState with { Lineage = lineage, IsMixed = isMixed };
 
     /// <inheritdoc/>
-    public void Company(IReadOnlyList<PeerId> peers) => Peers = peers;
+    public void Company(IReadOnlyList<PeerId> peers) => HardState = HardState with { KnownPeers = peers };
 
     /// <inheritdoc/>
-    public void Marks(IReadOnlyList<DiskMark> marks) => DiskMarks = marks;
+    public void Marks(IReadOnlyList<DiskMark> marks) => HardState = HardState with { Watermarks = marks };
 }

@@ -31,7 +31,7 @@ internal static class SeedConversion
         (ILogStore Log, RestoredLog Restored) source, IDisk target, GroupId group, PeerId self, RandomSource random, SegmentSizes sizes)
     {
         Clear(target);
-        var (term, log) = (source.Restored.Term, new InMemoryLogStore());
+        var (term, log) = (source.Restored.HardState.Term, new InMemoryLogStore());
         using var files = JournalFiles.Open(target, group, Incarnation.Random(random), random, log, out _, sizes);
         var batch = new JournalBatch();
         if (source.Restored.State is { Header.IsEntries: false } state)

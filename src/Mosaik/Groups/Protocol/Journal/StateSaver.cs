@@ -1,106 +1,105 @@
-using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Groups.Protocol.Sync;
-using Mosaik.Storage;
 
 namespace Mosaik.Groups.Protocol.Journal;
 
-/// <summary>One state on its way to the disk: the loop takes some pieces, a job writes them, and so on until all are flushed.</summary>
-internal sealed class StateSaver
+/// <summary>
+/// Saves one snapshot while the group continues. It takes pieces from the state machine on the group's loop, one job at a time, and collects
+/// the log that follows the snapshot.
+/// </summary>
+/// <param name="point">The position of the snapshot.</param>
+/// <param name="pieces">The snapshot.</param>
+/// <param name="suffix">The log that follows the snapshot so far.</param>
+internal sealed class StateSaver(SnapshotPoint point, ISavedState pieces, JournalBatch suffix)
 {
     private const int BytesPerJob = 1 << 20;
     private const int PiecesPerJob = 1024;
 
-    private readonly IDisk _disk;
-    private readonly List<byte[]> _pieces = [];
-    private ISavedState? _state;
-    private DiskJob? _job;
-    private bool _isCleaning;
+    private ISavedState? _pieces = pieces;
+    private JournalJob.Snapshot? _lastJob;
+    private bool _isJobRunning;
+    private bool _isAbandoned;
 
-    /// <param name="disk">The group's folder.</param>
-    /// <param name="cursor">The last entry that the state has.</param>
-    /// <param name="roster">Majority: the roster entry that it stands on.</param>
-    /// <param name="state">Its pieces.</param>
-    public StateSaver(IDisk disk, LogCursor cursor, (LogIndex Index, RosterEntry Entry)? roster, ISavedState state)
-    {
-        (_disk, Cursor, _state, RosterIndex) = (disk, cursor, state, roster?.Index ?? LogIndex.Zero);
-        if (roster is { } known)
-            _pieces.Add(known.Entry.Encode().ToArray());
-    }
+    public SnapshotPoint Point => point;
 
-    public LogCursor Cursor { get; }
+    /// <summary>The first batch of the segment that will follow the snapshot.</summary>
+    public JournalBatch Suffix => suffix;
 
-    public LogIndex RosterIndex { get; }
-
-    /// <summary>The file, once a job has made it.</summary>
-    public StateWriter? Writer { get; private set; }
-
-    /// <summary>Why it was given up, unless it was told to.</summary>
+    /// <summary>The error because of which the snapshot was abandoned, if any.</summary>
     public Exception? Error { get; private set; }
 
-    /// <summary>Whether it was given up.</summary>
-    public bool IsAbandoned { get; private set; }
+    /// <summary>Whether entries that the snapshot covers have been removed from the log.</summary>
+    public bool IsObsolete { get; private set; }
 
-    /// <summary>Whether all of it is on the disk but for the first block.</summary>
-    public bool IsComplete => !IsAbandoned && _state is null && _job is { IsDone: true, Error: null };
+    /// <summary>Whether all pieces are on the disk, so that a checkpoint can publish the snapshot.</summary>
+    public bool IsComplete => !_isAbandoned && !_isJobRunning && _lastJob is JournalJob.WritePieces { IsLast: true };
 
-    /// <summary>Whether it was given up, and nothing is left of it.</summary>
-    public bool IsGone => _isCleaning && _job is { IsDone: true };
+    /// <summary>Whether the snapshot was abandoned and its file has been deleted.</summary>
+    public bool IsDiscarded => !_isJobRunning && _lastJob is JournalJob.Discard;
 
-    /// <summary>Gives up.</summary>
+    /// <summary>Follows the changes of the log.</summary>
+    public void Add(WriteRequest request)
+    {
+        IsObsolete |= request.TruncateFrom <= point.Cursor.Index || request.ReplacesLog;
+        if (IsObsolete)
+            Abandon();
+        if (!_isAbandoned)
+            suffix.Add(request);
+    }
+
+    /// <summary>Stops saving. The next job deletes the file.</summary>
     public void Abandon()
     {
-        IsAbandoned = true;
-        EndState();
+        _isAbandoned = true;
+        suffix.Clear();
+        ReleasePieces();
     }
 
-    /// <summary>What is to be done next; null while the last job runs, and at the end.</summary>
-    public DiskJob? NextJob()
+    /// <summary>The next job, or null while one is running and when nothing is left to do.</summary>
+    public JournalJob? NextJob()
     {
-        if (_job is { IsDone: false } || _isCleaning || IsComplete)
+        if (_isJobRunning || IsComplete || IsDiscarded)
             return null;
-        if (!IsAbandoned && (Error = _job?.Error ?? TakePieces()) is not null)
-            Abandon();
-        _isCleaning = IsAbandoned;
-        var isLast = _state is null;
-        return _job = new DiskJob(IsAbandoned ? Clean : () => Write(isLast));
+        _lastJob = (_isAbandoned ? null : TakePieces()) ?? (JournalJob.Snapshot)new JournalJob.Discard();
+        _isJobRunning = true;
+        return _lastJob;
     }
 
-    private InvalidOperationException? TakePieces()
+    /// <summary>The running job has ended.</summary>
+    public void OnCompleted(Exception? error)
     {
-        for (var bytes = 0; _state is not null && bytes < BytesPerJob && _pieces.Count < PiecesPerJob;)
+        _isJobRunning = false;
+        if (error is not null && !_isAbandoned)
+            Fail(error);
+    }
+
+    private JournalJob.WritePieces? TakePieces()
+    {
+        List<byte[]> taken = _lastJob is null && point.Roster is { } roster ? [roster.Entry.Encode().ToArray()] : [];
+        for (var bytes = 0; _pieces is not null && bytes < BytesPerJob && taken.Count < PiecesPerJob;)
         {
-            var found = _state.TakeNext(out var piece);
+            var found = _pieces.TakeNext(out var piece);
             if (found == SavedPiece.Failed)
-                return new InvalidOperationException("The state machine failed to save a snapshot.");
-            if (found == SavedPiece.End)
-                EndState();
+                Fail(new InvalidOperationException("The state machine failed to save a snapshot."));
+            else if (found == SavedPiece.End)
+                ReleasePieces();
             else
-                _pieces.Add(piece.ToArray()); // a machine may use its memory for the next one
+                taken.Add(piece.ToArray()); // The state machine may reuse the memory for the next piece.
             bytes += piece.Length;
         }
 
-        return null;
+        return _isAbandoned ? null : new JournalJob.WritePieces(taken, IsLast: _pieces is null);
     }
 
-    private void EndState()
+    private void Fail(Exception error)
     {
-        _state?.Dispose();
-        _state = null;
+        Error = error;
+        Abandon();
     }
 
-    private void Write(bool isLast)
+    private void ReleasePieces()
     {
-        Writer ??= new StateWriter(_disk);
-        foreach (var piece in _pieces)
-            Writer.Write(piece);
-        _pieces.Clear();
-        if (isLast)
-            Writer.Complete();
-    }
-
-    private void Clean()
-    {
-        Writer?.Dispose();
-        _disk.Delete(StateWriter.Name);
+        _pieces?.Dispose();
+        _pieces = null;
     }
 }

@@ -1,6 +1,5 @@
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Groups.Protocol.Raft.Remembering;
-using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
@@ -12,15 +11,6 @@ internal sealed partial class RaftCore
 
     /// <summary>Majority: the roster entry that the committed state stands on, and where it is; null before the founding.</summary>
     public (LogIndex Index, RosterEntry Entry)? CommittedRosterEntry => _log.Rosters.LastCommitted(Committed.Index.Value);
-
-    /// <inheritdoc cref="Remembered.IsMixed"/>
-    public bool IsMixed => _founding.IsMixed;
-
-    /// <inheritdoc cref="Reunion.Company"/>
-    public IReadOnlyList<PeerId> Company => _reunion.Company;
-
-    /// <inheritdoc cref="Witness.Marks"/>
-    public IReadOnlyList<DiskMark> Marks => _witness.Marks;
 
     /// <summary>Whether every member of the last committed roster is known to have a disk.</summary>
     private bool IsDurable
@@ -39,33 +29,45 @@ internal sealed partial class RaftCore
         }
     }
 
-    /// <summary>
-    /// Starts the group on this node with what it remembers: the log store is filled, and the machine has the state that the log begins
-    /// behind. What is known to be committed is applied.
-    /// </summary>
-    public void Start(Remembered memory, TimeSpan now, RaftEffects effects)
+    /// <summary>Starts a member that has a disk, and applies the committed entries. From now on, each <see cref="Flush"/> issues a write request.</summary>
+    /// <param name="state">The hard state from the disk. The log store and the state machine have been restored already.</param>
+    /// <param name="roster">In Majority, the configuration entry of the restored snapshot, and its index.</param>
+    /// <param name="now">The time.</param>
+    /// <param name="effects">Receives the effects.</param>
+    public void Start(in HardState state, (LogIndex Index, RosterEntry Entry)? roster, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
-        (_term, _vote) = (memory.Term, memory.Vote);
-        _founding.Restore(memory.Lineage, memory.IsMixed);
-        _witness.Restore(memory.Marks);
-        _reunion.Restore(memory.Company);
-        _log.Restore(memory.Committed, memory.Roster);
+
+        // Deconstruction makes the compiler reject a new field that is not restored here.
+        var (term, vote, committed, lineage, isMixed, knownPeers, watermarks) = state;
+        (_term, _vote) = (term, vote);
+        _founding.Restore(lineage, isMixed);
+        _witness.Restore(watermarks);
+        _reunion.Restore(knownPeers);
+        _log.Restore(committed, roster);
         _timer.Start(knowsRoster: _log.Rosters.Current is not null);
         if (!_term.IsZero)
             _headStart.NoteHistory();
-        if (!_term.IsZero && (_settings.IsMajority || memory.IsMixed || memory.Company.Count > 0))
+        if (!_term.IsZero && (_settings.IsMajority || isMixed || knownPeers.Count > 0))
             _headStart.End();   // it remembers others
         Leave();
     }
 
-    /// <summary>The log as it is now is on the disk up to an index.</summary>
-    public void OnStored(LogIndex upTo, TimeSpan now, RaftEffects effects)
+    /// <summary>The storage reports that the log of the last write request is durable up to an index.</summary>
+    public void OnDurable(LogIndex upTo, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
         if (_log.TryRaiseStored(upTo) && _following is { IsVerified: true } leader)
             leader.TellOwed();
         Leave();
+    }
+
+    private void IssueWriteRequest()
+    {
+        if (_log.Writes is not { } writes)
+            return;
+        var state = new HardState(_term, _vote, Committed.Index, _founding.Lineage, _founding.IsMixed, _reunion.Company, _witness.Marks);
+        _turn.Effects.Write = writes.Issue(state, _log.Last.Index, new SnapshotPoint(Committed, CommittedRosterEntry, State == RaftState.Running));
     }
 
     /// <summary>What an answer may say: a leader counts on what is granted, so only what is on the disk.</summary>

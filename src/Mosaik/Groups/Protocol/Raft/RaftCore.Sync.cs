@@ -19,6 +19,8 @@ internal sealed partial class RaftCore : ISyncHost
 
     bool ISyncHost.IsLeader => _leading is not null;
 
+    bool ISyncHost.IsMixed => _founding.IsMixed;
+
     TimeSpan ISyncHost.Now => _turn.Now;
 
     RandomSource ISyncHost.Random => _random;

@@ -28,9 +28,9 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// <item><b>Ask.</b> <see cref="Start(TimeSpan, RaftEffects)"/> once, then any inputs, one after the other, at times that never go back. After one or more of
 /// them <see cref="Flush"/> once: it appends and broadcasts what was submitted, answers the leader cumulatively and announces commits.
 /// All of them fill the same <see cref="RaftEffects"/>.</item>
-/// <item><b>Store.</b> The inputs have changed <see cref="Term"/>, <see cref="VotedFor"/> and the log store. Where a member comes
-/// back with its name (<see cref="RaftSettings.IsDurable"/>), nothing of the effects leaves before term and vote are on its disk. Entries
-/// may follow later: the core answers for them when <see cref="OnStored"/> says so. Elsewhere memory is enough.</item>
+/// <item><b>Persist.</b> Pass <see cref="RaftEffects.Write"/> to the journal, if the member has a disk. With
+/// <see cref="RaftSettings.IsDurable"/>, hold back all other effects until the term and vote are durable. Entries may follow later, because
+/// the core acknowledges them only after <see cref="OnDurable"/>.</item>
 /// <item><b>Send.</b> The frames in their order on each bond, then the closes. A frame may be lost only together with all that
 /// follow it there, except for what <see cref="FrameKinds.MayBeSkipped"/> allows.</item>
 /// <item><b>Apply.</b> The machine has been called for all that was committed. What is left is to tell of it: first what was taken back,
@@ -324,6 +324,8 @@ internal sealed partial class RaftCore
             FlushHandovers();
         }
 
+        CheckSafety();
+        IssueWriteRequest();
         Leave();
     }
 

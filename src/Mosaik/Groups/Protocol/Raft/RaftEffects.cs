@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 
@@ -10,6 +11,9 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// </summary>
 internal sealed class RaftEffects
 {
+    /// <summary>What to persist, if the member has a disk. <see cref="RaftCore.Flush"/> sets it, and the owner must pass each one on.</summary>
+    public WriteRequest? Write { get; set; }
+
     /// <summary>Committed entries that were taken back.</summary>
     public List<RaftDivergence> Divergences { get; } = [];
 
@@ -55,6 +59,7 @@ internal sealed class RaftEffects
         Commands.Clear();
         Queries.Clear();
         Events.Clear();
+        Write = null;
         Termination = null;
         IsOldCopy = false;
         OtherHistoryOf = null;

@@ -1,3 +1,5 @@
+using Mosaik.Groups.Protocol.Raft.Remembering;
+
 namespace Mosaik.Groups.Protocol.Raft;
 
 // What of the log is on a disk.
@@ -8,11 +10,15 @@ internal sealed partial class RaftLog
     /// <summary>The last entry that this node answers for: all, unless it promises to have them on its disk.</summary>
     public LogIndex Stored => _settings.IsDurable ? _stored : Last.Index;
 
+    /// <summary>The changes of the log for the next write request, or null if the member has no disk.</summary>
+    public WriteRequest? Writes { get; private set; }
+
     /// <summary>Starts with the entries that are in the store, and applies those that are known to be committed.</summary>
     /// <param name="committed">The last of these.</param>
     /// <param name="roster">Majority: that of the state which the machine has.</param>
     public void Restore(LogIndex committed, (LogIndex Index, RosterEntry Entry)? roster)
     {
+        Writes = new WriteRequest();
         var begin = _store.Available.Start;
         (Committed, _stored) = (new LogCursor(TermOf(begin.Value), begin), Last.Index);
         Rosters.Reset(roster?.Index.Value ?? 0, roster?.Entry);
@@ -34,6 +40,7 @@ internal sealed partial class RaftLog
     /// <summary>The log is on the disk up to an index; whether that is news.</summary>
     public bool TryRaiseStored(LogIndex upTo)
     {
+        upTo = Writes?.LimitToUnchanged(upTo) ?? upTo;
         if (upTo <= _stored)
             return false;
         _stored = upTo;

@@ -103,6 +103,7 @@ internal sealed partial class RaftLog
     {
         Invariant.Holds(entry.Term >= Last.Term);
         _store.Append(entry.Term, entry.Bytes);
+        Writes?.Append(entry);
     }
 
     /// <summary>
@@ -129,7 +130,9 @@ internal sealed partial class RaftLog
         if (_store.TermAt(new LogIndex(index)) == Term.One)
             _founding.ForgetComparisons();
         _pending.Truncate(index, _store, _turn.Effects);
+        var oldLast = Last.Index;
         _store.Truncate(new LogIndex(index));
+        Writes?.Truncate(oldLast, Last.Index);
         LowerStored(Last.Index);
         Rosters.Truncate(index);
         if (index == 1)
@@ -169,6 +172,7 @@ internal sealed partial class RaftLog
         {
             LowerStored(before);
             _store.ResetTo(anchor);
+            Writes?.Replace();
             Rosters.Reset(roster?.Index.Value ?? 0, roster?.Entry);
         }
 

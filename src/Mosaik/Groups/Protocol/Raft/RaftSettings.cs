@@ -28,7 +28,7 @@ internal sealed record RaftSettings
     /// <summary>Majority: the most voters that run at the founding, if that was said; 0 = 2n − 1.</summary>
     public int Members { get; init; }
 
-    /// <summary>Majority: whether this node answers only for what is on its disk, and is told so by <see cref="RaftCore.OnStored"/>.</summary>
+    /// <summary>Majority: whether this node answers only for what is on its disk, and is told so by <see cref="RaftCore.OnDurable"/>.</summary>
     public bool IsDurable { get; init; }
 
     /// <summary>Whether this node takes part in beginning a group that has no entry.</summary>

@@ -56,14 +56,14 @@ internal sealed class RosterLog
     /// <summary>The last entry that is committed.</summary>
     public (LogIndex Index, RosterEntry Entry)? LastCommitted(ulong committed)
     {
-        var last = _entries.FindLastIndex(e => e.Index <= committed);
+        var last = LastUpTo(committed);
         return last < 0 ? null : (new LogIndex(_entries[last].Index), _entries[last].Entry);
     }
 
     /// <summary>Everything up to an index is committed: what lies before its last entry is forgotten.</summary>
     public void Commit(ulong committed)
     {
-        var last = _entries.FindLastIndex(e => e.Index <= committed);
+        var last = LastUpTo(committed);
         if (last > 0)
         {
             _entries.RemoveRange(0, last);
@@ -71,5 +71,13 @@ internal sealed class RosterLog
         }
 
         Committed = last < 0 ? null : _entries[last].Entry.Roster;
+    }
+
+    private int LastUpTo(ulong index)
+    {
+        var last = _entries.Count - 1;
+        while (last >= 0 && _entries[last].Index > index)
+            last--;
+        return last;
     }
 }

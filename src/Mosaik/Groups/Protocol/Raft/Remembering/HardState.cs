@@ -2,24 +2,22 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Remembering;
 
-/// <summary>What a member with a disk knows when it starts, besides the entries in its log store and the state in its machine.</summary>
-/// <param name="Term">The term in which it was.</param>
-/// <param name="Vote">Who it voted for in that term.</param>
-/// <param name="Committed">An index that was known to be committed. More may have been.</param>
-internal sealed record Remembered(Term Term, GroupMember? Vote, LogIndex Committed)
+/// <summary>What a member persists besides its log and its snapshot. Safety depends on the term and the vote; the rest may be stale.</summary>
+/// <remarks>The lists are compared by reference. Their owners replace them when they change.</remarks>
+/// <param name="Term">The current term.</param>
+/// <param name="Vote">The candidate that the member voted for in that term.</param>
+/// <param name="Committed">The commit index.</param>
+/// <param name="Lineage">In Available, the id of the bootstrap that wrote the entries of term 1.</param>
+/// <param name="IsMixed">In Available, whether the group has ever had a legacy peer.</param>
+/// <param name="KnownPeers">In Available, the other members with a disk at the last commit, in ascending order.</param>
+/// <param name="Watermarks">In Majority, how far the other members are known to have persisted.</param>
+internal readonly record struct HardState(
+    Term Term, GroupMember? Vote, LogIndex Committed, UniqueId? Lineage, bool IsMixed, IReadOnlyList<PeerId> KnownPeers,
+    IReadOnlyList<DiskMark> Watermarks)
 {
-    /// <summary>Majority: the roster entry of the state that the log begins behind, and where it stood.</summary>
-    public (LogIndex Index, RosterEntry Entry)? Roster { get; init; }
+    /// <summary>The state of a member that has never run.</summary>
+    public static HardState Empty { get; } = new(Term.Zero, null, LogIndex.Zero, null, IsMixed: false, [], []);
 
-    /// <summary>Available: the founding that entries of the first term belong to.</summary>
-    public UniqueId? Lineage { get; init; }
-
-    /// <summary>Available: whether the group has had plain members.</summary>
-    public bool IsMixed { get; init; }
-
-    /// <summary>Available: the other members with a disk at the last commit, ascending.</summary>
-    public IReadOnlyList<PeerId> Company { get; init; } = [];
-
-    /// <summary>Majority: what other members have had on their disks.</summary>
-    public IReadOnlyList<DiskMark> Marks { get; init; } = [];
+    /// <summary>Whether both have the same term and vote.</summary>
+    public bool HasSameVote(in HardState other) => Term == other.Term && Vote == other.Vote;
 }

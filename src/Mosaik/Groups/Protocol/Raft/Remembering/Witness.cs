@@ -42,6 +42,7 @@ internal sealed class Witness(RaftSettings settings, Turn turn, BondTable bonds,
     {
         foreach (var mark in marks)
             _marks[mark.Member] = mark;
+        _list = marks;
     }
 
     /// <summary>Before anything else is said on a bond: who has forgotten something ends before it answers.</summary>
