@@ -33,7 +33,7 @@ public sealed class MosaikLockProvider : IDistributedLockProvider, IDistributedS
     {
         ArgumentNullException.ThrowIfNull(network);
         options ??= new MosaikLockOptions();
-        var safety = options.Safety ?? network.Groups.Context.DefaultSafety;
+        var safety = options.Safety ?? network.Groups.DefaultSafety;
         if (safety == Safety.Available)
             throw Invalid(nameof(options.Safety),
                 "must be Majority or Strict, or both sides of a network partition could grant the same lock. "

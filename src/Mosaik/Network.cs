@@ -13,6 +13,7 @@ using Mosaik.Networking.Protocol;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
 using Mosaik.Protocols;
+using Mosaik.Quic;
 using Mosaik.Streams;
 using Mosaik.Waiting;
 
@@ -81,6 +82,15 @@ public sealed partial class Network : IAsyncDisposable
 
     /// <summary>The identity and address of this node.</summary>
     public LocalNode Local { get; }
+
+    /// <summary>Gets the node's clock. A library that uses it, <see cref="Scheduler"/> and <see cref="Random"/> also runs in a simulation.</summary>
+    public TimeProvider TimeProvider => _options.TimeProvider;
+
+    /// <summary>Gets the scheduler on which the node runs its tasks. Work on it must not block.</summary>
+    public TaskScheduler Scheduler => _options.Scheduler;
+
+    /// <summary>Gets the node's source of random numbers.</summary>
+    public RandomSource Random => _options.Random;
 
     /// <summary>
     /// The address and port at which this node serves Prometheus metrics, or null if the endpoint is disabled.

@@ -106,7 +106,7 @@ internal static class Rooms
     public static readonly string[] Shelves =
     [
         "Mosaik/Collections/Errors", "Mosaik/Collections/Snapshots",
-        "Mosaik/Groups/Errors", "Mosaik/Groups/Storage",
+        "Mosaik/Groups/Calls", "Mosaik/Groups/Errors", "Mosaik/Groups/Storage",
         "Mosaik.Waiting/Standby",
         "Mosaik/Primitives/Addresses", "Mosaik/Primitives/Datums", "Mosaik/Primitives/Identifiers",
     ];

@@ -12,11 +12,12 @@ namespace Mosaik.AspNetCore.RateLimits;
 internal sealed partial class Arbiter(
     Group<Take, Unit, int, Decision> group, TimeSpan answerTimeout, TimeProvider time, TaskScheduler scheduler, ILogger logger)
 {
-    private const int MaxBatch = 65_536, MaxAttempts = 3;
+    private const int MaxBatch = 65_536;
 
     private static readonly TimeSpan TellingInterval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
+    private readonly CallOptions _options = new() { Timeout = answerTimeout };
     private Batch? _next;
     private bool _isBusy;
     private volatile bool _hasWaitedInVain;
@@ -77,7 +78,7 @@ internal sealed partial class Arbiter(
         {
             var left = answerTimeout - time.GetElapsedTime(batch.BegunAt);
             using var patience = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, time);
-            decisions = await ExecuteAsync(batch.Takes, patience.Token).ConfigureAwait(false);
+            decisions = await group.ExecuteManyAsync(batch.Takes, _options, patience.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException or ObjectDisposedException)
         {
@@ -88,23 +89,6 @@ internal sealed partial class Arbiter(
             _hasWaitedInVain = decisions is null;
             batch.Decisions.TrySetResult(decisions);
             Schedule();
-        }
-    }
-
-    private async ValueTask<IReadOnlyList<ReplyAt<Decision>>> ExecuteAsync(List<Take> takes, CancellationToken patience)
-    {
-        for (var attempt = 1; ; attempt++)
-        {
-            if (!group.IsOnline)
-                await group.When.Online().WaitAsync(patience).ConfigureAwait(false);
-            try
-            {
-                return await group.ExecuteManyAsync(takes, patience).ConfigureAwait(false);
-            }
-            catch (GroupOfflineException error) when (error is { IsTransient: true, IsSafeToRepeat: true } && attempt < MaxAttempts)
-            {
-                // The leader has changed, and has taken nothing.
-            }
         }
     }
 

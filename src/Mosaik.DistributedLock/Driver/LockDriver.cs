@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.DistributedLock.Protocol;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 
@@ -11,10 +10,11 @@ namespace Mosaik.DistributedLock.Driver;
 /// <remarks>Callers, the group's loop and this one's take turns under one lock. This loop waits for no call, so that a holder is told in time.</remarks>
 internal sealed class LockDriver : IAsyncDisposable
 {
-    private static readonly TimeSpan RepeatPause = TimeSpan.FromMilliseconds(50);
+    private static readonly CallOptions UntilApplied = new() { Retry = RetryPolicy.Idempotent, Timeout = Timeout.InfiniteTimeSpan };
 
     private readonly Lock _lock = new();
-    private readonly GroupsContext _node;
+    private readonly Network _node;
+    private readonly long _startedAt;
     private readonly LockSessionCore _session;
     private readonly Signal _signal;
     private readonly CancellationTokenSource _stop = new();
@@ -26,7 +26,8 @@ internal sealed class LockDriver : IAsyncDisposable
 
     public LockDriver(Network network, GroupKey key, GroupOptions options, TimeSpan lease, ILogger logger)
     {
-        (_node, Lease, Logger) = (network.Groups.Context, lease, logger);
+        (_node, Lease, Logger) = (network, lease, logger);
+        _startedAt = Time.GetTimestamp();
         _session = new LockSessionCore(_node.Random.NextUInt64(), lease);
         _signal = new Signal(_node.Scheduler, _node.TimeProvider);
         Group = network.Groups.Join(key, new Machine(this), options);
@@ -41,6 +42,8 @@ internal sealed class LockDriver : IAsyncDisposable
     public ILogger Logger { get; }
 
     public TimeProvider Time => _node.TimeProvider;
+
+    private TimeSpan Now => Time.GetElapsedTime(_startedAt);
 
     /// <summary>Asks for a lock. Whoever gets a claim has to <see cref="Close"/> it.</summary>
     public (Claim Claim, LockCaller Caller) Open(string name, string key, Ticket? ticket, bool waits)
@@ -122,7 +125,7 @@ internal sealed class LockDriver : IAsyncDisposable
             {
                 if (_end is not null)
                     break;
-                _session.Now = _node.Now;
+                _session.Now = Now;
                 _session.Advance();
                 Tell();
                 sends = !_isSending && _session.NextCommand <= _session.Now;
@@ -132,7 +135,7 @@ internal sealed class LockDriver : IAsyncDisposable
 
             if (sends)
                 _sending = SendAsync();
-            await _signal.WaitAsync(next == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : Max(next - _node.Now, TimeSpan.Zero)).ConfigureAwait(false);
+            await _signal.WaitAsync(next == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : Max(next - Now, TimeSpan.Zero)).ConfigureAwait(false);
         }
 
         lock (_lock)
@@ -153,33 +156,28 @@ internal sealed class LockDriver : IAsyncDisposable
 
     private async Task SendAsync()
     {
-        var isApplied = false;
         try
         {
             await Group.When.Online().WaitAsync(_stop.Token).ConfigureAwait(false);
             List<LockCommand> commands;
             lock (_lock)
             {
-                _session.Now = _node.Now;
+                _session.Now = Now;
                 commands = _session.TakeCommands();
             }
 
             if (commands.Count > 0)
-                await Group.ExecuteManyAsync(commands, _stop.Token).ConfigureAwait(false);
-            isApplied = true;
+                await Group.ExecuteManyAsync(commands, UntilApplied, _stop.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException or ObjectDisposedException)
         {
-            LocksLog.Repeated(Logger, error.Message);
-            await new Signal(_node.Scheduler, _node.TimeProvider).WaitAsync(RepeatPause).ConfigureAwait(false);
+            // The call is retried until this node leaves the group. Nothing more is sent, and callers are told when the group has ended.
+            LocksLog.Stopped(Logger, error.Message);
+            return;
         }
 
         lock (_lock)
-        {
-            _session.OnSent(isApplied);
             _isSending = false;
-        }
-
         _signal.Set();
     }
 
@@ -230,7 +228,7 @@ internal sealed class LockDriver : IAsyncDisposable
         {
             lock (driver._lock)
             {
-                driver._session.Now = driver._node.Now;
+                driver._session.Now = driver.Now;
                 _table.Apply(command, context.Time.ToUnixTimeMilliseconds() * 1000);
             }
 
@@ -245,7 +243,7 @@ internal sealed class LockDriver : IAsyncDisposable
         {
             lock (driver._lock)
             {
-                driver._session.Now = driver._node.Now;
+                driver._session.Now = driver.Now;
                 _table.Load(pieces);
             }
 

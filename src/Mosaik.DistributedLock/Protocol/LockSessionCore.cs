@@ -1,14 +1,13 @@
+using Mosaik.Groups;
+
 namespace Mosaik.DistributedLock.Protocol;
 
 /// <summary>
 /// One process among the locks: brings the table into line with what its callers want, keeps its lease, and ends those of silent processes.
 /// </summary>
 /// <remarks>
-/// <para>No two clocks are compared. A holder counts on its locks for four fifths of its lease from the moment it <i>sent</i> the last sign of
-/// life that it has seen in the table. Others end that lease when the whole of it has passed since they <i>saw</i> that sign, and the table
-/// obeys only if no later one has come.</para>
-/// <para>Set <see cref="Now"/> before every input. One batch of commands is under way at a time: <see cref="TakeCommands"/>, then
-/// <see cref="OnSent"/>.</para>
+/// Every command renews the session's lease, under the rules of <see cref="LeaseTracker"/>. Set <see cref="Now"/> before every input. The
+/// owner executes one batch of <see cref="TakeCommands"/> at a time, and retries it until it is applied.
 /// </remarks>
 /// <param name="self">The session.</param>
 /// <param name="lease">Its lease.</param>
@@ -18,14 +17,12 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
 
     private readonly SortedDictionary<ulong, Claim> _claims = [];
     private readonly SortedSet<ulong> _unsent = [];
-    private readonly List<ulong> _underWay = [];
     private readonly List<Claim> _granted = [];
-    private readonly SortedDictionary<ulong, (TimeSpan Sign, TimeSpan EndsAt)> _leases = [];
+    private readonly LeaseTracker _leases = new(self, lease);
     private readonly TicketQueuesCore _tickets = new();
     private readonly TimeSpan _lease = lease;
     private ulong _lastNumber;
     private int _held;
-    private TimeSpan _confirmed = TimeSpan.MinValue;
 
     /// <summary>Monotonic time, from zero on.</summary>
     public TimeSpan Now { get; set; }
@@ -37,23 +34,12 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
     public int Count => _claims.Count;
 
     /// <summary>When <see cref="Advance"/> has something to do.</summary>
-    public TimeSpan NextLoss => _held > 0 ? TrustedUntil : TimeSpan.MaxValue;
+    public TimeSpan NextLoss => _held > 0 ? _leases.ValidUntil : TimeSpan.MaxValue;
 
     /// <summary>When <see cref="TakeCommands"/> has any.</summary>
-    public TimeSpan NextCommand
-    {
-        get
-        {
-            var next = _unsent.Count > 0 ? TimeSpan.Zero : RenewalAt;
-            foreach (var (_, endsAt) in _leases.Values)
-                next = endsAt < next ? endsAt : next;
-            return next;
-        }
-    }
+    public TimeSpan NextCommand => _unsent.Count > 0 ? TimeSpan.Zero : TimeSpan.FromTicks(Math.Min(RenewalAt.Ticks, _leases.NextExpiration.Ticks));
 
-    private TimeSpan TrustedUntil => _confirmed + (_lease * 0.8);
-
-    private TimeSpan RenewalAt => _claims.Count > 0 ? _confirmed + (_lease / 10) : TimeSpan.MaxValue;
+    private TimeSpan RenewalAt => _claims.Count > 0 ? _leases.RenewAt : TimeSpan.MaxValue;
 
     /// <summary>A caller wants the exclusive lock with this name or, if it has a ticket, the resource of the ticket.</summary>
     public Claim Open(string name, bool waits, object caller, Ticket? ticket = null)
@@ -87,7 +73,7 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
             LoseAll();
 
         // Who gets a lock has time to use it.
-        if (Now >= _confirmed + (_lease / 2))
+        if (Now >= _leases.FreshUntil)
             return;
         foreach (var claim in _granted.Where(static claim => claim.Phase == ClaimPhase.Granted))
         {
@@ -115,8 +101,7 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
     public List<LockCommand> TakeCommands()
     {
         List<LockCommand> commands = [];
-        _underWay.AddRange(_unsent.Take(MaxBatch));
-        foreach (var number in _underWay)
+        foreach (var number in _unsent.Take(MaxBatch).ToArray())
         {
             var claim = _claims[number];
             var verb = claim.Phase == ClaimPhase.Leaving ? LockVerb.Release : claim.Waits ? LockVerb.Acquire : LockVerb.TryAcquire;
@@ -127,31 +112,17 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
 
         if (commands.Count == 0 && Now >= RenewalAt)
             commands.Add(new LockCommand(LockVerb.Renew, self, Now, _lease));
-        commands.AddRange(_leases.Where(other => other.Value.EndsAt <= Now).Select(static other => new LockCommand(LockVerb.Expire, other.Key, other.Value.Sign)));
+        commands.AddRange(_leases.GetExpired(Now).Select(static lease => new LockCommand(LockVerb.Expire, lease.Holder, lease.Renewal)));
         return commands;
-    }
-
-    /// <summary>The batch was applied, or perhaps not: then what is still wanted of it is sent again.</summary>
-    public void OnSent(bool isApplied)
-    {
-        if (!isApplied)
-            _unsent.UnionWith(_underWay.Where(_claims.ContainsKey));
-        _underWay.Clear();
     }
 
     /// <inheritdoc/>
     public void OnSign(ulong session, TimeSpan sign, TimeSpan lease)
     {
-        if (session == self)
-        {
-            if (Now >= NextLoss)
-                LoseAll(); // a process that was held up: what was over stays so
-            _confirmed = sign > _confirmed ? sign : _confirmed;
-        }
-
-        // The own session too, which may have left requests behind that nobody here knows.
-        if (!_leases.TryGetValue(session, out var known) || known.Sign != sign)
-            _leases[session] = (sign, Now + (lease < TimeSpan.FromDays(1) ? lease : TimeSpan.FromDays(1)));
+        // A late renewal does not return the locks that a stalled process has already lost.
+        if (session == self && Now >= NextLoss)
+            LoseAll();
+        _leases.OnRenewed(session, sign, lease, Now);
     }
 
     /// <inheritdoc/>

@@ -33,7 +33,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
     public NetworkOptions? Options { get; private set; }
 
     /// <summary>The safety of what names none.</summary>
-    public Safety DefaultSafety => Network.Groups.Context.DefaultSafety;
+    public Safety DefaultSafety => Network.Groups.DefaultSafety;
 
     /// <summary>The format of collections and groups whose settings name none.</summary>
     public DatumFormat DefaultFormat => Network.Groups.Context.DefaultFormat;

@@ -4,7 +4,6 @@ using Mosaik.Groups;
 using Mosaik.Networking;
 using Mosaik.Orleans.Protocol;
 using Mosaik.Primitives;
-using Mosaik.Waiting;
 using Orleans.Configuration;
 
 namespace Mosaik.Orleans.Driver;
@@ -14,12 +13,9 @@ internal sealed class TableGroup : IAsyncDisposable
 {
     private const int MaxCommandBytes = 32 * 1024;
 
-    private static readonly TimeSpan RepeatPause = TimeSpan.FromMilliseconds(50);
-
     private readonly Group<TableCommand, TableQuery, Table, TableReply> _group;
-    private readonly TaskScheduler _scheduler;
     private readonly TimeProvider _time;
-    private readonly TimeSpan _timeout;
+    private readonly CallOptions _calls;
 
     /// <param name="network">The node.</param>
     /// <param name="cluster">Which cluster.</param>
@@ -27,15 +23,16 @@ internal sealed class TableGroup : IAsyncDisposable
     /// <param name="role">A client learns, and never counts.</param>
     public TableGroup(Network network, ClusterOptions cluster, MosaikClusteringOptions options, GroupRole role)
     {
-        var node = network.Groups.Context;
-        var safety = options.Safety ?? node.DefaultSafety;
+        var safety = options.Safety ?? network.Groups.DefaultSafety;
         if (safety == Safety.Available)
             throw Invalid(nameof(options.Safety),
                 "must be Majority or Strict, or each side of a network partition would form its own cluster. "
                 + "Set Mosaik:Replicas to the number of silos");
         if (options.Timeout <= TimeSpan.Zero || options.Timeout > TimeSpan.FromDays(1))
             throw Invalid(nameof(options.Timeout), "must be greater than zero and at most one day");
-        (_scheduler, _time, _timeout, ClusterId) = (node.Scheduler, node.TimeProvider, options.Timeout, cluster.ClusterId);
+        _time = network.TimeProvider;
+        _calls = new CallOptions { Timeout = options.Timeout };
+        ClusterId = cluster.ClusterId;
         NodeId = network.Local.Id.ToString(null, null);
         var name = UniqueId.From("mosaik.net/orleans").Derive(cluster.ServiceId).Derive(cluster.ClusterId);
         _group = network.Groups.Join(
@@ -78,26 +75,11 @@ internal sealed class TableGroup : IAsyncDisposable
     }
 
     /// <summary>Executes a command once, whoever leads meanwhile: a write that was carried out is never told as a conflict.</summary>
-    public Task<TableReply> ExecuteAsync(TableCommand command, CancellationToken cancellationToken) =>
-        WithinTimeAsync(async token => (await _group.ExecuteOnceAsync(command, null, token).ConfigureAwait(false)).Reply, cancellationToken);
+    public async Task<TableReply> ExecuteAsync(TableCommand command, CancellationToken cancellationToken) =>
+        (await ExplainAsync(_group.ExecuteOnceAsync(command, null, _calls, cancellationToken)).ConfigureAwait(false)).Reply;
 
-    public Task<Table> ReadAsync(string? silo, Consistency consistency, CancellationToken cancellationToken) => WithinTimeAsync(
-        async token =>
-        {
-            while (true)
-            {
-                try
-                {
-                    return (await _group.QueryAsync(new TableQuery(silo), consistency, token).ConfigureAwait(false)).Result;
-                }
-                catch (GroupQueryOfflineException<TableQuery>)
-                {
-                    await PauseAsync(token).ConfigureAwait(false);
-                    await _group.When.Online().WaitAsync(token).ConfigureAwait(false);
-                }
-            }
-        },
-        cancellationToken);
+    public async Task<Table> ReadAsync(string? silo, Consistency consistency, CancellationToken cancellationToken) =>
+        (await ExplainAsync(_group.QueryAsync(new TableQuery(silo), consistency, _calls, cancellationToken)).ConfigureAwait(false)).Result;
 
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => _group.DisposeAsync();
@@ -105,21 +87,16 @@ internal sealed class TableGroup : IAsyncDisposable
     private static MosaikConfigurationException Invalid(string property, string problem) =>
         new($"{nameof(MosaikClusteringOptions)}.{property}", problem);
 
-    private async Task PauseAsync(CancellationToken cancellationToken) =>
-        await new Signal(_scheduler, _time).WaitAsync(RepeatPause, cancellationToken).ConfigureAwait(false);
-
-    private async Task<T> WithinTimeAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)
+    private async ValueTask<T> ExplainAsync<T>(ValueTask<T> call)
     {
-        using var timeout = new CancellationTokenSource(_timeout, _time);
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         try
         {
-            return await call(end.Token).ConfigureAwait(false);
+            return await call.ConfigureAwait(false);
         }
-        catch (OperationCanceledException error) when (!cancellationToken.IsCancellationRequested)
+        catch (MosaikException error) when (error is GroupOfflineException { Reason: not OfflineReason.ReplyLost } or GroupQueryOfflineException<TableQuery>)
         {
             throw new TimeoutException(
-                $"No quorum of the silos that store the membership table responded within {_timeout}. "
+                $"No quorum of the silos that store the membership table responded within {_calls.Timeout}. "
                 + "Check that the number of running silos matches Mosaik:Replicas.", error);
         }
     }

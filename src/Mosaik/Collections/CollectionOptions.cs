@@ -119,7 +119,7 @@ public sealed record CollectionOptions
     /// fails immediately when too few replicas have evidently opened the collection. <c>GetAsync</c> and
     /// <see cref="CollectionReader.CatchUpAsync"/> use the same timeout.
     /// </summary>
-    public TimeSpan WriteTimeout { get; init; } = Patience.Default;
+    public TimeSpan WriteTimeout { get; init; } = RetrySettings.DefaultTimeout;
 
     /// <summary>
     /// Fills the collection from an earlier one with another name, type or format, once per cluster. The default is null. A migration needs a

@@ -70,7 +70,7 @@ public abstract partial class CollectionReader : IAsyncDisposable
     /// <summary>Whether a write that two parts of a divided network have is there twice when they are merged.</summary>
     private protected virtual bool WritesAddUp => false;
 
-    private Patience Patience => new(_handle.Options.WriteTimeout, WritesAddUp);
+    private RetrySettings Retry => new(_handle.Options.WriteTimeout, RetryPolicy.IfNotExecuted, IsCumulative: WritesAddUp);
 
     internal CollectionState State => Instance.Read();
 
@@ -197,16 +197,16 @@ public abstract partial class CollectionReader : IAsyncDisposable
     private ValueTask<Revision> ExecuteAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken) =>
         ObserveAsync(arguments, Instance.IsMigrating
             ? AfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedAsync, cancellationToken)
-            : Instance.Group.ExecuteEncodedAsync(command, command, Patience, cancellationToken));
+            : Instance.Group.ExecuteEncodedAsync(command, command, Retry, cancellationToken));
 
     private ValueTask<ReplyAt<bool>> AskAsync<TArguments>(byte[] command, TArguments arguments, CancellationToken cancellationToken) =>
         ObserveAsync(arguments, Instance.IsMigrating
             ? AfterMigrationAsync(command, arguments, Instance.Group.AskEncodedAsync, cancellationToken)
-            : Instance.Group.AskEncodedAsync(command, command, Patience, cancellationToken));
+            : Instance.Group.AskEncodedAsync(command, command, Retry, cancellationToken));
 
     private ValueTask<T> AfterMigrationAsync<TArguments, T>(
-        byte[] command, TArguments arguments, Func<byte[], byte[], Patience, CancellationToken, ValueTask<T>> submit, CancellationToken cancellationToken) =>
-        Instance.Gate!.PassAsync(arguments, () => submit(command, command, Patience, cancellationToken), Patience.Time, cancellationToken); // it is migrating
+        byte[] command, TArguments arguments, Func<byte[], byte[], RetrySettings, CancellationToken, ValueTask<T>> submit, CancellationToken cancellationToken) =>
+        Instance.Gate!.PassAsync(arguments, () => submit(command, command, Retry, cancellationToken), Retry.Timeout, cancellationToken); // it is migrating
 
     private byte[] Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments) =>
         Encode(static (given, encode) => encode(given), encode, arguments);

@@ -119,8 +119,11 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     /// <summary>Whether this node has been online in the group, now or before.</summary>
     internal bool HasBeenOnline => Status.Arrivals > 0;
 
-    /// <inheritdoc cref="GroupReadiness.IsAwaitingReplicas"/>
-    internal bool IsAwaitingReplicas => _instance.Readiness.IsAwaitingReplicas;
+    /// <summary>
+    /// Gets whether the group has not been bootstrapped because too few replicas have opened it, as in the first rollout of a release that
+    /// adds it. A call would wait for a leader in vain.
+    /// </summary>
+    public bool IsAwaitingReplicas => _instance.Readiness.IsAwaitingReplicas;
 
     /// <summary>The loop that owns the machine.</summary>
     internal GroupLoop Loop => _driver.Loop;
@@ -133,11 +136,11 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     /// </summary>
     /// <param name="command">The command, as an error carries it.</param>
     /// <param name="encoded">Its bytes, within the limits. The log keeps them; nobody copies or checks them again.</param>
-    /// <param name="patience">How long it waits for a leader, and is submitted again when it is known to be lost.</param>
+    /// <param name="retry">How long it waits for a leader, and is submitted again when it is known to be lost.</param>
     /// <param name="cancellationToken">Stops the observation and the repetition, not the command.</param>
-    internal ValueTask<LogIndex> ExecuteEncodedAsync(TCommand command, byte[] encoded, Patience patience, CancellationToken cancellationToken)
+    internal ValueTask<LogIndex> ExecuteEncodedAsync(TCommand command, byte[] encoded, RetrySettings retry, CancellationToken cancellationToken)
     {
-        var call = Submit(new CommandCall([encoded], encoded.Length, SubmitMode.Execute, Scheduler), patience, cancellationToken);
+        var call = Submit(new CommandCall([encoded], encoded.Length, SubmitMode.Execute, Scheduler), retry, cancellationToken);
         return Traced(call, FirstAsync(command, call, cancellationToken));
     }
 
@@ -170,7 +173,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait. The commands may still be executed.</param>
     /// <returns>The log indices of the commands.</returns>
     /// <exception cref="ArgumentException"><paramref name="commands"/> is empty.</exception>
-    /// <inheritdoc cref="ExecuteAsync" path="/exception"/>
+    /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public ValueTask<LogRange> ExecuteManyAsync(IEnumerable<TCommand> commands, CancellationToken cancellationToken = default) =>
         ObserveAsync(ToArray(commands), SubmitMode.Execute, cancellationToken);
 
@@ -181,7 +184,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     /// <param name="command">The command.</param>
     /// <param name="cancellationToken">Cancels the wait. The command may still be executed.</param>
     /// <returns>The log index of the command.</returns>
-    /// <inheritdoc cref="ExecuteAsync" path="/exception"/>
+    /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public ValueTask<LogIndex> FeedAsync(TCommand command, CancellationToken cancellationToken = default) =>
         ObserveFirstAsync(command, SubmitMode.Feed, cancellationToken);
 
@@ -193,7 +196,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait. The commands may still be executed.</param>
     /// <returns>The log indices of the commands.</returns>
     /// <exception cref="ArgumentException"><paramref name="commands"/> is empty.</exception>
-    /// <inheritdoc cref="ExecuteAsync" path="/exception"/>
+    /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public ValueTask<LogRange> FeedManyAsync(IEnumerable<TCommand> commands, CancellationToken cancellationToken = default) =>
         ObserveAsync(ToArray(commands), SubmitMode.Feed, cancellationToken);
 
@@ -229,13 +232,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
             return local.Result.WaitAsync(cancellationToken);
         }
 
-        if (FindQueryConflict() is { } conflict)
-            return ValueTask.FromException<QueryResultAt<TResult>>(conflict);
-        var bytes = new ArrayBufferWriter<byte>();
-        CommandEncoder.Encode(_instance.Machine.Queries, query, bytes);
-        var call = new StrongQueryCall(bytes.WrittenMemory, _groups.Context.Scheduler);
-        _driver.Calls.Add(call);
-        return AnswerAsync(query, call, cancellationToken);
+        return QueryLeaderAsync(query, retry: null, cancellationToken);
     }
 
     /// <summary>
@@ -273,35 +270,38 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     /// <summary>Encodes and queues, and only then becomes asynchronous.</summary>
     private ValueTask<LogRange> ObserveAsync(TCommand[] commands, SubmitMode mode, CancellationToken cancellationToken)
     {
-        var call = Submit(commands, mode);
+        var call = Submit(commands, mode, cancellationToken: cancellationToken);
         return Traced(call, ObserveAsync(commands, call, cancellationToken));
     }
 
     private ValueTask<LogIndex> ObserveFirstAsync(TCommand command, SubmitMode mode, CancellationToken cancellationToken)
     {
-        var call = Submit(new ReadOnlySpan<TCommand>(in command), mode);
+        var call = Submit(new ReadOnlySpan<TCommand>(in command), mode, cancellationToken: cancellationToken);
         return Traced(call, FirstAsync(command, call, cancellationToken));
     }
 
     /// <summary>Ends the call's span with its result.</summary>
     private protected static ValueTask<T> Traced<T>(CommandCall call, ValueTask<T> result) => call.Trace?.ObserveAsync(result) ?? result;
 
-    private protected CommandCall Submit(ReadOnlySpan<TCommand> commands, SubmitMode mode, UniqueId? id = null)
+    private protected CommandCall Submit(
+        ReadOnlySpan<TCommand> commands, SubmitMode mode, RetrySettings retry = default, OnceCall? once = null, CancellationToken cancellationToken = default)
     {
         ThrowIfDisposed();
-        var (encoded, total) = CommandEncoder.Encode(_instance.Machine.Commands, commands, Options, id);
+        var (encoded, total) = CommandEncoder.Encode(_instance.Machine.Commands, commands, Options, once?.Id);
         var call = CallOf(encoded, total, mode);
+        if (retry.Timeout != TimeSpan.Zero)
+            call.RetryWith(retry, _groups.Context.Now, once, cancellationToken);
         if (FindPendingUpgrade(commands) is not { } pending)
             return Submit(call);
         call.Fail(pending);
         return call;
     }
 
-    private protected TCall Submit<TCall>(TCall call, Patience patience, CancellationToken cancellationToken)
+    private protected TCall Submit<TCall>(TCall call, RetrySettings retry, CancellationToken cancellationToken)
         where TCall : CommandCall
     {
         ThrowIfDisposed();
-        call.WaitForLeader(patience, _groups.Context.Now, cancellationToken);
+        call.RetryWith(retry, _groups.Context.Now, once: null, cancellationToken);
         return Submit(call);
     }
 
@@ -348,6 +348,19 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     {
         var (outcome, reason) = result.Failure ?? new(OfflineOutcome.Unknown, OfflineReason.ReplyLost); // executed, without a reply
         return new(Id, commands, outcome, reason, result.Assigned, MissingVoters);
+    }
+
+    private ValueTask<QueryResultAt<TResult>> QueryLeaderAsync(TQuery query, RetrySettings? retry, CancellationToken cancellationToken)
+    {
+        if (FindQueryConflict() is { } conflict)
+            return ValueTask.FromException<QueryResultAt<TResult>>(conflict);
+        var bytes = new ArrayBufferWriter<byte>();
+        CommandEncoder.Encode(_instance.Machine.Queries, query, bytes);
+        var call = new StrongQueryCall(bytes.WrittenMemory, _groups.Context.Scheduler);
+        if (retry is { } settings)
+            call.RetryWith(settings, _groups.Context.Now, cancellationToken);
+        _driver.Calls.Add(call);
+        return AnswerAsync(query, call, cancellationToken);
     }
 
     private async ValueTask<QueryResultAt<TResult>> AnswerAsync(

@@ -131,7 +131,7 @@ public sealed record GroupOptions
 
     /// <summary>
     /// Whether the group deduplicates retried calls, which
-    /// <see cref="Group{TCommand, TQuery, TResult}.ExecuteOnceAsync"/> requires. The default is false. All members must
+    /// <see cref="Group{TCommand, TQuery, TResult}.ExecuteOnceAsync(TCommand, UniqueId?, CancellationToken)"/> requires. The default is false. All members must
     /// use the same value, and Rust nodes cannot join a group that enables it.
     /// </summary>
     [AffectsGroupId]
@@ -197,8 +197,11 @@ public sealed record GroupOptions
     /// <summary>For the simulation: a member that neither sends nor reads extensions, as one of Rust.</summary>
     internal bool IsPlain { get; init; }
 
-    /// <summary>How long a leaving voter without a standby stays for members that would lose their quorum; null = it leaves at once.</summary>
-    internal TimeSpan? QuorumHoldTime { get; init; }
+    /// <summary>
+    /// Gets how long a voter that is shutting down, and has no standby, stays for members that would otherwise lose their quorum. The node's
+    /// shutdown timeout also limits it. The default, null, leaves without waiting for them.
+    /// </summary>
+    public TimeSpan? QuorumHoldTime { get; init; }
 
     /// <summary>What the group is, for people who look at its folder; null = the type of its machine.</summary>
     internal string? Label { get; init; }
@@ -230,6 +233,7 @@ public sealed record GroupOptions
             RejoinTimeout == Timeout.InfiniteTimeSpan || (RejoinTimeout >= TimeSpan.Zero && RejoinTimeout <= TimeSpan.FromDays(365)),
             nameof(RejoinTimeout),
             "must be between zero and a year, or infinite");
+        OptionCheck.Require(QuorumHoldTime is not { Ticks: <= 0 }, nameof(QuorumHoldTime), "must be greater than zero, or null");
         OptionCheck.AtLeast(MaxCommandBytes, 1);
         OptionCheck.AtLeast(MaxBatchBytes, 1);
         OptionCheck.AtLeast(MaxBatchCommands, 1);

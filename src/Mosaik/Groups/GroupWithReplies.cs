@@ -29,10 +29,10 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     /// <param name="command">The command.</param>
     /// <param name="cancellationToken">Cancels the wait. The command may still be executed.</param>
     /// <returns>The state machine's reply and the log index of the command.</returns>
-    /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteAsync" path="/exception"/>
+    /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public new ValueTask<ReplyAt<TReply>> ExecuteAsync(TCommand command, CancellationToken cancellationToken = default)
     {
-        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.Execute);
+        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.Execute, cancellationToken: cancellationToken);
         return Traced(call, FirstReplyAsync(command, (ReplyCall<TReply>)call, cancellationToken)); // as made below
     }
 
@@ -44,12 +44,12 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     /// <param name="cancellationToken">Cancels the wait. The commands may still be executed.</param>
     /// <returns>The state machine's reply and the log index for each command.</returns>
     /// <exception cref="ArgumentException"><paramref name="commands"/> is empty.</exception>
-    /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteAsync" path="/exception"/>
+    /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public new ValueTask<IReadOnlyList<ReplyAt<TReply>>> ExecuteManyAsync(
         IEnumerable<TCommand> commands, CancellationToken cancellationToken = default)
     {
         var array = ToArray(commands);
-        var call = (ReplyCall<TReply>)Submit(array, SubmitMode.Execute); // as made below
+        var call = (ReplyCall<TReply>)Submit(array, SubmitMode.Execute, cancellationToken: cancellationToken); // as made below
         return Traced(call, RepliesAsync(array, call, cancellationToken));
     }
 
@@ -63,11 +63,34 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     /// The reason is <see cref="OfflineReason.ReplyLost"/>: an earlier call already executed the command, and this node
     /// no longer has the reply.
     /// </exception>
-    /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteOnceAsync"/>
-    public new async ValueTask<ReplyAt<TReply>> ExecuteOnceAsync(
-        TCommand command, UniqueId? id = null, CancellationToken cancellationToken = default)
+    /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteOnceAsync(TCommand, UniqueId?, CancellationToken)"/>
+    public new ValueTask<ReplyAt<TReply>> ExecuteOnceAsync(TCommand command, UniqueId? id = null, CancellationToken cancellationToken = default) =>
+        ExecuteOnceAsync(command, id, UntilCanceled, cancellationToken);
+
+    /// <returns>The state machine's reply and the log index of the command.</returns>
+    /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteAsync(TCommand, CallOptions, CancellationToken)" path="/summary|/param|/exception"/>
+    public new ValueTask<ReplyAt<TReply>> ExecuteAsync(TCommand command, CallOptions options, CancellationToken cancellationToken = default)
     {
-        var (index, applied) = await RepeatAsync(command, id, cancellationToken).ConfigureAwait(false);
+        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.Execute, RetrySettings.Of(options), once: null, cancellationToken);
+        return Traced(call, FirstReplyAsync(command, (ReplyCall<TReply>)call, cancellationToken));
+    }
+
+    /// <returns>The state machine's reply and the log index for each command.</returns>
+    /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteManyAsync(IEnumerable{TCommand}, CallOptions, CancellationToken)" path="/summary|/param|/exception"/>
+    public new ValueTask<IReadOnlyList<ReplyAt<TReply>>> ExecuteManyAsync(
+        IEnumerable<TCommand> commands, CallOptions options, CancellationToken cancellationToken = default)
+    {
+        var array = ToArray(commands);
+        var call = (ReplyCall<TReply>)Submit(array, SubmitMode.Execute, RetrySettings.Of(options), once: null, cancellationToken);
+        return Traced(call, RepliesAsync(array, call, cancellationToken));
+    }
+
+    /// <returns>The state machine's reply and the log index of the command.</returns>
+    /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteOnceAsync(TCommand, UniqueId?, CallOptions, CancellationToken)" path="/summary|/param|/exception"/>
+    public new async ValueTask<ReplyAt<TReply>> ExecuteOnceAsync(
+        TCommand command, UniqueId? id, CallOptions options, CancellationToken cancellationToken = default)
+    {
+        var (index, applied) = await DeduplicateAsync(command, id, options, cancellationToken).ConfigureAwait(false);
         return applied is null
             ? throw new GroupOfflineException<TCommand>(
                 Id, [command], OfflineOutcome.Unknown, OfflineReason.ReplyLost, new LogRange(index, index))
@@ -75,9 +98,9 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     }
 
     /// <summary>As <see cref="Group{TCommand, TQuery, TResult}.ExecuteEncodedAsync"/>, and yields what the machine replied.</summary>
-    internal ValueTask<ReplyAt<TReply>> AskEncodedAsync(TCommand command, byte[] encoded, Patience patience, CancellationToken cancellationToken)
+    internal ValueTask<ReplyAt<TReply>> AskEncodedAsync(TCommand command, byte[] encoded, RetrySettings retry, CancellationToken cancellationToken)
     {
-        var call = Submit(new ReplyCall<TReply>([encoded], encoded.Length, Scheduler), patience, cancellationToken);
+        var call = Submit(new ReplyCall<TReply>([encoded], encoded.Length, Scheduler), retry, cancellationToken);
         return Traced(call, FirstReplyAsync(command, call, cancellationToken));
     }
 

@@ -36,6 +36,12 @@ public sealed class NetworkGroups
         _names = new WireNameResolver(context.Logger);
     }
 
+    /// <summary>
+    /// Gets the safety of groups and collections that specify none: <see cref="Safety.Majority(int)"/> if <c>Replicas</c> is set, and
+    /// otherwise <see cref="Safety.Available"/>.
+    /// </summary>
+    public Safety DefaultSafety => Context.DefaultSafety;
+
     internal GroupsContext Context { get; }
 
     /// <summary>Happens when the node joins a group for the first time.</summary>

@@ -13,7 +13,6 @@ public sealed class LoadedTableTests
         var claim = holder.Open("a", waits: true, this);
         var command = Assert.Single(holder.TakeCommands());
         own.Apply(command, microseconds: 100);
-        holder.OnSent(isApplied: true);
         holder.Advance();
         Assert.Equal(ClaimPhase.Held, claim.Phase);
 

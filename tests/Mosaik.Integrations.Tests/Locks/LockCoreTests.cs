@@ -34,7 +34,6 @@ public sealed class LockCoreTests
     {
         var claim = _session.Open("job", waits: true, this);
         var late = Assert.Single(_session.TakeCommands());
-        _session.OnSent(isApplied: false);
         _session.Close(claim);
         Send();
         _table.Apply(late, 0);
@@ -76,7 +75,6 @@ public sealed class LockCoreTests
         ahead.Apply(Assert.Single(_session.TakeCommands()), 500);
         ahead.Apply(new(LockVerb.Acquire, 9, default, Lease, 1, "granted"), 0);
         ahead.Apply(new(LockVerb.Acquire, 8, default, Lease, 1, "granted"), 0);
-        _session.OnSent(isApplied: true);
         _table.Load([.. ahead.Save()]);
         _session.Advance();
         Assert.Equal([(lost, ClaimNews.Lost), (granted, ClaimNews.Held)], _session.News);
@@ -99,7 +97,6 @@ public sealed class LockCoreTests
     private List<ClaimNews> Apply(List<LockCommand> commands)
     {
         commands.ForEach(command => _table.Apply(command, 0));
-        _session.OnSent(isApplied: true);
         _session.Advance();
         List<ClaimNews> news = [.. _session.News.Select(static item => item.News)];
         _session.News.Clear();

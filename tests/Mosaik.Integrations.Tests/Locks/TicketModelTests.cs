@@ -60,9 +60,9 @@ public sealed class TicketModelTests
 
             void Send(Node node, bool isLogged, bool isConfirmed)
             {
-                var commands = node.Session.TakeCommands();
+                var commands = node.Unconfirmed ?? node.Session.TakeCommands();
                 log.AddRange(isLogged ? commands : []);
-                node.Session.OnSent(isLogged && isConfirmed);
+                node.Unconfirmed = isLogged && isConfirmed ? null : commands;
             }
 
             void Advance()
@@ -104,6 +104,9 @@ public sealed class TicketModelTests
         public LockSessionCore Session { get; }
 
         public List<Claim> Claims { get; } = [];
+
+        /// <summary>The batch that the node retries because it does not know whether it was applied.</summary>
+        public List<LockCommand>? Unconfirmed { get; set; }
 
         public void Apply(List<LockCommand> log, int count)
         {

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Telling;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
@@ -14,8 +15,6 @@ namespace Mosaik.Collections.Driver;
 /// <remarks>A <see cref="Merge"/> belongs to the group's loop, and is asked there.</remarks>
 internal sealed class Merger(CollectionInstance instance, GroupsContext context, ILogger logger) : IMergeWatch
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
-
     private readonly DivergenceHub<MergeReport> _reports = new(context.Scheduler);
     private readonly TaskSet _tasks = new(context.Scheduler);
     private int _running;
@@ -78,7 +77,7 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
     {
         try
         {
-            if (!await TryFinishAsync(merge).ConfigureAwait(false))
+            if (!await new Submitter(merge, instance, context).RunAsync(instance.Group.Loop, context).ConfigureAwait(false))
             {
                 if (merge is { HasWork: true, IsOver: false })
                     CollectionsLog.LeftWhileMerging(logger, instance.StoreId);
@@ -98,60 +97,34 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
         }
     }
 
-    /// <summary>False when the group has ended first.</summary>
-    private async Task<bool> TryFinishAsync(Merge merge)
+    private sealed class Submitter(Merge merge, CollectionInstance instance, GroupsContext context) : BatchSubmitter
     {
-        var pause = new Signal(context.Scheduler, context.TimeProvider);
-        var (isOver, outcome) = (false, default(CallOutcome?));
-        Task<CallOutcome>? call = null;
-        while (await instance.Group.Loop.AskAsync(Step).ConfigureAwait(false))
-        {
-            if (isOver)
-                return true;
-            outcome = call is null ? null : await call.ConfigureAwait(false);
-            if (outcome != CallOutcome.Executed)
-                await pause.WaitAsync(Pause).ConfigureAwait(false);
-        }
+        protected override bool IsFinished => merge.IsOver;
 
-        return false;
+        private int Rank => instance.Group.Bonds.Count(bond => bond.PeerId.CompareTo(context.LocalId) < 0);
 
-        bool Step()
+        protected override Task<BatchOutcome>? TrySubmit() =>
+            instance.Group.IsOnline && merge.Next(context.Now, Rank) is { Count: > 0 } commands ? ExecuteAsync(commands) : null;
+
+        protected override void OnEnded(BatchOutcome outcome)
         {
-            if (outcome == CallOutcome.Impossible)
+            if (outcome == BatchOutcome.TooLarge)
                 merge.GiveUp();
-            else if (outcome is not null)
-                merge.OnCallEnded(outcome == CallOutcome.Executed);
-            (isOver, call) = (merge.IsOver, null);
-            if (!isOver && instance.Group.IsOnline && merge.Next(context.Now, Rank()) is { Count: > 0 } commands)
-                call = ExecuteAsync(commands);
-            return true;
+            else if (outcome != BatchOutcome.NotSubmitted)
+                merge.OnCallEnded(outcome == BatchOutcome.Executed);
         }
-    }
 
-    /// <summary>Submits before it returns.</summary>
-    private async Task<CallOutcome> ExecuteAsync(IEnumerable<byte[]> commands)
-    {
-        try
+        private async Task<BatchOutcome> ExecuteAsync(IEnumerable<byte[]> commands)
         {
-            await instance.Group.ExecuteManyAsync(commands).ConfigureAwait(false);
-            return CallOutcome.Executed;
+            try
+            {
+                await instance.Group.ExecuteManyAsync(commands).ConfigureAwait(false);
+                return BatchOutcome.Executed;
+            }
+            catch (Exception e) when (e is MosaikException or ObjectDisposedException)
+            {
+                return e is DatumTooLargeException or GroupOfflineException { Reason: OfflineReason.TooLarge } ? BatchOutcome.TooLarge : BatchOutcome.Failed;
+            }
         }
-        catch (Exception e) when (e is DatumTooLargeException or GroupOfflineException { Reason: OfflineReason.TooLarge })
-        {
-            return CallOutcome.Impossible;
-        }
-        catch (Exception e) when (e is MosaikException or ObjectDisposedException)
-        {
-            return CallOutcome.Failed; // offline, or ended: the next step finds out which
-        }
-    }
-
-    private int Rank() => instance.Group.Bonds.Count(bond => bond.PeerId.CompareTo(context.LocalId) < 0);
-
-    private enum CallOutcome
-    {
-        Executed,
-        Failed,
-        Impossible,
     }
 }

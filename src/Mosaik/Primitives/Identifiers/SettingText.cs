@@ -81,9 +81,12 @@ public static class SettingText
         return text;
     }
 
-    /// <summary>A text for a message: what cannot be seen, or would steer a terminal, is written as an escape; a long one is cut.</summary>
-    internal static string Visible(string text)
+    /// <summary>Makes a user's text safe for a log or an error message: escapes invisible and control characters, and truncates it.</summary>
+    /// <param name="text">The text.</param>
+    /// <returns>The text to show.</returns>
+    public static string Visible(string text)
     {
+        ArgumentNullException.ThrowIfNull(text);
         var shown = new StringBuilder();
         foreach (var rune in text.EnumerateRunes())
         {

@@ -13,6 +13,9 @@ internal abstract class GroupCall
     /// <summary>Their bytes.</summary>
     public virtual long CommandBytes => 0;
 
+    /// <summary>Its state in the <see cref="CallRetrier"/>, or null if it fails without a leader. It is set before the call is queued.</summary>
+    public RetriedCall? Retry { get; protected set; }
+
     /// <summary>Begins, in a turn of the loop.</summary>
     public abstract void Begin(GroupDriver driver);
 
@@ -22,6 +25,13 @@ internal abstract class GroupCall
     /// <summary>Ends it because the node did not come online in time.</summary>
     public virtual void GiveUp() => throw new NotSupportedException(
         "Only local queries wait for the node to come online.");
+
+    /// <summary>A call that is retried until its caller cancels it.</summary>
+    protected class Cancelable(GroupCall call, ReadOnlyMemory<byte>[] payload, TimeSpan now, RetrySettings settings, CancellationToken cancellationToken)
+        : RetriedCall(call, payload, now, settings)
+    {
+        public override bool IsAbandoned => cancellationToken.IsCancellationRequested;
+    }
 }
 
 /// <summary>Commands to execute or to feed.</summary>
@@ -44,29 +54,40 @@ internal class CommandCall(
     /// <summary>Its span; null = nobody listens. Set before it is queued.</summary>
     public CallTrace? Trace { get; set; }
 
-    /// <summary>What sees it through a time without a leader; null = it fails then.</summary>
-    public Repetition? Repetition { get; private set; }
-
     public Completion<CommandCompletion> Result { get; } = new(scheduler);
 
-    /// <summary>Lets a call with one command wait for a leader, for a time and while its caller does. Before it is queued.</summary>
-    public void WaitForLeader(Patience patience, TimeSpan now, CancellationToken cancellationToken)
+    /// <summary>Whether a retry was refused because the group may have forgotten the id of an earlier attempt.</summary>
+    public bool MayBeForgotten => Retry is Deduplicated { MayBeForgotten: true };
+
+    /// <summary>Enables retries. With <paramref name="once"/>, they stop when deduplication is no longer certain.</summary>
+    public void RetryWith(RetrySettings settings, TimeSpan now, OnceCall? once, CancellationToken cancellationToken)
     {
-        if (patience.Time > TimeSpan.Zero)
-            Repetition = new Awaited(this, now, patience, cancellationToken);
+        if (settings.Timeout != TimeSpan.Zero)
+            Retry = once is null ? new Cancelable(this, _commands, now, settings, cancellationToken) : new Deduplicated(this, now, settings, once, cancellationToken);
     }
 
     public override void Begin(GroupDriver driver) => driver.Submit(this);
 
     /// <summary>Drops the commands of a call that will not be submitted again.</summary>
-    public void ReleaseCommands() => _commands = [];
+    public void ReleaseCommands()
+    {
+        _commands = [];
+        Retry?.Release();
+    }
 
     public override void Fail(Exception error) => Result.TrySetException(error);
 
-    private sealed class Awaited(CommandCall call, TimeSpan now, Patience patience, CancellationToken cancellationToken)
-        : Repetition(call, call.Commands[0], now, patience)
+    private sealed class Deduplicated(CommandCall call, TimeSpan now, RetrySettings settings, OnceCall once, CancellationToken cancellationToken)
+        : Cancelable(call, call._commands, now, settings, cancellationToken)
     {
-        public override bool IsAbandoned => cancellationToken.IsCancellationRequested;
+        private int _gapsBeforeSending;
+
+        /// <summary>A snapshot that this node has installed since the first attempt may contain the command but no longer its id.</summary>
+        public bool MayBeForgotten => WasSent && once.Gaps != _gapsBeforeSending;
+
+        public override bool IsAbandoned => base.IsAbandoned || once.Applied is not null || MayBeForgotten;
+
+        public override void OnSubmitting() => _gapsBeforeSending = WasSent ? _gapsBeforeSending : once.Gaps;
     }
 }
 
@@ -84,6 +105,10 @@ internal sealed class StrongQueryCall(ReadOnlyMemory<byte> query, TaskScheduler 
     public ReadOnlyMemory<byte> Query => query;
 
     public Completion<QueryCompletion> Result { get; } = new(scheduler);
+
+    /// <summary>Enables retries.</summary>
+    public void RetryWith(RetrySettings settings, TimeSpan now, CancellationToken cancellationToken) =>
+        Retry = new Cancelable(this, [query], now, settings, cancellationToken);
 
     public override void Begin(GroupDriver driver) => driver.Ask(this);
 

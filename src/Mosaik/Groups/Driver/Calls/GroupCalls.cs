@@ -18,7 +18,7 @@ internal sealed class GroupCalls
     private readonly List<GroupCall> _taken = [];
     private readonly EarlyQueries _early;
     private RaftCore _core;
-    private readonly RepeatedCalls _repeated;
+    private readonly CallRetrier _retrier;
     private readonly FedCommands _fed = new();
     private readonly BatchPace _pace = new();
 
@@ -30,7 +30,7 @@ internal sealed class GroupCalls
     public GroupCalls(GroupContext context, RaftCore core)
     {
         (_context, _core) = (context, core);
-        _repeated = new RepeatedCalls(core, isCommitFinal: context.CountsVoters);
+        _retrier = new CallRetrier(core, isCommitFinal: context.CountsVoters);
         _early = new EarlyQueries(context.Options);
         Queue = new CallQueue(context.Options.CommandQueueCapacity, context.Loop.Wake);
     }
@@ -40,13 +40,13 @@ internal sealed class GroupCalls
 
     private bool CanResubmit => _redirected.Count > 0 && !_core.HoldsCalls;
 
-    /// <inheritdoc cref="RepeatedCalls.Attach"/>
-    public void Attach(RaftCore core) => _repeated.Attach(_core = core);
+    /// <inheritdoc cref="CallRetrier.Attach"/>
+    public void Attach(RaftCore core) => _retrier.Attach(_core = core);
 
     /// <summary>When calls are taken that are held back, or one has waited long enough.</summary>
     public TimeSpan NextDeadline(VoterPromotion promotion)
     {
-        var next = _early.NextDeadline < _repeated.NextDeadline ? _early.NextDeadline : _repeated.NextDeadline;
+        var next = _early.NextDeadline < _retrier.NextDeadline ? _early.NextDeadline : _retrier.NextDeadline;
         var opensAt = promotion.RenewedBy ?? _pace.OpensAt;
         return _isHeld && !_core.HoldsCalls && opensAt < next ? opensAt : next;
     }
@@ -57,7 +57,7 @@ internal sealed class GroupCalls
         Invariant.Holds(_context.Loop.IsCurrent);
         if (CanResubmit)
             Resubmit(effects);
-        _repeated.Advance(_context.Now, effects);
+        _retrier.Advance(_context.Now, effects);
         Queue.Take(_taken, CallsPerTurn, isHeld);
         foreach (var call in _taken)
             call.Begin(driver);
@@ -70,7 +70,7 @@ internal sealed class GroupCalls
         || (core.Role == RaftRole.Leader && !_pace.IsOpen(core.Committed.Index, _context.Now));
 
     /// <summary>Whether a call can be taken now.</summary>
-    public bool HasWork(bool isHeld) => Queue.HasWork(_isHeld = isHeld) || _repeated.HasWork || CanResubmit;
+    public bool HasWork(bool isHeld) => Queue.HasWork(_isHeld = isHeld) || _retrier.HasWork || CanResubmit;
 
     /// <summary>Completes at the end of the first turn after which no call waits, or in which the waiting calls cannot succeed.</summary>
     public Completion Drain() => _drained ??= new Completion(_context.Scheduler);
@@ -91,8 +91,8 @@ internal sealed class GroupCalls
         Open(call);
         if (call.Mode == SubmitMode.Execute)
             _context.Account.OnWriteBegun(call);
-        if (call.Repetition is { } repetition)
-            _repeated.Submit(repetition, _context.Now, effects);
+        if (call.Retry is { } retry)
+            _retrier.Submit(retry, _context.Now, effects);
         else
             SubmitOnce(call, effects);
     }
@@ -151,7 +151,7 @@ internal sealed class GroupCalls
     /// <summary>What became of the commands of a call that the core had, or was about to get.</summary>
     private static OfflineOutcome? OutcomeOf(GroupCall call) => call switch
     {
-        CommandCall { Repetition: { Phase: RepetitionPhase.Waiting } held } => held.Failure.Outcome,
+        CommandCall { Retry: { Phase: RetryPhase.Waiting } held } => held.Failure.Outcome,
         _ => call.CommandCount > 0 ? OfflineOutcome.Unknown : null,
     };
 
@@ -180,9 +180,9 @@ internal sealed class GroupCalls
     private CommandCall? Complete(in CommandCompletion completion, in RaftStatus status, GroupTraces traces)
     {
         var call = (CommandCall)completion.Token; // as submitted
-        if (call.Repetition is { } repetition && !_repeated.TryEnd(repetition, completion, _context.Now))
+        if (call.Retry is { } retry && !_retrier.TryEnd(retry, completion, _context.Now))
             return null;
-        if (call.Repetition is null && completion.Failure == CommandFailure.Redirected)
+        if (call.Retry is null && completion.Failure == CommandFailure.Redirected)
         {
             _redirected.Add(call);
             return null;
@@ -210,6 +210,8 @@ internal sealed class GroupCalls
             return;
         }
 
+        if (completion.Outcome == QueryOutcome.Offline && call.Retry is { } retry && _retrier.TryRetry(retry, _context.Now))
+            return;
         if (!_open.Remove(call))
             return;
         if (completion.Outcome == QueryOutcome.Diverged)

@@ -14,10 +14,8 @@ namespace Mosaik.Groups.Driver.Calls;
 /// </summary>
 internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, GroupMachine<TCommand, TQuery, TResult> machine)
 {
-    private const int PortionCommands = 1024;
-    private const int PortionBytes = 256 * 1024;
-
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
+    private const int MaxBatchCommands = 1024;
+    private const int MaxBatchBytes = 256 * 1024;
 
     private readonly GroupContext _context = driver.Context;
 
@@ -36,60 +34,34 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
                 continue; // this node stays offline
             if (missed > 0 || divergence.From.Index.Value - divergence.To.Index.Value > (ulong)divergence.Lost.Count)
                 ReexecutionLog.NotKept(_context.Logger, driver.GroupId);
-            var work = new Work(divergence);
-            if (!await TryFinishAsync(work).ConfigureAwait(false))
+            var work = new Work(this, divergence);
+            if (!await work.RunAsync(driver.Loop, _context.Node).ConfigureAwait(false))
                 return;
             ReexecutionLog.Reexecuted(_context.Logger, driver.GroupId, divergence.Lost.Count - work.LeftOut, work.LeftOut);
         }
     }
 
-    /// <summary>False when the group has ended first.</summary>
-    private async Task<bool> TryFinishAsync(Work work)
-    {
-        var pause = new Signal(_context.Scheduler, _context.TimeProvider);
-        (CommandCall? Call, int End, int LeftOut)? portion = null;
-        while (work.Next < work.Divergence.Lost.Count)
-        {
-            if (!await driver.Loop.AskAsync(Step).ConfigureAwait(false))
-                return false;
-            if (portion is var (call, end, leftOut) && (call is null || await IsExecutedAsync(call).ConfigureAwait(false)))
-            {
-                (work.Next, work.LeftOut, work.MayBeBehind) = (end, work.LeftOut + leftOut, false);
-                continue;
-            }
-
-            work.MayBeBehind = true;
-            await pause.WaitAsync(Pause).ConfigureAwait(false);
-        }
-
-        return true;
-
-        bool Step()
-        {
-            portion = driver.IsOnline ? Submit(work) : null;
-            return true;
-        }
-    }
-
-    private static async Task<bool> IsExecutedAsync(CommandCall call)
+    private static async Task<BatchOutcome> OutcomeOf(CommandCall? call)
     {
         try
         {
-            return (await call.Result.WaitAsync().ConfigureAwait(false)).IsDone;
+            return call is null || (await call.Result.WaitAsync().ConfigureAwait(false)).IsDone ? BatchOutcome.Executed : BatchOutcome.Failed;
         }
         catch (MosaikException)
         {
-            return false; // the group has ended, which the next step finds out
+            return BatchOutcome.Failed; // The group has ended, which the next step finds out.
         }
     }
 
     /// <summary>Submits the next commands: a single one where the machine wants to see the state before each.</summary>
-    private (CommandCall? Call, int End, int LeftOut) Submit(Work work)
+    private Task<BatchOutcome>? TrySubmit(Work work)
     {
+        if (!driver.IsOnline)
+            return null;
         var (lost, commands, bytes, leftOut) = (work.Divergence.Lost, new List<ReadOnlyMemory<byte>>(), 0L, 0);
         var at = work.MayBeBehind ? FirstOpen(work) : work.Next;
-        var last = Math.Min(lost.Count, at + PortionCommands);
-        for (; at < last && bytes < PortionBytes && (commands.Count == 0 || machine.Reconsidering is null); at++)
+        var last = Math.Min(lost.Count, at + MaxBatchCommands);
+        for (; at < last && bytes < MaxBatchBytes && (commands.Count == 0 || machine.Reconsidering is null); at++)
         {
             if (!machine.TryDecode(lost[at].Bytes.Span, out var own, out var command))
                 throw new MosaikDecodeException($"an applied command is not a valid {typeof(TCommand).Name}", 0);
@@ -109,7 +81,8 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         var call = commands.Count > 0 ? new CommandCall([.. commands], bytes, SubmitMode.Execute, _context.Scheduler) : null;
         if (call is not null)
             driver.Calls.Add(call);
-        return (call, at, leftOut);
+        work.InFlight = (at, leftOut);
+        return OutcomeOf(call);
     }
 
     /// <summary>Another member has dealt with all before the last one that is applied, though the group may have forgotten their ids.</summary>
@@ -151,16 +124,30 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         }
     }
 
-    private sealed class Work(RaftDivergence divergence)
+    private sealed class Work(Reexecutor<TCommand, TQuery, TResult> owner, RaftDivergence divergence) : BatchSubmitter
     {
         public RaftDivergence Divergence => divergence;
 
-        public int Next { get; set; }
+        public int Next { get; private set; }
 
-        public int LeftOut { get; set; }
+        public int LeftOut { get; private set; }
 
         /// <summary>Whether others may have got far ahead, because this node was offline.</summary>
-        public bool MayBeBehind { get; set; } = true;
+        public bool MayBeBehind { get; private set; } = true;
+
+        /// <summary>Where the submitted batch ends, and how many of its commands were skipped.</summary>
+        public (int End, int LeftOut) InFlight { get; set; }
+
+        protected override bool IsFinished => Next >= divergence.Lost.Count;
+
+        protected override Task<BatchOutcome>? TrySubmit() => owner.TrySubmit(this);
+
+        protected override void OnEnded(BatchOutcome outcome)
+        {
+            MayBeBehind = outcome != BatchOutcome.Executed;
+            if (!MayBeBehind)
+                (Next, LeftOut) = (InFlight.End, LeftOut + InFlight.LeftOut);
+        }
     }
 }
 

@@ -118,7 +118,10 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
             _head++;
             if (term == call.Term)
                 machine.Answer(call.Token, call.Assigned);
-            var lost = isCommitFinal && term is not null ? OfflineOutcome.Lost : OfflineOutcome.Unknown;
+
+            // A new leader may have kept the first commands of a batch, which must then not be retried.
+            var isAbsent = term is not null && log.TermAt(call.Assigned.Start) is { } first && first != call.Term;
+            var lost = isCommitFinal && isAbsent ? OfflineOutcome.Lost : OfflineOutcome.Unknown;
             CommandFailure? failure = term == call.Term ? null : new(lost, OfflineReason.Overwritten);
             effects.Commands.Add(new CommandCompletion(call.Token, failure, call.Assigned));
         }

@@ -3,7 +3,7 @@ using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
-namespace Mosaik.Tests.Groups;
+namespace Mosaik.Tests.Groups.Calls;
 
 /// <summary>Commands that a partition has taken back are executed again: once each, in their order, with the machine's say.</summary>
 public sealed class ReexecutionTests

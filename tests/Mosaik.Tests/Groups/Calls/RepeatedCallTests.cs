@@ -3,7 +3,7 @@ using Mosaik.Groups;
 using Mosaik.Groups.Protocol;
 using Mosaik.Primitives;
 
-namespace Mosaik.Tests.Groups;
+namespace Mosaik.Tests.Groups.Calls;
 
 /// <summary>Calls that are repeated until their outcome is known, and are applied once.</summary>
 public sealed class RepeatedCallTests : IDisposable

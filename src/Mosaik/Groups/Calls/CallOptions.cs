@@ -1,0 +1,27 @@
+using Mosaik.Groups.Protocol.Calls;
+
+namespace Mosaik.Groups;
+
+/// <summary>Makes a group call wait for a leader and retry across leader changes, instead of failing with <see cref="GroupOfflineException"/>.</summary>
+/// <remarks>Retried commands of one node keep their order: while one waits for a leader, the later ones wait too.</remarks>
+public sealed record CallOptions
+{
+    /// <summary>
+    /// Gets how long the call waits for a leader. The default is 15 seconds, and <see cref="System.Threading.Timeout.InfiniteTimeSpan"/>
+    /// waits until the call is canceled. An attempt that a leader is processing is not interrupted; use a cancellation token for a hard limit.
+    /// </summary>
+    /// <exception cref="ArgumentOutOfRangeException">The value is negative and not infinite.</exception>
+    public TimeSpan Timeout
+    {
+        get;
+        init => field = value >= TimeSpan.Zero || value == System.Threading.Timeout.InfiniteTimeSpan
+            ? value
+            : throw new ArgumentOutOfRangeException(nameof(Timeout), value, "The timeout must be zero, positive or Timeout.InfiniteTimeSpan.");
+    } = RetrySettings.DefaultTimeout;
+
+    /// <summary>
+    /// Gets which commands are submitted again. The default is <see cref="RetryPolicy.IfNotExecuted"/>. Queries and
+    /// <c>ExecuteOnceAsync</c> are always safe to retry, and ignore this setting.
+    /// </summary>
+    public RetryPolicy Retry { get; init; }
+}

@@ -1,0 +1,56 @@
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver.Calls;
+
+/// <summary>
+/// Executes rolled-back work in batches, for a merge or for re-execution. A failed batch is not retried as it was, because the next one
+/// depends on the state that the group has by then.
+/// </summary>
+internal abstract class BatchSubmitter
+{
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>Whether no work is left. It is read on the group's loop.</summary>
+    protected abstract bool IsFinished { get; }
+
+    /// <summary>Runs until no work is left. Returns false if the group has ended first.</summary>
+    public async Task<bool> RunAsync(GroupLoop loop, GroupsContext context)
+    {
+        var pause = new Signal(context.Scheduler, context.TimeProvider);
+        var (isFinished, outcome) = (false, BatchOutcome.NotSubmitted);
+        Task<BatchOutcome>? batch = null;
+        while (await loop.AskAsync(Step).ConfigureAwait(false))
+        {
+            if (isFinished)
+                return true;
+            outcome = batch is null ? BatchOutcome.NotSubmitted : await batch.ConfigureAwait(false);
+            if (outcome != BatchOutcome.Executed)
+                await pause.WaitAsync(Pause).ConfigureAwait(false);
+        }
+
+        return false;
+
+        bool Step()
+        {
+            OnEnded(outcome);
+            isFinished = IsFinished;
+            batch = isFinished ? null : TrySubmit();
+            return true;
+        }
+    }
+
+    /// <summary>Submits the next batch on the group's loop, or returns null if there is none yet.</summary>
+    protected abstract Task<BatchOutcome>? TrySubmit();
+
+    /// <summary>Takes the outcome of the last <see cref="TrySubmit"/> on the group's loop.</summary>
+    protected abstract void OnEnded(BatchOutcome outcome);
+}
+
+/// <summary>The outcome of one step of a <see cref="BatchSubmitter"/>.</summary>
+internal enum BatchOutcome
+{
+    NotSubmitted,
+    Executed,
+    Failed,
+    TooLarge,
+}

@@ -1,0 +1,231 @@
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Protocol.Calls;
+
+/// <summary>
+/// Retries the commands and strong queries of this node across leader changes (docs/protocol/groups.md#writes-during-a-failover). It is pure,
+/// and needs no support from the state machine or from other members.
+/// </summary>
+/// <remarks>
+/// <para>With <see cref="RetryPolicy.IfNotExecuted"/>, commands are submitted again only if they are provably not in the log. That also
+/// holds for a command that only sets a value: another client may have set a newer value in between. Commands keep their order: while one
+/// call waits, all later ones do, and such a call is not retried after a later one has been executed.</para>
+/// <para>The owner calls <see cref="Submit"/> instead of the core's, passes each completion to <see cref="TryEnd"/> or
+/// <see cref="TryRetry"/>, and calls <see cref="Advance"/> when <see cref="HasWork"/> is true and at <see cref="NextDeadline"/>. A call that
+/// ends here becomes a completion among the core's effects.</para>
+/// </remarks>
+/// <param name="core">The Raft core.</param>
+/// <param name="isCommitFinal">Whether a committed entry can never be rolled back, as in Majority.</param>
+internal sealed class CallRetrier(RaftCore core, bool isCommitFinal)
+{
+    // Each check passes over all waiting calls. The longest interval bounds how long an abandoned call occupies the call queue.
+    private static readonly TimeSpan MinCheckInterval = TimeSpan.FromMilliseconds(50), MaxCheckInterval = TimeSpan.FromSeconds(1);
+
+    private readonly List<RetriedCall> _commands = [], _queries = [];
+    private RaftCore _core = core;
+    private long _lastNumber;
+
+    // The latest call that was executed, or may have been.
+    private long _passed;
+
+    // How many commands the core has. All of them were submitted in one term.
+    private int _submitted;
+    private Term _submittedIn;
+    private int _inDoubt;
+    private TimeSpan _doubtedAt;
+    private TimeSpan? _stalledSince;
+
+    /// <summary>When the waiting calls have to be checked for timeouts.</summary>
+    public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
+
+    /// <summary>Whether waiting calls can be submitted again.</summary>
+    public bool HasWork => CanResumeCommands || (_queries.Count > 0 && HasLeader);
+
+    private bool HasLeader => _core.Online && !_core.HoldsCalls;
+
+    private bool CanResumeCommands => _commands.Count > 0 && _submitted == 0 && HasLeader
+        && (_inDoubt == 0 || IsSameLeaderAlive || _core.RemainsOf(_submittedIn) is not null);
+
+    // That leader may still append what it has received, so the doubt cannot be resolved.
+    private bool IsSameLeaderAlive => _core.Term == _submittedIn && _core.LeaderHeardAt > _doubtedAt;
+
+    /// <summary>Continues with a new core, after the previous one has failed all its calls.</summary>
+    public void Attach(RaftCore next) => _core = next;
+
+    /// <summary>Submits the commands of a new call, or queues them behind the calls that are waiting.</summary>
+    public void Submit(RetriedCall call, TimeSpan now, RaftEffects effects)
+    {
+        call.Number = ++_lastNumber;
+        if (_commands.Count > 0 || (_submitted > 0 && _core.Term != _submittedIn))
+            Hold(_commands, call, _stalledSince ??= now, now);
+        else
+            Send(call, now, effects);
+    }
+
+    /// <summary>Takes the outcome of an attempt. Returns false if the call continues, so that its caller is not told yet.</summary>
+    public bool TryEnd(RetriedCall call, in CommandCompletion completion, TimeSpan now)
+    {
+        if (call.Phase == RetryPhase.Ended)
+            return true;
+        _submitted--;
+        if (completion.Failure is not { } failure)
+        {
+            (call.Phase, _passed, _stalledSince) = (RetryPhase.Ended, Math.Max(_passed, call.Number), null);
+            return true;
+        }
+
+        call.Failure = call.Failure.Outcome == OfflineOutcome.Unknown ? failure with { Outcome = OfflineOutcome.Unknown } : failure;
+        call.WasSent |= failure.Outcome != OfflineOutcome.NotSubmitted;
+        call.Assigned = completion.Assigned;
+        call.Phase = RetryPhase.Waiting;
+        if (failure.Outcome == OfflineOutcome.Unknown && call.Settings.Policy == RetryPolicy.IfNotExecuted)
+            (call.Phase, _inDoubt, _doubtedAt) = (RetryPhase.InDoubt, _inDoubt + 1, now);
+        Hold(_commands, call, _stalledSince ??= now, now);
+        if (IsFutile(call))
+            NextDeadline = now;
+        return false;
+    }
+
+    /// <summary>Takes a strong query that no leader has answered. Returns false if it has timed out.</summary>
+    public bool TryRetry(RetriedCall query, TimeSpan now)
+    {
+        if (now >= query.Deadline || query.IsAbandoned)
+            return false;
+        Hold(_queries, query, TimeSpan.Zero, now);
+        return true;
+    }
+
+    /// <summary>Submits the calls that can continue, and ends those that have timed out.</summary>
+    public void Advance(TimeSpan now, RaftEffects effects)
+    {
+        if (NextDeadline == TimeSpan.MaxValue)
+            return;
+        if (CanResumeCommands)
+            ResumeCommands(now, effects);
+        if (NextDeadline <= now)
+            Expire(now, effects);
+        if (HasLeader)
+        {
+            foreach (var query in _queries)
+                _core.Query(query.Token, query.Payload[0], isStrong: true, now, effects);
+            _queries.Clear();
+        }
+
+        if (_commands.Count + _queries.Count == 0)
+            NextDeadline = TimeSpan.MaxValue;
+        Invariant.Holds(_submitted >= 0 && _inDoubt >= 0 && _inDoubt <= _commands.Count);
+    }
+
+    // An abandoned call in doubt stays: if it ended as unknown, the calls before it could not be retried.
+    private static bool IsFutile(RetriedCall call) =>
+        (call.IsAbandoned && call.Phase != RetryPhase.InDoubt) || call.Failure.Reason is OfflineReason.Diverged or OfflineReason.TooLarge;
+
+    private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
+
+    private void Send(RetriedCall call, TimeSpan now, RaftEffects effects)
+    {
+        // This node's commit index says nothing about a leader with another history.
+        call.After = Math.Min(call.After, isCommitFinal || _core.Online ? _core.Committed.Index.Value : 0);
+        call.Term = _core.Term;
+        call.OnSubmitting();
+        OnSubmitted(call);
+        _core.Submit(call.Token, call.Payload, SubmitMode.Execute, now, effects);
+    }
+
+    private void OnSubmitted(RetriedCall call) => (call.Phase, _submitted, _submittedIn) = (RetryPhase.Submitted, _submitted + 1, _core.Term);
+
+    private void Hold(List<RetriedCall> waiting, RetriedCall call, TimeSpan stalledSince, TimeSpan now)
+    {
+        call.StartWaiting(stalledSince);
+        waiting.Add(call);
+        NextDeadline = Min(NextDeadline, Min(call.Deadline, now + MaxCheckInterval));
+    }
+
+    private void ResumeCommands(TimeSpan now, RaftEffects effects)
+    {
+        _commands.Sort(static (one, other) => one.Number.CompareTo(other.Number));
+        var remains = _core.RemainsOf(_submittedIn);
+        var passed = _passed;
+        foreach (var call in _commands)
+        {
+            if (call.Phase == RetryPhase.InDoubt && !IsLost(call, remains, effects))
+                passed = Math.Max(passed, call.Number);
+        }
+
+        foreach (var call in _commands)
+        {
+            if (call.Phase != RetryPhase.Waiting)
+                continue;
+            if ((call.Number < passed && call.Settings.Policy == RetryPolicy.IfNotExecuted) || IsFutile(call) || (call.WasSent && now >= call.Deadline))
+                End(call, call.Failure, effects);
+            else
+                Send(call, now, effects);
+        }
+
+        _commands.Clear();
+        _inDoubt = 0;
+    }
+
+    /// <summary>Resolves a doubt. A call that is not lost has either ended, or waits in the core for its commit.</summary>
+    private bool IsLost(RetriedCall call, EntrySearch? remains, RaftEffects effects)
+    {
+        // The commands of a call are contiguous, so the last one proves that all are in the log, and the first one that none is.
+        if (call.Assigned is { } assigned && remains?.IsAt(new LogCursor(call.Term, assigned.End), call.Payload[^1]) == true)
+        {
+            if (assigned.End <= _core.Committed.Index)
+            {
+                End(call, null, effects);
+                return false;
+            }
+
+            OnSubmitted(call);
+            _core.Await(call.Token, assigned, call.Term);
+            return false;
+        }
+
+        // An equal entry may belong to another member, and be older than this call.
+        if ((call.Settings.IsCumulative && !isCommitFinal) || remains?.IsAbsent(new LogIndex(call.After), call.Payload[0]) != true)
+        {
+            End(call, call.Failure, effects);
+            return false;
+        }
+
+        (call.Phase, call.Assigned) = (RetryPhase.Waiting, null);
+        if (isCommitFinal)
+            call.Failure = call.Failure with { Outcome = OfflineOutcome.Lost };
+        return true;
+    }
+
+    private void Expire(TimeSpan now, RaftEffects effects)
+    {
+        var next = now + MaxCheckInterval;
+        foreach (var call in _commands.Where(IsOver))
+        {
+            _inDoubt -= call.Phase == RetryPhase.InDoubt ? 1 : 0;
+            End(call, call.Failure, effects);
+        }
+
+        foreach (var query in _queries.Where(IsOver))
+        {
+            query.Phase = RetryPhase.Ended;
+            effects.Queries.Add(new QueryCompletion(query.Token, QueryOutcome.Offline, default, default, null));
+        }
+
+        _commands.RemoveAll(static call => call.Phase == RetryPhase.Ended);
+        _queries.RemoveAll(static call => call.Phase == RetryPhase.Ended);
+        foreach (var call in _commands.Concat(_queries))
+            next = Min(next, call.Deadline);
+        NextDeadline = next > now + MinCheckInterval ? next : now + MinCheckInterval;
+
+        bool IsOver(RetriedCall call) => now >= call.Deadline || IsFutile(call);
+    }
+
+    private void End(RetriedCall call, CommandFailure? failure, RaftEffects effects)
+    {
+        call.Phase = RetryPhase.Ended;
+        if (failure is null or { Outcome: OfflineOutcome.Unknown })
+            _passed = Math.Max(_passed, call.Number);
+        effects.Commands.Add(new CommandCompletion(call.Token, failure, call.Assigned));
+    }
+}

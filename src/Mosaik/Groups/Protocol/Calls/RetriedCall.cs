@@ -1,0 +1,80 @@
+using Mosaik.Groups.Protocol.Raft;
+
+namespace Mosaik.Groups.Protocol.Calls;
+
+/// <summary>The state of one call in the <see cref="CallRetrier"/>.</summary>
+/// <param name="token">The call, as the Raft core knows it.</param>
+/// <param name="payload">Its commands, or its query.</param>
+/// <param name="calledAt">When the application made the call.</param>
+/// <param name="settings">How it is retried.</param>
+internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload, TimeSpan calledAt, RetrySettings settings)
+{
+    private ReadOnlyMemory<byte>[] _payload = payload;
+    private bool _hasDeadline;
+
+    public object Token => token;
+
+    public ReadOnlySpan<ReadOnlyMemory<byte>> Payload => _payload;
+
+    public RetrySettings Settings => settings;
+
+    /// <summary>Whether it must not be submitted again, for example because its caller has canceled it.</summary>
+    public abstract bool IsAbandoned { get; }
+
+    /// <summary>Its position among the calls of this node.</summary>
+    public long Number { get; set; }
+
+    public RetryPhase Phase { get; set; }
+
+    /// <summary>What the caller is told if the call ends now.</summary>
+    public CommandFailure Failure { get; set; } = new(OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
+
+    /// <summary>Whether any attempt has left this node.</summary>
+    public bool WasSent { get; set; }
+
+    /// <summary>No attempt is at or before this index. It is <see cref="ulong.MaxValue"/> before the first attempt.</summary>
+    public ulong After { get; set; } = ulong.MaxValue;
+
+    /// <summary>The term of the last attempt.</summary>
+    public Term Term { get; set; }
+
+    /// <summary>The indices that the leader has assigned to the last attempt, if it has reported them.</summary>
+    public LogRange? Assigned { get; set; }
+
+    /// <summary>When it stops waiting for a leader.</summary>
+    public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
+
+    /// <summary>Drops the payload of a call that has ended.</summary>
+    public void Release() => _payload = [];
+
+    /// <summary>Is called before each attempt.</summary>
+    public virtual void OnSubmitting()
+    {
+    }
+
+    /// <summary>Starts the timeout, the first time that the call has to wait. Time spent behind calls that made progress does not count.</summary>
+    /// <param name="stalledSince">Since when no call has succeeded.</param>
+    public void StartWaiting(TimeSpan stalledSince)
+    {
+        var start = calledAt > stalledSince ? calledAt : stalledSince;
+        if (!_hasDeadline && settings.Timeout >= TimeSpan.Zero && settings.Timeout < TimeSpan.MaxValue - start)
+            Deadline = start + settings.Timeout;
+        _hasDeadline = true;
+    }
+}
+
+/// <summary>The phase of a <see cref="RetriedCall"/>.</summary>
+internal enum RetryPhase : byte
+{
+    /// <summary>It may be submitted, and waits for a leader.</summary>
+    Waiting,
+
+    /// <summary>The Raft core has it.</summary>
+    Submitted,
+
+    /// <summary>Its leader has failed, and may have appended it.</summary>
+    InDoubt,
+
+    /// <summary>Its outcome is on the way to its caller.</summary>
+    Ended,
+}
