@@ -52,7 +52,7 @@ public static class MosaikRateLimitExtensions
             var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.RateLimits");
             var time = services.GetService<TimeProvider>() ?? TimeProvider.System;
             var group = services.GetRequiredService<Group<Take, Unit, int, Decision>>();
-            return new MosaikRateLimits(new Arbiter(group, timeout, time, TaskScheduler.Default, logger), logger);
+            return new MosaikRateLimits(new PermitBatcher(group, timeout, time, TaskScheduler.Default, logger), logger);
         });
         mosaik.Services.PostConfigure<RateLimiterOptions>(AddRetryAfter);
         mosaik.Services.PostConfigure<RateLimiterOptions>(static options => options.GlobalLimiter = options.GlobalLimiter is { } own ? new SinglePassLimiter(own) : null);

@@ -24,13 +24,13 @@ public sealed partial class MosaikRateLimits
 {
     private const int MaxWatchedLimits = 1024;
 
-    private readonly Arbiter _arbiter;
+    private readonly PermitBatcher _arbiter;
     private readonly ILogger _logger;
 
     // Which code has made limiters without a name; null = two places have, and the log knows.
     private readonly ConcurrentDictionary<Limit, MethodInfo?> _makers = new();
 
-    internal MosaikRateLimits(Arbiter arbiter, ILogger logger) => (_arbiter, _logger) = (arbiter, logger);
+    internal MosaikRateLimits(PermitBatcher arbiter, ILogger logger) => (_arbiter, _logger) = (arbiter, logger);
 
     /// <summary>
     /// Creates a shared token bucket limiter. Tokens are replenished evenly, at <c>TokensPerPeriod</c> per

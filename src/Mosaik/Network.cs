@@ -5,7 +5,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Diagnostics.Prometheus;
 using Mosaik.Discovery;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Monitoring;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;

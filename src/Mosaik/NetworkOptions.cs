@@ -5,7 +5,7 @@ using System.Net;
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Mainline;
 using Mosaik.Networking;
 using Mosaik.Networking.Protocol;

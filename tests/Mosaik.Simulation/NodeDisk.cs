@@ -1,6 +1,6 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Driver.Keeping;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Quic;
 using Mosaik.Simulation.Disks;
 
@@ -15,7 +15,7 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
     private static readonly JournalLimits Small = new()
     {
         Segments = new(8 * JournalBlock.Size, 32 * JournalBlock.Size),
-        SaveAfterBytes = 24 * JournalBlock.Size,
+        SnapshotAfterBytes = 24 * JournalBlock.Size,
     };
 
     private readonly RandomSource _random = world.RandomOf($"disk/{node}");

@@ -13,7 +13,7 @@ namespace Mosaik.AspNetCore.RateLimits;
 internal sealed class SharedLimiter : RateLimiter
 {
     private readonly Lock _lock = new();
-    private readonly Arbiter _arbiter;
+    private readonly PermitBatcher _arbiter;
     private readonly TimeProvider _time;
     private readonly BucketKey _key;
     private readonly Limit _limit;
@@ -28,7 +28,7 @@ internal sealed class SharedLimiter : RateLimiter
     private (long Granted, long Refused) _leases;
     private volatile bool _isDisposed;
 
-    public SharedLimiter(Arbiter arbiter, BucketKey key, Limit limit, int queueLimit)
+    public SharedLimiter(PermitBatcher arbiter, BucketKey key, Limit limit, int queueLimit)
     {
         (_arbiter, _time, _key, _limit, _queueLimit) = (arbiter, arbiter.Time, key, limit, queueLimit);
         _known = new Decision(default, _time.GetUtcNow().UtcTicks, 0);

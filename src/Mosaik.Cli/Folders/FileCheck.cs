@@ -1,4 +1,4 @@
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 
 namespace Mosaik.Cli.Folders;
 
@@ -12,9 +12,9 @@ internal sealed record FileCheck(string Name, long Bytes, bool IsWhole, string C
     /// <summary>All states and segments, also those that a start would read only if the newest state were damaged.</summary>
     public static IEnumerable<FileCheck> Of(FrozenFolder folder)
     {
-        foreach (var name in folder.List(FrozenFolder.StateEnding))
+        foreach (var name in folder.List(FrozenFolder.SnapshotExtension))
             yield return Check(folder, name, () => OfState(folder, name));
-        var segments = folder.List(FrozenFolder.SegmentEnding);
+        var segments = folder.List(FrozenFolder.SegmentExtension);
         for (var i = 0; i < segments.Length; i++)
         {
             var (name, next) = (segments[i], segments.ElementAtOrDefault(i + 1));
@@ -35,7 +35,7 @@ internal sealed record FileCheck(string Name, long Bytes, bool IsWhole, string C
         }
     }
 
-    private static (bool, string) OfState(FrozenFolder folder, string name) => StoredState.Read(folder, name) is { } state
+    private static (bool, string) OfState(FrozenFolder folder, string name) => StoredSnapshot.Read(folder, name) is { } state
         ? (true, $"snapshot at entry {state.Header.Cursor.Index}")
         : (false, "corrupted: a checksum is wrong, or the file is truncated");
 

@@ -1,4 +1,4 @@
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Storage;
 using Mosaik.Storage.Driver;
 
@@ -14,7 +14,7 @@ namespace Mosaik.Cli.Folders;
 internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, FrozenFile> files, IReadOnlyList<IDisposable> sources)
     : IDisk, IDisposable
 {
-    public const string SegmentEnding = ".log", StateEnding = ".state";
+    public const string SegmentExtension = ".log", SnapshotExtension = ".state";
 
     private const int MostAttempts = 100, MostTextBytes = 64 * 1024;
 
@@ -52,7 +52,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
 
     /// <summary>Whether a name is that of a segment or of a state.</summary>
     public static bool IsOfJournal(string name) =>
-        name.Length > 16 && name[16..] is SegmentEnding or StateEnding && name[..16].All(char.IsAsciiHexDigitLower);
+        name.Length > 16 && name[16..] is SegmentExtension or SnapshotExtension && name[..16].All(char.IsAsciiHexDigitLower);
 
     public IReadOnlyList<string> List() => [.. files.Keys.Order(StringComparer.Ordinal)];
 
@@ -109,7 +109,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
         // A listing is not of one moment.
         if (!names.SequenceEqual(NamesIn(path), StringComparer.Ordinal))
             return null;
-        if (Array.FindLast(names, static name => name.EndsWith(SegmentEnding, StringComparison.Ordinal)) is { } last)
+        if (Array.FindLast(names, static name => name.EndsWith(SegmentExtension, StringComparison.Ordinal)) is { } last)
             files[last] = Settle(files[last]);
         if (about is not null)
             files[StoredGroup.AboutName] = about;

@@ -1,5 +1,5 @@
-using Mosaik.Groups.Driver.Keeping;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Storage.Driver;
 

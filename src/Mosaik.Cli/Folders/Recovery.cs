@@ -1,6 +1,6 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Driver.Keeping;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Storage;

@@ -1,4 +1,4 @@
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 
 namespace Mosaik.Cli.Folders;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using Mosaik.Groups;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Hosting.Settings;
 using Mosaik.Primitives;
 using Mosaik.Quic;
@@ -51,9 +51,9 @@ internal sealed record StoredGroup(GroupId Id, GroupFile About, Safety Safety, I
     {
         yield return (AboutName, folder[AboutName]);
         var firstBatch = Restored.State?.Header.FirstBatch ?? 1;
-        if (Restored.State is not null && string.Create(CultureInfo.InvariantCulture, $"{firstBatch:x16}{FrozenFolder.StateEnding}") is var state)
+        if (Restored.State is not null && string.Create(CultureInfo.InvariantCulture, $"{firstBatch:x16}{FrozenFolder.SnapshotExtension}") is var state)
             yield return (state, folder[state]);
-        foreach (var name in folder.List(FrozenFolder.SegmentEnding))
+        foreach (var name in folder.List(FrozenFolder.SegmentExtension))
         {
             if (SegmentScan.Of(folder[name].ReadAll()) is { } scan && scan.Header.FirstBatch >= firstBatch)
                 yield return (name, new FrozenFile(folder[name], 0, scan.End));

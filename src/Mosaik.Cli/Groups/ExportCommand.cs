@@ -5,7 +5,7 @@ using Mosaik.Cli.Values;
 using Mosaik.Collections.Json;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 
@@ -60,7 +60,7 @@ internal static class ExportCommand
             var index = new LogIndex(1);
             if (group.Restored.State is { Header.IsEntries: false } state)
             {
-                new KeptItems(replica).Restore(state.Header.RosterIndex.IsZero ? state.Pieces : [.. state.Pieces.Skip(1)], state.Header.Cursor);
+                new ItemSnapshotStore(replica).Restore(state.Header.ConfigIndex.IsZero ? state.Pieces : [.. state.Pieces.Skip(1)], state.Header.Cursor);
                 index = state.Header.Cursor.Index.Next;
             }
 

@@ -81,9 +81,9 @@ internal static class InspectCommand
     {
         if (group.HasRoster)
         {
-            if (RosterEntry.TryRead(entry, group.Safety.RosterSize, out var change) && change is not null)
-                return $"voters{(change.Roster.TargetSize is { } size ? $" (target {size})" : "")}: {string.Join(", ", change.Roster.Members)}";
-            if (entry.SequenceEqual(RosterEntry.NoOp.Span))
+            if (ConfigEntry.TryRead(entry, group.Safety.RosterSize, out var change) && change is not null)
+                return $"voters{(change.VoterSet.TargetSize is { } size ? $" (target {size})" : "")}: {string.Join(", ", change.VoterSet.Members)}";
+            if (entry.SequenceEqual(ConfigEntry.NoOp.Span))
                 return "no-op of a new leader";
             entry = entry[Math.Min(entry.Length, 1)..];
         }

@@ -2,7 +2,7 @@ using System.CommandLine;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Folders;
 using Mosaik.Cli.Watching;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Groups;

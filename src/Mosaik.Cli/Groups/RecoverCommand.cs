@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Mosaik.Cli.Folders;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 
 namespace Mosaik.Cli.Groups;
 

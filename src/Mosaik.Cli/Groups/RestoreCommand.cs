@@ -1,7 +1,7 @@
 using System.CommandLine;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Folders;
-using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 

@@ -284,7 +284,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     private protected static ValueTask<T> Traced<T>(CommandCall call, ValueTask<T> result) => call.Trace?.ObserveAsync(result) ?? result;
 
     private protected CommandCall Submit(
-        ReadOnlySpan<TCommand> commands, SubmitMode mode, RetrySettings retry = default, OnceCall? once = null, CancellationToken cancellationToken = default)
+        ReadOnlySpan<TCommand> commands, SubmitMode mode, RetrySettings retry = default, DeduplicatedCall? once = null, CancellationToken cancellationToken = default)
     {
         ThrowIfDisposed();
         var (encoded, total) = CommandEncoder.Encode(_instance.Machine.Commands, commands, Options, once?.Id);

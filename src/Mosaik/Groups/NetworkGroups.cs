@@ -4,9 +4,9 @@ using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
-using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
@@ -126,7 +126,7 @@ public sealed class NetworkGroups
         GroupKey key, IStateMachine<TCommand, TQuery, TResult, TReply> machine, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        return new(this, Enter(key, machine, new AnsweringMachine<TCommand, TQuery, TResult, TReply>(machine, null, FormatOf(options)), options));
+        return new(this, Enter(key, machine, new ReplyingMachine<TCommand, TQuery, TResult, TReply>(machine, null, FormatOf(options)), options));
     }
 
     /// <summary>Joins a group with a factory for a state machine that replies to commands.</summary>
@@ -142,7 +142,7 @@ public sealed class NetworkGroups
         var machine = machineFactory() ?? throw new ArgumentException(
             "The state machine factory returned null.", nameof(machineFactory));
         return new(
-            this, Enter(key, machine, new AnsweringMachine<TCommand, TQuery, TResult, TReply>(machine, machineFactory, FormatOf(options)), options));
+            this, Enter(key, machine, new ReplyingMachine<TCommand, TQuery, TResult, TReply>(machine, machineFactory, FormatOf(options)), options));
     }
 
     /// <summary>Joins a group without state, for leader election only.</summary>
@@ -376,7 +376,7 @@ public sealed class NetworkGroups
             }
             : (sync as ISyncSchemeSource)?.CreateScheme();
         context.KeepsStateSync = scheme?.KeepsMessages ?? true;
-        adapter.Once = options.RepeatableCalls ? new OnceCalls(options.RememberedCalls, context.Loop) : null;
+        adapter.Once = options.RepeatableCalls ? new DeduplicationTable(options.RememberedCalls, context.Loop) : null;
         adapter.Time = options.AgreesOnTime ? new GroupTime(Context) : null;
         adapter.Watch = context.ApplyWatch;
         var log = options.LogStore ?? new InMemoryLogStore();

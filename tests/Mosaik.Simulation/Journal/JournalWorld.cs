@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using Mosaik.Groups;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Simulation.Disks;
@@ -182,11 +182,11 @@ internal sealed class JournalWorld
         log.PrunePrefix(cursor.Index);
         return Write(next with { Vote = VoteOf(++_value) }, memory =>
         {
-            using var state = new StateWriter(_disk.Root);
+            using var state = new SnapshotWriter(_disk.Root);
             foreach (var piece in memory.Pieces(at))
                 state.Write(piece);
             state.Complete();
-            files.GoOnFrom(
+            files.Checkpoint(
                 state, cursor, LogIndex.Zero, rest, new Term(memory.Term), memory.Vote, new LogIndex((ulong)memory.Committed));
         });
     }

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using Mosaik.Groups;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 
 namespace Mosaik.Simulation.Journal;
 

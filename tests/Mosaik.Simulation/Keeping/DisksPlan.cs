@@ -1,4 +1,4 @@
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Quic;
 using Mosaik.Simulation.Deployments;
 
@@ -19,9 +19,9 @@ internal sealed record DisksPlan(int Nodes, int Voters, int Members, int? Tail, 
     internal JournalLimits Limits => new()
     {
         Segments = new(5 * JournalBlock.Size, 12 * JournalBlock.Size),
-        SaveAfterBytes = SaveAfterBlocks * JournalBlock.Size,
+        SnapshotAfterBytes = SaveAfterBlocks * JournalBlock.Size,
         BacklogBytes = 200,
-        SaveRetry = TimeSpan.FromSeconds(1),
+        SnapshotRetryDelay = TimeSpan.FromSeconds(1),
     };
 
     /// <summary>Seven places for a group that is bootstrapped with one, three or five voters.</summary>

@@ -1,4 +1,4 @@
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Simulation.Keeping;
@@ -61,7 +61,7 @@ internal sealed partial class DisksWorld
     /// <summary>The founder keeps a bare majority of its roster. The others may be enough to found another group.</summary>
     private void SplitRoster(Process founder)
     {
-        var kept = founder.Core.RosterInForce.Where(m => m != founder.Member).Take(Plan.Voters / 2).Append(founder.Member).ToArray();
+        var kept = founder.Core.VotersInForce.Where(m => m != founder.Member).Take(Plan.Voters / 2).Append(founder.Member).ToArray();
         foreach (var place in _places)
             place.Side = kept.Any(m => m.PeerId == place.Peer) ? 0 : 1;
         foreach (var other in Running.Where(static p => p.Place.Side == 1).ToArray())
@@ -220,7 +220,7 @@ internal sealed partial class DisksWorld
         Pass(TimeSpan.FromSeconds(10));
         foreach (var place in _places)
             Start(place);
-        Rest("after a reunion");
+        Rest("after a restartBarrier");
         RequireKept(before);
     }
 

@@ -167,7 +167,7 @@ internal sealed partial class DisksWorld
             {
                 core.FinishLeaving(Loop.Now, process.Effects);
                 var hasSuccessor = core.HandOver(Loop.Now, process.Effects);
-                When(process, () => !hasSuccessor || core.Status is { IsLeader: false, Leader: not null } or { Attendance.LacksQuorum: true }, 1, Depart);
+                When(process, () => !hasSuccessor || core.Status is { IsLeader: false, Leader: not null } or { QuorumStatus.LacksQuorum: true }, 1, Depart);
             }));
         });
 

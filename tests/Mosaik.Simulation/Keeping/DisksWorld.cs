@@ -1,5 +1,5 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 using Mosaik.Quic;
@@ -61,7 +61,7 @@ internal sealed partial class DisksWorld
         var effects = process.Effects;
         if (effects.Termination is { } reason)
         {
-            if (!effects.IsOldCopy || !process.Place.IsCopy)
+            if (!effects.IsStaleRestore || !process.Place.IsCopy)
                 throw new InvariantViolationException("nobody ends without a reason", $"{process}: {reason}");
             Loop.Record(process.Place.Index, "is an old copy");
             Stop(process.Place, losesPower: false);

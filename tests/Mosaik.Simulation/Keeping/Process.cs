@@ -1,7 +1,7 @@
 using System.Text;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver.Keeping;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Simulation.Raft.Cluster;
@@ -45,7 +45,7 @@ internal sealed class Process : IStateStore
         Log = opened.Log;
         Core = new RaftCore(Settings, Log, Machine, world.Random, sync);
         opened.Load(sync?.State);
-        Core.Start(opened.HardState, opened.Roster, _loop.Now, Effects);
+        Core.Start(opened.HardState, opened.VoterSet, _loop.Now, Effects);
         place.OnDisk = Log.Last.Index;
     }
 
@@ -128,9 +128,9 @@ internal sealed class Process : IStateStore
     }
 
     public override string ToString() => $"{Member} {Core.Role} t{Core.Term} {(Core.Online ? "online" : "offline")} last {Core.LogPosition} "
-        + $"stored {Core.Stored} committed {Core.Committed} roster {string.Join(' ', Core.RosterInForce)}{(_isHeld ? " held" : "")}";
+        + $"stored {Core.Stored} committed {Core.Committed} roster {string.Join(' ', Core.VotersInForce)}{(_isHeld ? " held" : "")}";
 
-    ISavedState IKeptState.Save() => new Saved(new Queue<string[]>(Machine.Save().Chunk(10)));
+    ISnapshotReader ISnapshotStore.Save() => new Saved(new Queue<string[]>(Machine.Save().Chunk(10)));
 
     void IStateStore.Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) =>
         Machine.Load(pieces.SelectMany(static piece => Encoding.UTF8.GetString(piece.Span).Split('\n')));
@@ -168,12 +168,12 @@ internal sealed class Process : IStateStore
         });
     }
 
-    private sealed class Saved(Queue<string[]> pieces) : ISavedState
+    private sealed class Saved(Queue<string[]> pieces) : ISnapshotReader
     {
-        public SavedPiece TakeNext(out ReadOnlyMemory<byte> piece)
+        public SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece)
         {
             piece = pieces.TryDequeue(out var lines) ? Encoding.UTF8.GetBytes(string.Join('\n', lines)) : default;
-            return lines is null ? SavedPiece.End : SavedPiece.Piece;
+            return lines is null ? SnapshotPiece.End : SnapshotPiece.Piece;
         }
 
         public void Dispose() => pieces.Clear();

@@ -110,7 +110,7 @@ internal sealed partial class RaftWorld
 
     private void Say(ClusterNode leader, ClusterNode follower, LogCursor previous, IReadOnlyList<LogEntry> entries)
     {
-        var tail = new MessageTail(_plan.IsMajority ? null : leader.Core.FoundingLineage, _plan.IsMajority ? 1 : null);
+        var tail = new MessageTail(_plan.IsMajority ? null : leader.Core.BootstrapLineage, _plan.IsMajority ? 1 : null);
         var frame = RaftFrames.AppendEntries(leader.Core.Term, leader.Peer, previous, [.. entries],
             entries.Sum(e => (long)e.Bytes.Length), leader.Core.Committed.Index, tail);
         _cluster.Inject(leader.Name, follower.Name, frame.Payload[1..].ToArray());
@@ -125,5 +125,5 @@ internal sealed partial class RaftWorld
     // Whoever does not know that its entries are the leader's takes more of what it hears than is said here.
     private bool SharesEntries(ISyncHost node, ClusterNode leader) =>
         (_plan.Plain == 0 && leader.Log.TermAt(LogIndex.One) > Term.One)
-        || (node.Bonds.Find(leader.Peer) is { } bond && node.AgreesOnFounding(bond, leader.Core.FoundingLineage));
+        || (node.Bonds.Find(leader.Peer) is { } bond && node.AgreesOnBootstrap(bond, leader.Core.BootstrapLineage));
 }

@@ -57,18 +57,18 @@ internal sealed partial class RaftWorld
     private byte[] AnyOtherRoster(ClusterNode node)
     {
         var all = Strangers(node);
-        var smaller = new Roster(all.Take(_plan.Voters));
-        var greater = new Roster(all.Take(_plan.Voters + 1));
+        var smaller = new VoterSet(all.Take(_plan.Voters));
+        var greater = new VoterSet(all.Take(_plan.Voters + 1));
         return _extra.NextBelow(3) switch
         {
-            0 => new RosterEntry(RosterChangeKind.Add, all[0], greater).Encode().ToArray(),
-            1 => new RosterEntry(RosterChangeKind.Remove, all[^1], smaller).Encode().ToArray(),
+            0 => new ConfigEntry(ConfigChangeKind.Add, all[0], greater).Encode().ToArray(),
+            1 => new ConfigEntry(ConfigChangeKind.Remove, all[^1], smaller).Encode().ToArray(),
             _ => AnyFounding(node),
         };
     }
 
     private byte[] AnyFounding(ClusterNode node) =>
-        new RosterEntry(RosterChangeKind.Founding, default, new Roster(Strangers(node).Take(_plan.Voters))).Encode().ToArray();
+        new ConfigEntry(ConfigChangeKind.Bootstrap, default, new VoterSet(Strangers(node).Take(_plan.Voters))).Encode().ToArray();
 
     private GroupMember[] Strangers(ClusterNode node) => [.. Enumerable.Range(1, _plan.Voters + 2)
         .Select(i => new GroupMember(PeerId.FromRawUnchecked([.. Enumerable.Repeat((byte)i, PeerId.Length)]), node.Settings.Incarnation))];
@@ -104,7 +104,7 @@ internal sealed partial class RaftWorld
     }
 
     private static string StateOf(ClusterNode node) =>
-        $"{node} follows {node.Core.Leader}, voted for {node.Core.VotedFor}, roster of {node.Core.RosterInForce.Count}, "
+        $"{node} follows {node.Core.Leader}, voted for {node.Core.VotedFor}, roster of {node.Core.VotersInForce.Count}, "
         + $"committee of {node.Core.CommitteeSize}, {node.Core.PendingCount} calls, timer {node.Core.ElectionDeadline}";
 
     private (string What, byte[] Message) AnyWrong(ClusterNode node, ClusterNode from)
@@ -165,18 +165,18 @@ internal sealed partial class RaftWorld
         var all = Strangers(node);
         var entry = _random.NextBelow(6) switch
         {
-            0 => new RosterEntry(RosterChangeKind.Founding, default, new Roster(all.Take(n - 1))),
-            1 => new RosterEntry(RosterChangeKind.Founding, default, new Roster(all.Take(n + 1))),
-            2 => new RosterEntry(RosterChangeKind.Add, all[0], new Roster(all)),
-            3 => new RosterEntry(RosterChangeKind.Add, all[^1], new Roster(all.Take(n + 1))),
-            4 => new RosterEntry(RosterChangeKind.Remove, all[0], new Roster(all.Take(n))),
-            _ => new RosterEntry(RosterChangeKind.Remove, all[^1], new Roster(all.Take(n + 1))),
+            0 => new ConfigEntry(ConfigChangeKind.Bootstrap, default, new VoterSet(all.Take(n - 1))),
+            1 => new ConfigEntry(ConfigChangeKind.Bootstrap, default, new VoterSet(all.Take(n + 1))),
+            2 => new ConfigEntry(ConfigChangeKind.Add, all[0], new VoterSet(all)),
+            3 => new ConfigEntry(ConfigChangeKind.Add, all[^1], new VoterSet(all.Take(n + 1))),
+            4 => new ConfigEntry(ConfigChangeKind.Remove, all[0], new VoterSet(all.Take(n))),
+            _ => new ConfigEntry(ConfigChangeKind.Remove, all[^1], new VoterSet(all.Take(n + 1))),
         };
         var bytes = entry.Encode().ToArray();
         return _random.NextBelow(4) switch
         {
-            0 => [.. new RosterEntry(RosterChangeKind.Founding, default, new Roster(all.Take(n))).Encode().Span, 0],
-            1 when n > 1 => Reversed(new RosterEntry(RosterChangeKind.Founding, default, new Roster(all.Take(n))).Encode().ToArray(), n),
+            0 => [.. new ConfigEntry(ConfigChangeKind.Bootstrap, default, new VoterSet(all.Take(n))).Encode().Span, 0],
+            1 when n > 1 => Reversed(new ConfigEntry(ConfigChangeKind.Bootstrap, default, new VoterSet(all.Take(n))).Encode().ToArray(), n),
             _ => bytes,
         };
     }

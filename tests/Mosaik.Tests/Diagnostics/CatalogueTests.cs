@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik.Collections;
 using Mosaik.Collections.Driver;
-using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Simulation.Disks;
 using Mosaik.Testing;
 using Mosaik.Tests.Collections;

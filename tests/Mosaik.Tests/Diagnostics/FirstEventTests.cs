@@ -1,5 +1,5 @@
 using System.Diagnostics.Metrics;
-using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Simulation.Disks;
 using Mosaik.Testing;
 using Mosaik.Tests.Collections;

@@ -1,7 +1,7 @@
 using System.Net;
 using Mosaik.Collections;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Monitoring.Protocol.Judging;
 using Mosaik.Monitoring.Protocol.Watching;

@@ -17,7 +17,7 @@ public sealed class StoredReadinessTests : IDisposable
         State = RaftState.Running,
         IsAuthorized = true,
         Log = new LogCursor(new Term(1), new LogIndex(5)),
-        Attendance = new Attendance(3, 2, 0, 0, true),
+        QuorumStatus = new QuorumStatus(3, 2, 0, 0, true),
     };
 
     private readonly StoredWorld _world = new();
@@ -88,7 +88,7 @@ public sealed class StoredReadinessTests : IDisposable
             State = RaftState.Running,
             IsAuthorized = true,
             Log = new LogCursor(new Term(1), new LogIndex(5)),
-            Attendance = new Attendance(3, 2, 2, 0, true),
+            QuorumStatus = new QuorumStatus(3, 2, 2, 0, true),
         };
         var facts = new GroupFacts(core, TimeSpan.FromSeconds(seconds))
         {

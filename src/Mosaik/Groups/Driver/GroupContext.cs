@@ -2,8 +2,8 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Telling;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
-using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Quic;
@@ -65,7 +65,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public string Label { get; init; } = "";
 
     /// <summary>What is told about the group to those who watch the network.</summary>
-    public GroupAccount Account { get; } = new(node, definition.Id, options.Collection is { IsTold: false } ? null : definition.Id.Name);
+    public GroupStatistics Account { get; } = new(node, definition.Id, options.Collection is { IsTold: false } ? null : definition.Id.Name);
 
     /// <summary>Runs on the loop before the machine is used.</summary>
     public Action? Prepare { get; set; }

@@ -118,7 +118,7 @@ internal sealed partial class GroupDriver
         using var deadline = new Deadline(_context.TimeProvider, patience, "Transferring leadership");
         try
         {
-            await Status.WaitAsync(static s => s is { IsLeader: false, Leader: not null } || s.Core.Attendance.LacksQuorum, deadline.Token)
+            await Status.WaitAsync(static s => s is { IsLeader: false, Leader: not null } || s.Core.QuorumStatus.LacksQuorum, deadline.Token)
                 .ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)

@@ -18,6 +18,6 @@ internal sealed partial class GroupDriver
     public bool HasOriginalOf(UniqueId id)
     {
         Invariant.Holds(_loop.IsCurrent);
-        return LostCallId.IsIn(id, GroupId, ((ISyncHost)_core).Log, _core.FoundingLineage);
+        return LostCallId.IsIn(id, GroupId, ((ISyncHost)_core).Log, _core.BootstrapLineage);
     }
 }

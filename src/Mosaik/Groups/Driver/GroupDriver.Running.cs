@@ -1,5 +1,5 @@
-using Mosaik.Groups.Driver.Keeping;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Driver;
@@ -8,12 +8,12 @@ namespace Mosaik.Groups.Driver;
 internal sealed partial class GroupDriver
 {
     /// <summary>What the member has done with its directory; null if it has none.</summary>
-    public DiskTotals? Disk => Keeper?.Totals;
+    public DiskTotals? Disk => Journal?.Totals;
 
-    private GroupKeeper? Keeper => _membership.Keeper;
+    private JournalDriver? Journal => _membership.Journal;
 
     /// <summary>Whether the group takes nothing in until the disk has caught up.</summary>
-    private bool IsStalled => Keeper is { Outage: null } keeper && (_isHeld || keeper.IsBacklogged);
+    private bool IsStalled => Journal is { Outage: null } journal && (_isHeld || journal.IsBacklogged);
 
     private async Task RunAsync()
     {
@@ -26,8 +26,8 @@ internal sealed partial class GroupDriver
                 var (settings, journal) = await _membership.StartAsync(_parts).ConfigureAwait(false);
                 Begin(settings, journal);
                 await RunTurnsAsync().ConfigureAwait(false);
-                while (Keeper is { } keeper && !TrySettle(keeper))
-                    await _membership.WaitForDiskAsync(TimeUntil(keeper.NextDeadline)).ConfigureAwait(false);
+                while (Journal is { } journal && !TrySettle(journal))
+                    await _membership.WaitForDiskAsync(TimeUntil(journal.NextDeadline)).ConfigureAwait(false);
             }
             while (!_ending.IsDue);
         }
@@ -72,7 +72,7 @@ internal sealed partial class GroupDriver
             if (opened is null)
                 _core.Start(_context.Now, _batches.Filling);
             else
-                _core.Start(opened.HardState, opened.Roster, _context.Now, _batches.Filling);
+                _core.Start(opened.HardState, opened.VoterSet, _context.Now, _batches.Filling);
 
             // Until its own tickets have been looked at a node takes no part.
             if (_context.Options.Tickets.Count > 0)
@@ -91,7 +91,7 @@ internal sealed partial class GroupDriver
     {
         // A learner in memory has promised nothing and is nobody's only copy, so it can start over.
         var effects = _batches.Filling;
-        if (!_core.IsVoter && Keeper is null && (effects.OtherHistoryOf ?? _membership.FindSecondLeader(_core, _bonds)) is { } leader
+        if (!_core.IsVoter && Journal is null && (effects.OtherHistoryOf ?? _membership.FindSecondLeader(_core, _bonds)) is { } leader
             && _parts.Machine.TryReset())
         {
             effects.Termination = null;
@@ -104,12 +104,12 @@ internal sealed partial class GroupDriver
             _core.Retire(_context.Now, effects);
     }
 
-    private bool TrySettle(GroupKeeper keeper)
+    private bool TrySettle(JournalDriver journal)
     {
         _loop.Enter();
         try
         {
-            return keeper.TrySettle();
+            return journal.TrySettle();
         }
         finally
         {

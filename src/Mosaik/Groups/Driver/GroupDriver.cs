@@ -2,9 +2,9 @@ using Mosaik.Discovery;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Definitions;
-using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Groups.Driver.Telling;
 using Mosaik.Groups.Driver.Traces;
+using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
@@ -39,7 +39,7 @@ internal sealed partial class GroupDriver : IBondObserver
     private readonly CatalogChanges _catalog = new();
     private readonly GroupCalls _calls;
     private readonly VoterPromotion _promotion = new();
-    private readonly GroupTeller _teller;
+    private readonly StatusPublisher _teller;
     private readonly RaftEventLog _log;
     private readonly GroupEnding _ending;
     private readonly Action<GroupDriver> _failed;
@@ -66,7 +66,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _core = new RaftCore(settings, log, machine, context.Random, sync); // it answers for the group until the first member has started
         _bonds = new BondManager(context, this);
         _calls = new GroupCalls(context, _core);
-        _teller = new GroupTeller(context, log is InMemoryLogStore memory
+        _teller = new StatusPublisher(context, log is InMemoryLogStore memory
             ? new LogGauge(memory, sync is { KeepsHistory: false }, context.Metrics, context.Logger, context.GroupId)
             : null);
         _log = new RaftEventLog(context);
@@ -187,7 +187,7 @@ internal sealed partial class GroupDriver : IBondObserver
         try
         {
             TakePulses();
-            if (Keeper?.Advance() is { } durable)
+            if (Journal?.Advance() is { } durable)
                 _core.OnDurable(durable, _context.Now, _batches.Filling);
             _membership.Apply(_bonds);
             _loop.RunItems();
@@ -202,9 +202,9 @@ internal sealed partial class GroupDriver : IBondObserver
                 _calls.OnBatch(_core.LogPosition.Index);
 
             // Whatever has to be on the disk before something leaves is waited for here, and nowhere else.
-            Keeper?.Persist(_batches.Filling.Write);
+            Journal?.Persist(_batches.Filling.Write);
             EndTurnOfMember();
-            _isHeld = Keeper?.MustSync == true;
+            _isHeld = Journal?.MustSync == true;
             return _isHeld ? null : _batches.HandOver(_membership.Publish(_core));
         }
         finally
@@ -272,13 +272,13 @@ internal sealed partial class GroupDriver : IBondObserver
         foreach (var item in batch.Events)
             _log.Write(item);
         if (batch.Termination is { } reason)
-            throw batch.IsOldCopy && Keeper is not null ? Keeper.OldCopy(reason) : new InvalidOperationException(reason);
+            throw batch.IsStaleRestore && Journal is not null ? Journal.OldCopy(reason) : new InvalidOperationException(reason);
     }
 
     /// <summary>Pulses do not wake the loop: it learns of them when something else does, their absence for instance.</summary>
     private void TakePulses()
     {
-        if (!_core.IsResting)
+        if (!_core.IsQuiescent)
             return;
         foreach (var bond in _bonds.All)
         {
@@ -327,7 +327,7 @@ internal sealed partial class GroupDriver : IBondObserver
 
     private TimeSpan TimeToNextDeadline()
     {
-        var next = Keeper?.NextDeadline ?? TimeSpan.MaxValue;
+        var next = Journal?.NextDeadline ?? TimeSpan.MaxValue;
         if (_bonds.NextDeadline is { } other && other < next)
             next = other;
         if (IsStalled)
@@ -340,7 +340,7 @@ internal sealed partial class GroupDriver : IBondObserver
             next = unclaimed;
 
         // Of one that is further away the next beat of the pulse tells, if it still stands.
-        if (_core.RestDeadline is var rest && rest < next && rest <= _context.Now + _parts.Settings.HeartbeatInterval)
+        if (_core.QuiescenceDeadline is var rest && rest < next && rest <= _context.Now + _parts.Settings.HeartbeatInterval)
             next = rest;
         if (_calls.NextDeadline(_promotion) is var waiting && waiting < next)
             next = waiting;

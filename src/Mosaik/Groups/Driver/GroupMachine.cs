@@ -75,7 +75,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     }
 
     /// <summary>Where calls can be repeated; as above.</summary>
-    public OnceCalls? Once { get; set; }
+    public DeduplicationTable? Once { get; set; }
 
     /// <summary>Where members agree on the time; as above.</summary>
     public GroupTime? Time { get; set; }

@@ -1,8 +1,8 @@
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Definitions;
-using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
-using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
@@ -34,7 +34,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     private (Term Term, GroupMember Leader)? _followed;
 
     /// <summary>The directory of the current member; null if it has none.</summary>
-    public GroupKeeper? Keeper { get; private set; }
+    public JournalDriver? Journal { get; private set; }
 
     /// <summary>Why the node takes no part; null if it does.</summary>
     public GroupSuspension? Suspension { get; private set; }
@@ -72,11 +72,11 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         };
         if (data is null || _jobs is null || _definition.Conflict is not null || _fault is not null)
             return (settings, null);
-        Keeper = new GroupKeeper(context, data, _jobs, parts.Log);
+        Journal = new JournalDriver(context, data, _jobs, parts.Log);
         var seed = _definition.Resolution.Seed is { Seed: not null } found ? found.Id : (GroupId?)null;
         try
         {
-            var journal = await Keeper.OpenAsync(settings, parts.Sync?.State, seed, converts: seedOf == context.GroupId).ConfigureAwait(false);
+            var journal = await Journal.OpenAsync(settings, parts.Sync?.State, seed, converts: seedOf == context.GroupId).ConfigureAwait(false);
             if (journal is null)
                 await CloseAsync(null).ConfigureAwait(false);
             else if (journal.IsNew && seed is null && _definition.Survey?.Relatives.Where(id => id != context.GroupId).ToList() is [var other, ..])
@@ -86,7 +86,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         catch (StorageException error) when (error.Problem == StorageProblem.Full)
         {
             await CloseAsync(error).ConfigureAwait(false);
-            Fail(GroupKeeper.Full);
+            Fail(JournalDriver.Full);
             return (settings, null);
         }
     }
@@ -98,14 +98,14 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         _definition.Advance(core, bonds);
         core.Permit(_definition.Bootstrap?.Permit ?? BootstrapPermit.Bounded);
         MustRestart |= !isLeaving() && (_definition.Resolution.Id != context.GroupId || _definition.Bootstrap is { Converts: true }
-            || (_fault is null ? data is not null && Keeper is null && Conflict is null : context.Now >= _retry.Deadline));
+            || (_fault is null ? data is not null && Journal is null && Conflict is null : context.Now >= _retry.Deadline));
         Apply(bonds);
     }
 
     /// <summary>Suspends or resumes the bonds, as the definition and the disk demand.</summary>
     public void Apply(BondManager bonds)
     {
-        var suspension = Conflict ?? _fault ?? Keeper?.Outage;
+        var suspension = Conflict ?? _fault ?? Journal?.Outage;
         if (!ReferenceEquals(suspension, Suspension))
             Report(suspension);
         Suspension = suspension;
@@ -117,7 +117,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     public RaftStatus Publish(RaftCore core)
     {
         if (!MustRestart)
-            _definition.Announce(core, isStored: Keeper is not null);
+            _definition.Announce(core, isStored: Journal is not null);
         var status = core.Status;
         return context.IsSuspended
             ? status with
@@ -160,9 +160,9 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     /// <param name="cause">Why the member has stopped; null if it has not failed.</param>
     public async Task CloseAsync(Exception? cause)
     {
-        if (Keeper is { } keeper)
-            await keeper.CloseAsync(cause).ConfigureAwait(false);
-        Keeper = null;
+        if (Journal is { } journal)
+            await journal.CloseAsync(cause).ConfigureAwait(false);
+        Journal = null;
     }
 
     private async Task SurveyAsync()

@@ -8,12 +8,12 @@ namespace Mosaik.Groups.Driver;
 internal sealed class MachineStore(Func<ISnapshotable> machine, ILogger logger, GroupId group) : IStateStore
 {
     /// <inheritdoc/>
-    public ISavedState Save() => new Saved(machine(), logger, group);
+    public ISnapshotReader Save() => new Saved(machine(), logger, group);
 
     /// <inheritdoc/>
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => machine().Load(pieces);
 
-    private sealed class Saved : ISavedState
+    private sealed class Saved : ISnapshotReader
     {
         private readonly ILogger _logger;
         private readonly GroupId _group;
@@ -32,18 +32,18 @@ internal sealed class MachineStore(Func<ISnapshotable> machine, ILogger logger, 
             }
         }
 
-        public SavedPiece TakeNext(out ReadOnlyMemory<byte> piece)
+        public SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece)
         {
             piece = default;
             try
             {
                 if (_pieces is null)
-                    return SavedPiece.Failed;
+                    return SnapshotPiece.Failed;
                 if (!_pieces.MoveNext())
-                    return SavedPiece.End;
+                    return SnapshotPiece.End;
                 piece = _pieces.Current;
                 return piece.Length <= ISnapshotable.MaxPieceBytes
-                    ? SavedPiece.Piece
+                    ? SnapshotPiece.Piece
                     : throw new InvalidOperationException(
                         $"A snapshot chunk is {piece.Length} bytes, but the limit is {ISnapshotable.MaxPieceBytes}. "
                             + "Save the state in smaller chunks.");
@@ -51,7 +51,7 @@ internal sealed class MachineStore(Func<ISnapshotable> machine, ILogger logger, 
             catch (Exception error) when (error is not OutOfMemoryException)
             {
                 GroupsLog.SaveFailed(_logger, error, _group);
-                return SavedPiece.Failed;
+                return SnapshotPiece.Failed;
             }
         }
 

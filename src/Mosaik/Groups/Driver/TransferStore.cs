@@ -46,10 +46,10 @@ internal sealed partial class TransferStore(
                 + $"{nameof(IStateTransfer)}");
 
     /// <inheritdoc/>
-    public ISavedState Save() => whole.Save();
+    public ISnapshotReader Save() => whole.Save();
 
     /// <inheritdoc/>
-    public ISavedState Offer() => new MachineStore(() => withOwnState(new Offered(machine)), logger, group).Save();
+    public ISnapshotReader Offer() => new MachineStore(() => withOwnState(new Offered(machine)), logger, group).Save();
 
     /// <inheritdoc/>
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => whole.Load(pieces);

@@ -100,7 +100,7 @@ internal sealed class FiguresSource(
     {
         if (groups.Find(figures.Id) is not { } group)
             return new GroupDetails("", 0, 0, 0, default, 0, default, 0); // it was left a moment ago
-        var (attendance, account) = (group.Status.Current.Core.Attendance, group.Account);
+        var (attendance, account) = (group.Status.Current.Core.QuorumStatus, group.Account);
         var (writes, time) = account.Writes;
         return new GroupDetails(
             account.Name ?? "", attendance.Needed, attendance.Present, attendance.Forgetful, account.LeaderAge, writes, time, group.LogBytes);
@@ -111,7 +111,7 @@ internal sealed class FiguresSource(
         if (groups.Find(figures.Id) is not { } group)
             return new GroupConfiguration(0, 0, MayBootstrap: false); // it was left a moment ago
         var (configured, status) = (group.Options.Safety.RosterSize, group.Status.Current.Core);
-        return new GroupConfiguration(configured, status.Voters.Count > 0 ? status.TargetVoters : configured, status.Attendance.MayFound);
+        return new GroupConfiguration(configured, status.Voters.Count > 0 ? status.TargetVoters : configured, status.QuorumStatus.MayFound);
     }
 
     private SuspendedGroup? SuspensionOf(GroupDriver group)

@@ -177,7 +177,7 @@ internal sealed class NodeView(ClusterNode node)
     public LogCursor Last => Log.Count == 0 ? LogCursor.Zero : new LogCursor(Log[^1].Term, new LogIndex((ulong)Log.Count));
 
     /// <summary>The entries about the roster that are in the log.</summary>
-    public List<(ulong Index, RosterEntry Entry)> Rosters { get; } = [];
+    public List<(ulong Index, ConfigEntry Entry)> Rosters { get; } = [];
 
     /// <summary>Whether a bond with a peer is extended: both ends understand what trails a message.</summary>
     public bool IsExtended(ClusterNode peer) => !Node.IsPlain && !peer.IsPlain;
@@ -212,16 +212,16 @@ internal sealed class NodeView(ClusterNode node)
     public void Append(LogEntry entry)
     {
         Log.Add(entry);
-        if (Node.Settings.IsMajority && RosterEntry.IsAboutRoster(entry.Bytes.Span)
-            && RosterEntry.TryRead(entry.Bytes.Span, Node.Settings.Voters, out var roster))
+        if (Node.Settings.IsMajority && ConfigEntry.IsConfigEntry(entry.Bytes.Span)
+            && ConfigEntry.TryRead(entry.Bytes.Span, Node.Settings.Voters, out var roster))
             Rosters.Add(((ulong)Log.Count, roster!));
     }
 
     /// <summary>The roster of the last roster entry at or below an index, and where it is; null before the founding.</summary>
-    public (Roster Roster, ulong Index)? RosterAt(ulong index)
+    public (VoterSet VoterSet, ulong Index)? RosterAt(ulong index)
     {
         var at = Rosters.FindLastIndex(r => r.Index <= index);
-        return at < 0 ? null : (Rosters[at].Entry.Roster, Rosters[at].Index);
+        return at < 0 ? null : (Rosters[at].Entry.VoterSet, Rosters[at].Index);
     }
 
     /// <summary>The bond with another process is there, or in the place of one with its predecessor.</summary>
@@ -255,7 +255,7 @@ internal sealed class NodeView(ClusterNode node)
         Candidacy?.Committee.Remove(gone.Member);
         foreach (var read in Candidacy?.Reads.Keys.Where(r => r.Asker == peer).ToArray() ?? [])
             Candidacy!.Reads.Remove(read);   // there is one where keys were found
-        if (RosterAt(ulong.MaxValue)?.Roster.Contains(gone.Member) == true)
+        if (RosterAt(ulong.MaxValue)?.VoterSet.Contains(gone.Member) == true)
         {
             Losses[gone.Member] = (Node.Now, hasDeparted);
             return;
@@ -269,7 +269,7 @@ internal sealed class NodeView(ClusterNode node)
     {
         foreach ((var index, var entry) in Rosters)
         {
-            if (index > Committed.Index.Value && index <= committed && entry.Change == RosterChangeKind.Remove && !IsPresent(entry.Subject))
+            if (index > Committed.Index.Value && index <= committed && entry.Change == ConfigChangeKind.Remove && !IsPresent(entry.Subject))
                 ForgetAnswers(entry.Subject);
         }
     }

@@ -243,6 +243,6 @@ internal sealed partial class RaftOracle
         foreach (var entry in answer.Entries)
             Require(IsSame(entry, view.Log[(int)index++ - 1]), "serving", view, $"serves another entry {index - 1} than it has");
         Require(index == answer.Range.End.Value + 1, "serving", view, $"serves {answer.Entries.Count} entries as {answer.Range}");
-        Require(isMajority || answer.Lineage == view.Node.Core.FoundingLineage, "founding", view, "serves entries under another founding");
+        Require(isMajority || answer.Lineage == view.Node.Core.BootstrapLineage, "founding", view, "serves entries under another founding");
     }
 }

@@ -182,7 +182,7 @@ internal sealed partial class RaftOracle
         {
             if (view.RosterAt(ulong.MaxValue) is not { } inForce)
                 return;
-            indices = [.. inForce.Roster.Members.Select(m => m == node.Member ? (ulong)view.Log.Count : led.Acknowledged.GetValueOrDefault(m))];
+            indices = [.. inForce.VoterSet.Members.Select(m => m == node.Member ? (ulong)view.Log.Count : led.Acknowledged.GetValueOrDefault(m))];
         }
         else
         {
@@ -210,13 +210,13 @@ internal sealed partial class RaftOracle
         var isFounder = view.Log.Count == 0 && core.Role == RaftRole.Leader && core.Term == Term.One;
         if (view.Kept == 0 && view.Log.Count > 0)
             view.IsFoundingUnknown = core.IsCatchingUp || view.IsCatchingUp;
-        view.IsFoundingUnknown |= view.IsCatchingUp && core.FoundingLineage is null;
+        view.IsFoundingUnknown |= view.IsCatchingUp && core.BootstrapLineage is null;
 
         // A catch-up learns it when it is complete, if its leader knows it; one that ends before leaves it unknown. Who sends no
         // extension block says nothing of it.
-        var isTrue = core.FoundingLineage is { } said ? foundings?.Contains(said) == true : foundings is null;
-        var isRight = isFounder ? core.FoundingLineage == Lineage.Of(view.Node.Member)
-            : isTrue || ((view.IsFoundingUnknown || HasPlain) && core.FoundingLineage is null);
+        var isTrue = core.BootstrapLineage is { } said ? foundings?.Contains(said) == true : foundings is null;
+        var isRight = isFounder ? core.BootstrapLineage == Lineage.Of(view.Node.Member)
+            : isTrue || ((view.IsFoundingUnknown || HasPlain) && core.BootstrapLineage is null);
         if (isTrue)
             view.IsFoundingUnknown = false;
         Require(isRight, "founding", view, "is mistaken about whose founding its entries of term 1 are");

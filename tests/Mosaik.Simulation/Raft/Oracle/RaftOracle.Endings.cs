@@ -166,8 +166,8 @@ internal sealed partial class RaftOracle
     {
         if (view.RosterAt(ulong.MaxValue) is not { } inForce)
             return false;
-        var confirmed = inForce.Roster.Members.Count(m => m == view.Node.Member
+        var confirmed = inForce.VoterSet.Members.Count(m => m == view.Node.Member
             || (led.Answered.TryGetValue(m, out var round) && led.RoundSentAt.TryGetValue(round, out var sent) && sent > after));
-        return confirmed >= QuorumOf(inForce.Roster);
+        return confirmed >= QuorumOf(inForce.VoterSet);
     }
 }

@@ -32,18 +32,18 @@ internal sealed partial class RaftOracle
         {
             if (index <= view.Committed.Index.Value || index > core.Committed.Index.Value)
                 continue;
-            if (entry.Change == RosterChangeKind.Founding)
+            if (entry.Change == ConfigChangeKind.Bootstrap)
             {
-                Require(entry.Roster.Members.All(m => told.Contains(new RaftEvent.VoterAdded(m, new LogIndex(index), entry.Roster.Count))),
+                Require(entry.VoterSet.Members.All(m => told.Contains(new RaftEvent.VoterAdded(m, new LogIndex(index), entry.VoterSet.Count))),
                     "EVENT", view, "does not report who founds the group");
                 continue;
             }
 
-            var isTold = entry.Change == RosterChangeKind.Add
-                ? told.Contains(new RaftEvent.VoterAdded(entry.Subject, new LogIndex(index), entry.Roster.Count))
+            var isTold = entry.Change == ConfigChangeKind.Add
+                ? told.Contains(new RaftEvent.VoterAdded(entry.Subject, new LogIndex(index), entry.VoterSet.Count))
                 : told.OfType<RaftEvent.VoterRemoved>().Any(e => e.Member == entry.Subject && e.Index.Value == index);
             Require(isTold, "EVENT", view, $"does not report that {entry.Subject} was {entry.Change}ed at {index}");
-            if (entry.Change == RosterChangeKind.Remove && core.Role == RaftRole.Leader && view.Removals.TryGetValue((index, core.Term), out var reason))
+            if (entry.Change == ConfigChangeKind.Remove && core.Role == RaftRole.Leader && view.Removals.TryGetValue((index, core.Term), out var reason))
                 Require(told.OfType<RaftEvent.VoterRemoved>().Any(e => e.Index.Value == index && e.Reason == reason), "EVENT", view,
                     $"does not report that {entry.Subject} was removed as {reason}");
         }
@@ -74,9 +74,9 @@ internal sealed partial class RaftOracle
         RaftEvent? few = null;
         if (isDue && view.RosterAt(ulong.MaxValue) is { } inForce)
         {
-            var present = inForce.Roster.Members.Count(view.IsPresent);
-            if (present < QuorumOf(inForce.Roster) && node.Now >= view.ToldFewAt + WarningInterval)
-                few = new RaftEvent.NoQuorum(present, QuorumOf(inForce.Roster));
+            var present = inForce.VoterSet.Members.Count(view.IsPresent);
+            if (present < QuorumOf(inForce.VoterSet) && node.Now >= view.ToldFewAt + WarningInterval)
+                few = new RaftEvent.NoQuorum(present, QuorumOf(inForce.VoterSet));
         }
 
         Require(told.OfType<RaftEvent.NoQuorum>().SequenceEqual(few is RaftEvent.NoQuorum no ? [no] : []), "EVENT", view,

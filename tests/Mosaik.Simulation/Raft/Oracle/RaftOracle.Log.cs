@@ -36,7 +36,7 @@ internal sealed partial class RaftOracle
             Require(node.Log.TryGet(new LogIndex((ulong)i + 1), out var entry), "LOG", view, $"has no entry {i + 1} in its log");
             CheckAppended(view, (ulong)i + 1, entry);
             view.Append(entry);
-            if (isMajority && RosterEntry.IsAboutRoster(entry.Bytes.Span))
+            if (isMajority && ConfigEntry.IsConfigEntry(entry.Bytes.Span))
                 CheckRoster(view, (ulong)i + 1);
         }
     }
@@ -55,7 +55,7 @@ internal sealed partial class RaftOracle
         // Another entry in its place is that of a leader of an earlier term, heard in the same turn.
         isComparable &= at > node.Core.LogPosition.Index.Value;
         if (isComparable && LeaderOf(view, node.Core.Leader) is { } leader && at <= (ulong)leader.Log.Count
-            && (isMajority || view.Log[0].Term != Term.One || view.Founding == leader.Node.Core.FoundingLineage))
+            && (isMajority || view.Log[0].Term != Term.One || view.Founding == leader.Node.Core.BootstrapLineage))
             Require(!IsSame(view.Log[(int)at - 1], leader.Log[(int)at - 1]), "log-matching", view, $"throws entry {at} away, which is that of its leader");
         if (at > view.Committed.Index.Value)
             return;
@@ -97,7 +97,7 @@ internal sealed partial class RaftOracle
         UniqueId? lineage = null;
         if (!isMajority && entry.Term == Term.One)
         {
-            lineage = view.Node.Core.FoundingLineage;
+            lineage = view.Node.Core.BootstrapLineage;
             if (lineage is null || IsOfPlain(lineage.Value))
                 return;
         }
@@ -166,8 +166,8 @@ internal sealed partial class RaftOracle
             var isCommitted = false;
             for (var end = (ulong)view.Log.Count; !isCommitted && view.RosterAt(end) is { } roster; end = roster.Index - 1)
             {
-                var acks = roster.Roster.Members.Count(m => m == view.Node.Member || led.Acknowledged.GetValueOrDefault(m) >= committed);
-                isCommitted = acks >= (roster.Roster.Members.Length / 2) + 1;
+                var acks = roster.VoterSet.Members.Count(m => m == view.Node.Member || led.Acknowledged.GetValueOrDefault(m) >= committed);
+                isCommitted = acks >= (roster.VoterSet.Members.Length / 2) + 1;
                 if (roster.Index <= view.Committed.Index.Value)
                     break;
             }

@@ -255,7 +255,7 @@ internal sealed partial class RaftOracle
         }
 
         if (!isMajority && entries.Term == view.Node.Core.Term)
-            Require(entries.Tail.Lineage == (entries.EndIndex.IsZero ? null : view.Node.Core.FoundingLineage), "founding", view,
+            Require(entries.Tail.Lineage == (entries.EndIndex.IsZero ? null : view.Node.Core.BootstrapLineage), "founding", view,
                 "sends entries under another founding than theirs");
 
         // Later entries of the same step may be committed already; nothing beyond what is committed is ever announced.
@@ -280,7 +280,7 @@ internal sealed partial class RaftOracle
         if (view.Candidacy is not { ElectedAtIndex: not null } led || view.RosterAt(ulong.MaxValue) is not { } inForce)
             return TimeSpan.MaxValue;
         List<TimeSpan> heard = [];
-        foreach (var member in inForce.Roster.Members)
+        foreach (var member in inForce.VoterSet.Members)
         {
             var at = member == view.Node.Member ? TimeSpan.MaxValue : led.HeardAt.GetValueOrDefault(member, led.ElectedAt);
             heard.Add(at < led.ElectedAt ? led.ElectedAt : at);
@@ -295,7 +295,7 @@ internal sealed partial class RaftOracle
     private void CheckLeader(NodeView view, in ClusterInput input, int inputs)
     {
         var gaveUp = isMajority && inputs == 1 && input.Kind == InputKind.Timer && view.Role == RaftRole.Leader
-            && view.Node.Core.Role != RaftRole.Leader && view.RosterAt(ulong.MaxValue)?.Roster.Contains(view.Node.Member) == true;
+            && view.Node.Core.Role != RaftRole.Leader && view.RosterAt(ulong.MaxValue)?.VoterSet.Contains(view.Node.Member) == true;
         Require(!gaveUp || view.Node.Now >= QuorumDeadline(view), "CHECK-QUORUM", view, "gives up although a quorum answers");
 
         if (isMajority && input.Kind == InputKind.Timer && view.Node.Core.Role == RaftRole.Leader
@@ -337,9 +337,9 @@ internal sealed partial class RaftOracle
         if (view.RosterAt(ulong.MaxValue) is not { } inForce)
             return;
         Require(view.Node.Core.Committed.Term == view.Node.Core.Term, "READ", view, "answers before an entry of its term is committed");
-        var confirmed = inForce.Roster.Members.Count(m => m == view.Node.Member
+        var confirmed = inForce.VoterSet.Members.Count(m => m == view.Node.Member
             || (led.Answered.TryGetValue(m, out var round) && led.RoundSentAt.TryGetValue(round, out var sent) && sent >= askedAt));
-        Require(confirmed >= (inForce.Roster.Members.Length / 2) + 1, "READ", view,
-            $"answers a read that {confirmed} of {inForce.Roster.Members.Length} have confirmed");
+        Require(confirmed >= (inForce.VoterSet.Members.Length / 2) + 1, "READ", view,
+            $"answers a read that {confirmed} of {inForce.VoterSet.Members.Length} have confirmed");
     }
 }

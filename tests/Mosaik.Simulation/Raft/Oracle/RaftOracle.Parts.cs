@@ -13,7 +13,7 @@ internal sealed partial class RaftOracle
     private static int PartSizeOf(NodeView view) => 1 + view.Bonds.Keys.Count(p => view.Node.Now >= view.BondedAt[p] + MeetingTime);
 
     /// <summary>The last entry of each of the latest terms up to an index, the newest first.</summary>
-    private static LogCursor[] TermEndsOf(NodeView view, ulong last) =>
+    private static LogCursor[] TermHistoryOf(NodeView view, ulong last) =>
     [
         .. view.Log.Take((int)last).Select(static (e, i) => new LogCursor(e.Term, new LogIndex((ulong)i + 1))).Prepend(LogCursor.Zero)
             .Reverse().DistinctBy(static c => c.Term).Take(NamedTerms),
@@ -24,9 +24,9 @@ internal sealed partial class RaftOracle
     {
         if (isMajority || view.HasMetPlain || part is null || view.Committed.Index.IsZero)
             return 0;
-        var own = TermEndsOf(view, view.Committed.Index.Value);
+        var own = TermHistoryOf(view, view.Committed.Index.Value);
         var isApart = lineage is not null && view.Founding is not null && lineage != view.Founding;
-        var haveDiverged = isApart || (!MayHave(own, part.TermEnds[0]) && !MayHave(part.TermEnds, own[0]));
+        var haveDiverged = isApart || (!MayHave(own, part.TermHistory[0]) && !MayHave(part.TermHistory, own[0]));
         return haveDiverged ? part.Size.CompareTo((ulong)PartSizeOf(view)) : 0;
 
         static bool MayHave(IReadOnlyList<LogCursor> ends, LogCursor entry) => entry.Index <= ends.Max(static e => e.Index)
@@ -40,7 +40,7 @@ internal sealed partial class RaftOracle
             return;
         var isDue = !isMajority && !view.HasMetPlain && !committed.IsZero && PartSizeOf(view) <= view.Bonds.Count;
         Require(part is not null == isDue, "larger-part", view, isDue ? "does not describe its part" : "describes its part without cause");
-        Require(part is null || (part.Size == (ulong)PartSizeOf(view) && part.TermEnds.SequenceEqual(TermEndsOf(view, committed.Value))),
-            "larger-part", view, $"says that its part has {part?.Size} members and the terms {string.Join(' ', part?.TermEnds ?? [])}");
+        Require(part is null || (part.Size == (ulong)PartSizeOf(view) && part.TermHistory.SequenceEqual(TermHistoryOf(view, committed.Value))),
+            "larger-part", view, $"says that its part has {part?.Size} members and the terms {string.Join(' ', part?.TermHistory ?? [])}");
     }
 }

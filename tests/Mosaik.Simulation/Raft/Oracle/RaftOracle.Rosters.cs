@@ -16,15 +16,15 @@ internal sealed partial class RaftOracle
             return;
         }
 
-        Require(IsList(core.RosterInForce, view.RosterAt(ulong.MaxValue)?.Roster), "ROSTER", view, "counts by another roster than its log has");
-        var committed = view.RosterAt(core.Committed.Index.Value)?.Roster;
+        Require(IsList(core.VotersInForce, view.RosterAt(ulong.MaxValue)?.VoterSet), "ROSTER", view, "counts by another roster than its log has");
+        var committed = view.RosterAt(core.Committed.Index.Value)?.VoterSet;
         Require(IsList(core.Voters, committed), "ROSTER", view, "publishes other voters than its committed log has");
         Require(core.IsEffectiveVoter == (committed?.Contains(view.Node.Member) == true), "ROSTER", view, "is mistaken about its own role");
         var isComplete = core.Online && committed?.Count == view.Node.Settings.Voters && committed.Members.All(view.IsPresent);
         Require(core.IsRosterComplete == isComplete, "ROSTER", view, $"says that its roster is {(isComplete ? "not " : "")}complete");
     }
 
-    private static bool IsList(IReadOnlyList<GroupMember> list, Roster? roster) =>
+    private static bool IsList(IReadOnlyList<GroupMember> list, VoterSet? roster) =>
         roster is null ? list.Count == 0 : list.SequenceEqual(roster.Members);
 
     // Rosters differ by one member; at most one change is under way, proposed behind a committed entry of the own term.
@@ -38,30 +38,30 @@ internal sealed partial class RaftOracle
             return;
         }
 
-        var added = now.Members.Count(m => !before.Roster.Contains(m));
-        var removed = before.Roster.Members.Count(m => !now.Contains(m));
+        var added = now.Members.Count(m => !before.VoterSet.Contains(m));
+        var removed = before.VoterSet.Members.Count(m => !now.Contains(m));
         Require(added + removed == 1 && now.Members.Length is var k && (k == n || k == n + 1), "roster-steps", view,
-            $"has a roster of {now.Members.Length} behind one of {before.Roster.Members.Length} at {index}");
+            $"has a roster of {now.Members.Length} behind one of {before.VoterSet.Members.Length} at {index}");
         var core = view.Node.Core;
         if (core.Role != RaftRole.Leader || view.Log[(int)index - 1].Term != core.Term)
             return;
         Require(before.Index <= core.Committed.Index.Value, "roster-steps", view, "has two changes of the roster under way");
         Require(core.Committed.Term == core.Term, "roster-proposer", view, "changes the roster before an entry of its term is committed");
         Require(CanCommit(view, now), "PRESENT", view, "proposes a roster of which too few are there and answer");
-        if (now.Members.Length > before.Roster.Members.Length)
-            CheckAddition(view, before.Roster, now.Members.First(m => !before.Roster.Contains(m)));
+        if (now.Members.Length > before.VoterSet.Members.Length)
+            CheckAddition(view, before.VoterSet, now.Members.First(m => !before.VoterSet.Contains(m)));
         else
-            CheckRemoval(view, before, index, before.Roster.Members.First(m => !now.Contains(m)));
+            CheckRemoval(view, before, index, before.VoterSet.Members.First(m => !now.Contains(m)));
     }
 
-    private static bool CanCommit(NodeView view, Roster roster) => view.Candidacy is { } led
+    private static bool CanCommit(NodeView view, VoterSet roster) => view.Candidacy is { } led
         && roster.Members.Count(m => m == view.Node.Member || (view.IsBonded(m)
             && led.HeardAt.TryGetValue(m, out var at) && view.Node.Now - at <= view.Node.Settings.ElectionTimeout)) >= QuorumOf(roster);
 
-    private static int QuorumOf(Roster roster) => (roster.Members.Length / 2) + 1;
+    private static int QuorumOf(VoterSet roster) => (roster.Members.Length / 2) + 1;
 
     // Somebody is lost, and who is added is a voter, there, outside and caught up.
-    private static void CheckAddition(NodeView view, Roster before, GroupMember added)
+    private static void CheckAddition(NodeView view, VoterSet before, GroupMember added)
     {
         GroupMember[] lost = [.. before.Members.Where(m => RankOf(view, m) is not null)];
         Require(lost.Length > 0, "REPLACE", view, $"adds {added} although nobody is lost");
@@ -75,12 +75,12 @@ internal sealed partial class RaftOracle
             $"adds {added} although a smaller one is there");
     }
 
-    private static bool IsSpare(NodeView view, Roster roster, GroupMember member) => !roster.Contains(member)
+    private static bool IsSpare(NodeView view, VoterSet roster, GroupMember member) => !roster.Contains(member)
         && view.Bonds.TryGetValue(member.PeerId, out var bond) && bond.Member == member && bond.IsVoter
         && view.Candidacy?.HeardAt.ContainsKey(member) == true;
 
     // What was committed two heartbeats ago is enough, so that a voter one round trip behind is not kept out under load.
-    private static bool IsReady(NodeView view, Roster roster, GroupMember member)
+    private static bool IsReady(NodeView view, VoterSet roster, GroupMember member)
     {
         var committed = view.Node.Core.Committed.Index.Value;
         var isExact = view.Candidacy is { WasAlone: false };
@@ -89,18 +89,18 @@ internal sealed partial class RaftOracle
     }
 
     // Lost ones by rank; else, if all are there, the one added last.
-    private static void CheckRemoval(NodeView view, (Roster Roster, ulong Index) before, ulong at, GroupMember gone)
+    private static void CheckRemoval(NodeView view, (VoterSet VoterSet, ulong Index) before, ulong at, GroupMember gone)
     {
         view.Removals[(at, view.Node.Core.Term)] = RankOf(view, gone) is { } lost ? (VoterRemoval)lost.Rank : VoterRemoval.Surplus;
-        var ranks = before.Roster.Members.Select(m => RankOf(view, m)).OfType<(int, TimeSpan)>().ToList();
+        var ranks = before.VoterSet.Members.Select(m => RankOf(view, m)).OfType<(int, TimeSpan)>().ToList();
         if (ranks.Count > 0)
         {
-            var next = before.Roster.Members.First(m => RankOf(view, m) == ranks.Min());
+            var next = before.VoterSet.Members.First(m => RankOf(view, m) == ranks.Min());
             Require(gone == next, "REPLACE", view, $"removes {gone}; it is the turn of {next}");
             return;
         }
 
-        Require(before.Roster.Members.All(view.IsPresent), "REPLACE", view, $"removes {gone} while a member may come back");
+        Require(before.VoterSet.Members.All(view.IsPresent), "REPLACE", view, $"removes {gone} while a member may come back");
         var last = view.Rosters.Find(r => r.Index == before.Index).Entry.Subject;
         Require(gone == last, "REPLACE", view, $"removes {gone}, not {last}, which was added last");
     }
@@ -128,7 +128,7 @@ internal sealed partial class RaftOracle
             && view.Committed.Term == core.Term;
         if (!settled || view.RosterAt(ulong.MaxValue) is not { } inForce || inForce.Index > view.Committed.Index.Value)
             return;
-        var roster = inForce.Roster;
+        var roster = inForce.VoterSet;
         if (!roster.Contains(view.Node.Member))
             throw Violation("REMOVED", view, "leads on although it is removed");
         var isAnyLost = roster.Members.Any(m => RankOf(view, m) is not null);

@@ -118,7 +118,7 @@ internal sealed partial class RaftOracle
     }
 
     private static bool IsOutside(NodeView view) =>
-        view.RosterAt(ulong.MaxValue) is { } inForce && !inForce.Roster.Contains(view.Node.Member);
+        view.RosterAt(ulong.MaxValue) is { } inForce && !inForce.VoterSet.Contains(view.Node.Member);
 
     // How many times longer one may wait: an outsider that has left the lead before, a member of a mixed group.
     private int Patience(NodeView view) => HasPlain ? PatienceWithPlain : 1 << Math.Min(view.VainLeads, MostVainLeads);

@@ -107,7 +107,7 @@ internal sealed partial class RaftOracle
     private ExpectedVote? ExpectMajority(NodeView view, ClusterNode from, in RequestVote request)
     {
         var inForce = view.RosterAt(ulong.MaxValue);
-        var isOutsider = inForce is { } known && !known.Roster.Contains(view.Seen(from));
+        var isOutsider = inForce is { } known && !known.VoterSet.Contains(view.Seen(from));
         if (isOutsider && request.Last < view.Last)
             return ExpectOutrun(view, request.Term);
         var isIgnored = false;
@@ -259,13 +259,13 @@ internal sealed partial class RaftOracle
             Require(view.Log.Count > 0 && view.Log[^1].Term == term, "NO-OP", view, "begins its term without an entry of its own");
             while (elected > 0 && view.Log[(int)elected - 1].Term == term)
                 elected--;
-            Require((EntryKind)view.Log[(int)elected].Bytes.Span[0] is EntryKind.NoOp or EntryKind.Founding, "NO-OP", view,
+            Require((EntryKind)view.Log[(int)elected].Bytes.Span[0] is EntryKind.NoOp or EntryKind.Bootstrap, "NO-OP", view,
                 "begins its term with a command");
             if (view.RosterAt(elected) is { } inForce)
             {
-                var votes = inForce.Roster.Members.Count(candidacy.Granted.Contains);
-                Require(votes >= (inForce.Roster.Members.Length / 2) + 1, "QUORUM", view,
-                    $"is elected by {votes} of the {inForce.Roster.Members.Length} members");
+                var votes = inForce.VoterSet.Members.Count(candidacy.Granted.Contains);
+                Require(votes >= (inForce.VoterSet.Members.Length / 2) + 1, "QUORUM", view,
+                    $"is elected by {votes} of the {inForce.VoterSet.Members.Length} members");
             }
             else
             {
@@ -304,7 +304,7 @@ internal sealed partial class RaftOracle
             return candidacy.Requested.Count(candidacy.Granted.Contains)
                 >= (candidacy.Requested.Count(m => !candidacy.Abstained.Contains(m)) / 2) + 1;
         return view.RosterAt(ulong.MaxValue) is { } inForce
-            ? inForce.Roster.Members.Count(candidacy.Granted.Contains) >= QuorumOf(inForce.Roster)
+            ? inForce.VoterSet.Members.Count(candidacy.Granted.Contains) >= QuorumOf(inForce.VoterSet)
             : candidacy.Granted.Count == view.Node.Settings.Voters;
     }
 

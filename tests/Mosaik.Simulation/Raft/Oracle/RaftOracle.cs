@@ -177,7 +177,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
             return;
         var isElected = view.Role == RaftRole.Candidate && core.Role == RaftRole.Leader && input.Kind == InputKind.Message;
         var isRemoved = view.Role == RaftRole.Leader && core.Role == RaftRole.Follower
-            && view.RosterAt(ulong.MaxValue) is { } inForce && !inForce.Roster.Contains(view.Node.Member);
+            && view.RosterAt(ulong.MaxValue) is { } inForce && !inForce.VoterSet.Contains(view.Node.Member);
         Require(isElected || isRemoved || (core.Role == view.Role && core.Leader == view.Leader && core.Term == view.Term), "MOVED", view,
             $"was {view.Role} in term {view.Term}, and nothing has happened that ends that");
     }
@@ -255,7 +255,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
         view.Divergences = view.Node.Divergences.Count;
         view.Online = core.Online;
         view.HasDiverged = core.State == RaftState.Diverged;
-        view.Founding = core.FoundingLineage;
+        view.Founding = core.BootstrapLineage;
         view.IsCatchingUp = core.IsCatchingUp;
         view.Events = view.Node.Events.Count;
         view.Inputs = 0;

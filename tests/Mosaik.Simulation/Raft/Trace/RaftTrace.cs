@@ -107,10 +107,10 @@ internal sealed class RaftTrace(IClusterObserver next, TextWriter? log) : IClust
     }
 
     private sealed record State(
-        RaftRole Role, Term Term, GroupMember? Vote, PeerId? Leader, bool Online, LogCursor Committed, LogCursor Last, int Roster, int Divergences)
+        RaftRole Role, Term Term, GroupMember? Vote, PeerId? Leader, bool Online, LogCursor Committed, LogCursor Last, int VoterSet, int Divergences)
     {
         public static State Of(ClusterNode node) => new(node.Core.Role, node.Core.Term, node.Core.VotedFor, node.Core.Leader, node.Core.Online,
-            node.Core.Committed, node.Core.LogPosition, node.Core.RosterInForce.Count, node.Divergences.Count);
+            node.Core.Committed, node.Core.LogPosition, node.Core.VotersInForce.Count, node.Divergences.Count);
 
         public string To(State after)
         {
@@ -127,8 +127,8 @@ internal sealed class RaftTrace(IClusterObserver next, TextWriter? log) : IClust
                 parts.Add($"log {Last} -> {after.Last}");
             if (after.Committed != Committed)
                 parts.Add($"committed {Committed.Index} -> {after.Committed.Index}");
-            if (after.Roster != Roster)
-                parts.Add($"roster of {Roster} -> {after.Roster}");
+            if (after.VoterSet != VoterSet)
+                parts.Add($"roster of {VoterSet} -> {after.VoterSet}");
             if (after.Divergences != Divergences)
                 parts.Add("takes back what it had committed");
             return string.Join(", ", parts);

@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;

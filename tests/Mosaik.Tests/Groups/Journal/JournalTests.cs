@@ -1,5 +1,5 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Storage.Driver;
 using Mosaik.Testing;
@@ -25,7 +25,7 @@ public sealed class JournalTests : IDisposable
         {
             Assert.True(fresh.IsEmpty);
             var batch = new JournalBatch();
-            batch.Found(lineage, isMixed: true);
+            batch.Lineage(lineage, isMixed: true);
             Append(batch, 1, 5);
             files.Write(batch, new Term(3), vote, new LogIndex(2));
             batch.Clear();
@@ -117,9 +117,9 @@ public sealed class JournalTests : IDisposable
         var rest = new JournalBatch();
         rest.BeginBehind(cursor);
         Append(rest, upTo + 1, last);
-        using var state = new StateWriter(new SystemDisk(_folder));
+        using var state = new SnapshotWriter(new SystemDisk(_folder));
         state.Write(System.Text.Encoding.UTF8.GetBytes($"state {upTo}"));
         state.Complete();
-        files.GoOnFrom(state, cursor, LogIndex.Zero, rest, Term.One, null, new LogIndex((ulong)last));
+        files.Checkpoint(state, cursor, LogIndex.Zero, rest, Term.One, null, new LogIndex((ulong)last));
     }
 }

@@ -1,5 +1,5 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Disks;
 using Mosaik.Storage;

@@ -1,8 +1,8 @@
 using System.IO.Compression;
 using Mosaik.Collections;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver.Keeping;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups.Keeping;
@@ -86,7 +86,7 @@ public sealed class FormatTests : IDisposable
 
     private async Task<Member> StartAsync(string name, bool mayFound)
     {
-        var small = new JournalLimits { Segments = new(8 * JournalBlock.Size, 8 * JournalBlock.Size), SaveAfterBytes = 15 * JournalBlock.Size };
+        var small = new JournalLimits { Segments = new(8 * JournalBlock.Size, 8 * JournalBlock.Size), SnapshotAfterBytes = 15 * JournalBlock.Size };
         var node = await _world.Discovery.StartAsync(network: "format one", configure: options => options with
         {
             SecretKey = null,

@@ -1,7 +1,7 @@
 using System.IO.Compression;
 using Mosaik.Collections;
-using Mosaik.Groups.Driver.Keeping;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Persistence.Protocol;
 
 namespace Mosaik.Tests.Groups.Keeping;
 

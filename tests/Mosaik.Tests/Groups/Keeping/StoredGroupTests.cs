@@ -1,5 +1,5 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using LinesGroup = Mosaik.Groups.Group<string, Mosaik.Groups.Unit, string>;

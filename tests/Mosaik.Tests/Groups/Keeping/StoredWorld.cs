@@ -1,7 +1,7 @@
 using System.Text;
 using Mosaik.Groups;
-using Mosaik.Groups.Driver.Keeping;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Disks;
 using Mosaik.Storage;
@@ -19,7 +19,7 @@ internal sealed class StoredWorld : IDisposable
     private static readonly JournalLimits Small = new()
     {
         Segments = new(8 * JournalBlock.Size, 16 * JournalBlock.Size),
-        SaveAfterBytes = 20 * JournalBlock.Size,
+        SnapshotAfterBytes = 20 * JournalBlock.Size,
     };
 
     private readonly SimulationRandom _random = new(7);

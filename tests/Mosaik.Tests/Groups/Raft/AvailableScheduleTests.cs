@@ -272,7 +272,7 @@ public sealed class AvailableScheduleTests
         DoubleVote(isYoung: false);
         Assert.True(_cluster["C"].IsLeader);
         Assert.Equal(_cluster["A"].Core.Term, _cluster["C"].Core.Term);
-        Assert.NotEqual(_cluster["A"].Core.FoundingLineage, _cluster["C"].Core.FoundingLineage);
+        Assert.NotEqual(_cluster["A"].Core.BootstrapLineage, _cluster["C"].Core.BootstrapLineage);
         _cluster.Feed("A", "a");
         _cluster.Feed("C", "c");
         _cluster.DeliverAll();

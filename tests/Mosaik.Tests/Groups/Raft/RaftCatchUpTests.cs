@@ -235,7 +235,7 @@ public sealed class RaftCatchUpTests
         var request = _cluster.Take("D", "B").Select(m => ReplayMessage.Read(m, true)).OfType<ReplayMessage.FetchRequest>().Single();
         LogEntry[] entries = [.. _cluster["B"].Log.GetRange(request.Range)];
         entries[forged] = entries[forged] with { Bytes = JournalMachine.Encode("forged") };
-        var answer = ReplayMessage.FetchResponseFrame(request.Range, entries, _cluster["B"].Core.FoundingLineage);
+        var answer = ReplayMessage.FetchResponseFrame(request.Range, entries, _cluster["B"].Core.BootstrapLineage);
         _cluster.Inject("B", "D", answer.Payload[1..].ToArray());
         answer.Release();
         _cluster.Deliver("B", "D");
@@ -269,7 +269,7 @@ public sealed class RaftCatchUpTests
         }
 
         Assert.Equal(["same", "c"], node.Commanded);
-        Assert.Equal(_cluster["Y"].Core.FoundingLineage, node.Core.FoundingLineage);
+        Assert.Equal(_cluster["Y"].Core.BootstrapLineage, node.Core.BootstrapLineage);
         _cluster.Isolate("B");
         _cluster.Bond("A", "B");
         _cluster.DeliverAll();
@@ -408,7 +408,7 @@ public sealed class RaftCatchUpTests
         AvailableScheduleTests.Elect(_cluster, "A");
         _cluster.Execute("A", "x1", "x2");
         _cluster.Settle();
-        Assert.Equal(Lineage.Of(new GroupMember(_cluster["A"].Peer, Incarnation.None)), _cluster["B"].Core.FoundingLineage);
+        Assert.Equal(Lineage.Of(new GroupMember(_cluster["A"].Peer, Incarnation.None)), _cluster["B"].Core.BootstrapLineage);
 
         // Over a new bond it has to be compared again.
         _cluster.Unbond("A", "B");

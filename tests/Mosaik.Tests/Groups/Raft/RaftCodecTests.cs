@@ -128,26 +128,26 @@ public sealed class RaftCodecTests
     public void Entries_of_hashed_profiles()
     {
         var commands = new List<ReadOnlyMemory<byte>>();
-        RosterEntry.AddCommands([Increment7, new byte[40_000], Increment7], commands);
+        ConfigEntry.AddCommands([Increment7, new byte[40_000], Increment7], commands);
         Assert.Equal([3, 40_001, 3], commands.Select(static c => c.Length));
         Assert.Equal(Vectors["extension/entry-command"].Expected, commands[0].ToArray());
         Assert.Equal(Vectors["extension/entry-command"].Expected, commands[2].ToArray());
-        Assert.Equal(Vectors["extension/entry-noop"].Expected, RosterEntry.NoOp.ToArray());
+        Assert.Equal(Vectors["extension/entry-noop"].Expected, ConfigEntry.NoOp.ToArray());
         foreach (var name in (string[])["extension/entry-founding", "extension/entry-roster-add", "extension/entry-roster-remove"])
         {
             var vector = Vectors[name];
-            Assert.True(RosterEntry.IsWellFormed(vector.Expected, 3));
-            Assert.True(RosterEntry.TryRead(vector.Expected, 3, out var read));
+            Assert.True(ConfigEntry.IsWellFormed(vector.Expected, 3));
+            Assert.True(ConfigEntry.TryRead(vector.Expected, 3, out var read));
             GroupMember[] roster = [.. vector.Inputs.GetProperty("roster").EnumerateArray().Select(Member)];
-            Assert.Equal(roster, read!.Roster.Members);
-            var kind = name.EndsWith("founding", StringComparison.Ordinal) ? RosterChangeKind.Founding
-                : name.EndsWith("add", StringComparison.Ordinal) ? RosterChangeKind.Add : RosterChangeKind.Remove;
-            var subject = kind == RosterChangeKind.Founding ? default : Member(vector.Inputs.GetProperty("subject"));
+            Assert.Equal(roster, read!.VoterSet.Members);
+            var kind = name.EndsWith("founding", StringComparison.Ordinal) ? ConfigChangeKind.Bootstrap
+                : name.EndsWith("add", StringComparison.Ordinal) ? ConfigChangeKind.Add : ConfigChangeKind.Remove;
+            var subject = kind == ConfigChangeKind.Bootstrap ? default : Member(vector.Inputs.GetProperty("subject"));
             Assert.Equal((kind, subject), (read.Change, read.Subject));
-            Assert.Equal(vector.Expected, new RosterEntry(kind, subject, new Roster(roster.Reverse())).Encode().ToArray());
+            Assert.Equal(vector.Expected, new ConfigEntry(kind, subject, new VoterSet(roster.Reverse())).Encode().ToArray());
 
             // Of no other size of group.
-            Assert.False(RosterEntry.IsWellFormed(vector.Expected, 4));
+            Assert.False(ConfigEntry.IsWellFormed(vector.Expected, 4));
         }
 
         AssertFrame("extension/ae-founding", RaftFrames.AppendEntries(
@@ -157,9 +157,9 @@ public sealed class RaftCodecTests
     [Fact]
     public void Rosters_follow_each_other_by_one_member()
     {
-        RosterEntry Read(string name)
+        ConfigEntry Read(string name)
         {
-            Assert.True(RosterEntry.TryRead(Vectors[name].Expected, 3, out var entry));
+            Assert.True(ConfigEntry.TryRead(Vectors[name].Expected, 3, out var entry));
             return entry!;
         }
 
@@ -167,12 +167,12 @@ public sealed class RaftCodecTests
         var added = Read("extension/entry-roster-add");
         var removed = Read("extension/entry-roster-remove");
         Assert.True(founding.Follows(null));
-        Assert.True(added.Follows(founding.Roster));
-        Assert.True(removed.Follows(added.Roster));
-        Assert.False(founding.Follows(founding.Roster));
-        Assert.False(added.Follows(added.Roster));
-        Assert.False(added.Follows(removed.Roster));
-        Assert.False(removed.Follows(founding.Roster));
+        Assert.True(added.Follows(founding.VoterSet));
+        Assert.True(removed.Follows(added.VoterSet));
+        Assert.False(founding.Follows(founding.VoterSet));
+        Assert.False(added.Follows(added.VoterSet));
+        Assert.False(added.Follows(removed.VoterSet));
+        Assert.False(removed.Follows(founding.VoterSet));
         Assert.False(added.Follows(null));
     }
 
@@ -201,8 +201,8 @@ public sealed class RaftCodecTests
             foreach (var mutated in Mutator.Mutate(Vectors[name].Expected, 4000, seed++))
             {
                 count++;
-                var isGood = RosterEntry.IsWellFormed(mutated, 3);
-                if (isGood && RosterEntry.TryRead(mutated, 3, out var read))
+                var isGood = ConfigEntry.IsWellFormed(mutated, 3);
+                if (isGood && ConfigEntry.TryRead(mutated, 3, out var read))
                     Assert.Equal(mutated, read!.Encode().ToArray());
                 refused += isGood ? 0 : 1;
             }

@@ -176,7 +176,7 @@ public sealed class RaftElectionTests
         _cluster.Deliver("A", "B");
         _cluster.Drop("B", "A");
         var heartbeat = RaftFrames.AppendEntries(Term.One, _cluster["A"].Peer, new LogCursor(Term.One, LogIndex.One), [], 0,
-            new LogIndex(3), new MessageTail(_cluster["A"].Core.FoundingLineage, null));
+            new LogIndex(3), new MessageTail(_cluster["A"].Core.BootstrapLineage, null));
         _cluster.Inject("A", "B", heartbeat.Payload[1..].ToArray());
         heartbeat.Release();
         _cluster.Deliver("A", "B");

@@ -64,8 +64,8 @@ public sealed class RaftHostileTests
     {
         MajorityScheduleTests.Found(_cluster, 3, "A", "B", "C");
         GroupMember stranger = new(_cluster["A"].Peer, Incarnation.FromRaw(new byte[16]));
-        var roster = new Roster([_cluster["A"].Member, stranger, _cluster["B"].Member]);
-        var entry = new RosterEntry(RosterChangeKind.Remove, _cluster["C"].Member, roster).Encode();
+        var roster = new VoterSet([_cluster["A"].Member, stranger, _cluster["B"].Member]);
+        var entry = new ConfigEntry(ConfigChangeKind.Remove, _cluster["C"].Member, roster).Encode();
         var last = _cluster["B"].Core.LogPosition;
         AssertCloses(RaftFrames.AppendEntries(
             Term.One, _cluster["A"].Peer, last, [new(Term.One, entry)], entry.Length, default, default));

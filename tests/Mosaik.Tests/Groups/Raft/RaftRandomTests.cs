@@ -121,7 +121,7 @@ public sealed class RaftRandomTests
         var survivors = cluster.Nodes.Where(n => n.Name != name).Select(n => n.Member).ToHashSet();
         foreach (var node in cluster.Nodes)
         {
-            var roster = node.Core.RosterInForce;
+            var roster = node.Core.VotersInForce;
             if (roster.Count > 0 && roster.Count(survivors.Contains) < (roster.Count / 2) + 1)
                 return;
         }

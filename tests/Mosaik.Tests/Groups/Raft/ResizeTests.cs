@@ -65,7 +65,7 @@ public sealed class ResizeTests
         stage.Cluster.Crash("B");
         stage.Cluster.Crash("C");
         stage.Cluster.DeliverAll();
-        Assert.Equal("ADE", stage.Roster);
+        Assert.Equal("ADE", stage.VoterSet);
         AssertSize(stage, 3);
     }
 
@@ -74,17 +74,17 @@ public sealed class ResizeTests
     {
         var stage = new RosterStage("ABC");
         GroupMember[] members = [.. stage.Leader.Core.Voters];
-        var resize = new RosterEntry(RosterChangeKind.Resize, members[0], new Roster(members, 2));
+        var resize = new ConfigEntry(ConfigChangeKind.Resize, members[0], new VoterSet(members, 2));
         var bytes = resize.Encode().ToArray();
         Assert.Equal([4, 2, 4], bytes[..3]);
-        Assert.True(RosterEntry.TryRead(bytes, 3, out var read));
-        Assert.Equal((RosterChangeKind.Resize, 2), (read!.Change, read.Roster.TargetSize));
-        Assert.True(resize.Follows(new Roster(members)));
-        Assert.False(resize.Follows(new Roster(members[1..])));
-        Assert.False(new RosterEntry(RosterChangeKind.Remove, members[0], new Roster(members[1..], 2)).Follows(new Roster(members)));
-        Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.False(RosterEntry.IsWellFormed(bytes.AsSpan(0, length), 3)));
+        Assert.True(ConfigEntry.TryRead(bytes, 3, out var read));
+        Assert.Equal((ConfigChangeKind.Resize, 2), (read!.Change, read.VoterSet.TargetSize));
+        Assert.True(resize.Follows(new VoterSet(members)));
+        Assert.False(resize.Follows(new VoterSet(members[1..])));
+        Assert.False(new ConfigEntry(ConfigChangeKind.Remove, members[0], new VoterSet(members[1..], 2)).Follows(new VoterSet(members)));
+        Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.False(ConfigEntry.IsWellFormed(bytes.AsSpan(0, length), 3)));
         foreach (var (at, value) in (ReadOnlySpan<(int, byte)>)[(2, 0), (2, 5), (3 + GroupMember.Length, 0)])
-            Assert.False(RosterEntry.IsWellFormed([.. bytes[..at], value, .. bytes[(at + 1)..]], 3));
+            Assert.False(ConfigEntry.IsWellFormed([.. bytes[..at], value, .. bytes[(at + 1)..]], 3));
     }
 
     private static void AssertSize(RosterStage stage, int size)

@@ -29,7 +29,7 @@ internal sealed class RosterStage
     public ClusterNode Leader => Cluster.Leaders.Single();
 
     /// <summary>The names in the leader's committed roster.</summary>
-    public string Roster => string.Concat(Leader.Core.Voters.Select(static m => Encoding.UTF8.GetString(m.PeerId.AsSpan()[..1])));
+    public string VoterSet => string.Concat(Leader.Core.Voters.Select(static m => Encoding.UTF8.GetString(m.PeerId.AsSpan()[..1])));
 
     public ClusterNode this[string name] => Cluster[name];
 

@@ -338,7 +338,7 @@ public sealed class SnapshotTests
 
         public int FailsAfter { get; set; } = int.MaxValue;
 
-        public ISavedState Save()
+        public ISnapshotReader Save()
         {
             Saves++;
             return new Saved(machine(), FailsAfter);
@@ -350,20 +350,20 @@ public sealed class SnapshotTests
             machine().Load(pieces.SelectMany(p => JournalMachine.Decode(p.Span).Split('\n')).Where(l => l.Length > 0));
         }
 
-        private sealed class Saved(JournalMachine machine, int failsAfter) : ISavedState
+        private sealed class Saved(JournalMachine machine, int failsAfter) : ISnapshotReader
         {
             private readonly Queue<string[]> _pieces = new(machine.Save().Chunk(3).ToArray());
             private int _taken;
 
-            public SavedPiece TakeNext(out ReadOnlyMemory<byte> piece)
+            public SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece)
             {
                 piece = default;
                 if (_taken++ == failsAfter)
-                    return SavedPiece.Failed;
+                    return SnapshotPiece.Failed;
                 if (!_pieces.TryDequeue(out var lines))
-                    return SavedPiece.End;
+                    return SnapshotPiece.End;
                 piece = JournalMachine.Encode(string.Join('\n', lines));
-                return SavedPiece.Piece;
+                return SnapshotPiece.Piece;
             }
 
             public void Dispose()

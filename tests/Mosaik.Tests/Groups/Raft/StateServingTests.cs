@@ -46,18 +46,18 @@ public sealed class StateServingTests
     /// <summary>The pieces that were sent; -1 = the end.</summary>
     private List<int> Numbers() => [.. Answers().Cast<StateMessage.Piece>().Select(p => p.IsEnd ? -1 : p.Bytes.Span[0])];
 
-    private sealed class Store : IStateStore, ISavedState
+    private sealed class Store : IStateStore, ISnapshotReader
     {
         private byte _next;
 
-        public ISavedState Save() => this;
+        public ISnapshotReader Save() => this;
 
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Assert.Fail("nobody lacks anything");
 
-        public SavedPiece TakeNext(out ReadOnlyMemory<byte> piece)
+        public SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece)
         {
             piece = new[] { _next };
-            return _next++ < Pieces ? SavedPiece.Piece : SavedPiece.End;
+            return _next++ < Pieces ? SnapshotPiece.Piece : SnapshotPiece.End;
         }
 
         public void Dispose()

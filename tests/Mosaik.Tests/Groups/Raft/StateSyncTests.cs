@@ -32,7 +32,7 @@ public sealed class StateSyncTests
         Assert.True(d.Core.Online);
         Assert.Equal(["x1", "x2", "x3"], d.Machine.State);
         Assert.Equal(a.Core.Committed, d.Core.Committed);
-        Assert.Equal(a.Core.FoundingLineage, d.Core.FoundingLineage);
+        Assert.Equal(a.Core.BootstrapLineage, d.Core.BootstrapLineage);
         Assert.Equal(a.Core.Voters, d.Core.Voters);
         _cluster.Execute("A", "x4");
         _cluster.Settle();
@@ -140,7 +140,7 @@ public sealed class StateSyncTests
             var source = cluster.Nodes.Single(n => n.Peer == leader.Peer);
             var own = cluster.Nodes.Single(n => ReferenceEquals(n.Core, host));
             own.Machine.CopyFrom(source.Machine);
-            host.Install(leader, source.Core.Committed, first.Tail.Lineage, ((ISyncHost)source.Core).CommittedRosterEntry);
+            host.Install(leader, source.Core.Committed, first.Tail.Lineage, ((ISyncHost)source.Core).CommittedConfigEntry);
             Assert.True(host.TryComplete(leader, host.Committed.Index, [], first.LeaderCommit));
         }
     }

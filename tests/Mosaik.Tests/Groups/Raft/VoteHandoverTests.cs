@@ -15,7 +15,7 @@ public sealed class VoteHandoverTests
         stage.Join(standbys);
         stage.Announce(stopping);
         stage.Depart(stopping);
-        Assert.Equal(remaining, stage.Roster);
+        Assert.Equal(remaining, stage.VoterSet);
         Assert.InRange(stage.Leader.Core.Term.Value, 1UL, 2UL);
         stage.AssertWritable();
     }
@@ -26,7 +26,7 @@ public sealed class VoteHandoverTests
         var stage = new RosterStage("ABC");
         stage.Join("D");
         stage.Announce("B");
-        while (stage.Roster != "ACD")
+        while (stage.VoterSet != "ACD")
         {
             Assert.Equal(DeparturePhase.Announced, stage["B"].Core.Departure);
             var (from, to) = stage.Cluster.Loaded[0];
@@ -49,7 +49,7 @@ public sealed class VoteHandoverTests
         stage.Cluster.Uncut("A", "D");
         stage.Depart("BD");
         Assert.Contains(stage["A"].Events, static e => e is RaftEvent.VoterRemoved { Reason: VoterRemoval.Leaving });
-        Assert.Equal("ACE", stage.Roster);
+        Assert.Equal("ACE", stage.VoterSet);
     }
 
     [Fact]
@@ -61,7 +61,7 @@ public sealed class VoteHandoverTests
         stage.Cluster.Pass("A", TimeSpan.FromMilliseconds(1));
         stage.Announce("B");
         stage.Depart("B");
-        Assert.Equal("ACE", stage.Roster);
+        Assert.Equal("ACE", stage.VoterSet);
     }
 
     [Theory]
@@ -128,7 +128,7 @@ public sealed class VoteHandoverTests
             stage.Depart(name);
         }
 
-        Assert.Equal("ADE", stage.Roster);
+        Assert.Equal("ADE", stage.VoterSet);
         Assert.All(stage.Cluster.Nodes, static n => Assert.Empty(n.Closes));
     }
 

@@ -17,7 +17,7 @@ public sealed class ZoneTests
         var stage = new RosterStage("ABC", (name, s) => s with { Zone = ZoneOf(name[0]) });
         stage.Join("D", zone: ZoneOf('D'));
         stage.Join("E", zone: ZoneOf('E'));
-        Assert.Equal(["x", "y", "z"], stage.Roster.Select(ZoneOf).Order(StringComparer.Ordinal));
+        Assert.Equal(["x", "y", "z"], stage.VoterSet.Select(ZoneOf).Order(StringComparer.Ordinal));
         Assert.Equal(1UL, stage["A"].Core.Term.Value);
         Assert.True(stage["A"].IsLeader);
 
@@ -36,7 +36,7 @@ public sealed class ZoneTests
         else
             stage.Cluster.Crash("B", departs: true);
         stage.Cluster.DeliverAll();
-        Assert.Equal("ACE", stage.Roster);
+        Assert.Equal("ACE", stage.VoterSet);
         Assert.Single(stage["A"].Events.OfType<RaftEvent.VoterRemoved>());
     }
 

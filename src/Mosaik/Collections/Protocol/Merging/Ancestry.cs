@@ -9,14 +9,14 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <summary>What a state has come from: where each term of its log ends, and what was merged into it.</summary>
 internal sealed class Ancestry
 {
-    private const int MaxLength = TermEnds.MaxLength + (2 * VersionVector.MaxLength) + 10;
+    private const int MaxLength = TermHistory.MaxLength + (2 * VersionVector.MaxLength) + 10;
 
-    private readonly TermEnds _ends;
+    private readonly TermHistory _ends;
 
-    private Ancestry(TermEnds ends) => _ends = ends;
+    private Ancestry(TermHistory ends) => _ends = ends;
 
     /// <summary>Where each term ends.</summary>
-    public TermEnds Terms => _ends;
+    public TermHistory Terms => _ends;
 
     /// <summary>The last entry.</summary>
     public LogCursor Last => _ends.Last;
@@ -31,13 +31,13 @@ internal sealed class Ancestry
     public ulong LastMarker { get; private set; }
 
     /// <summary>That of a history of which nothing is known before an entry.</summary>
-    public static Ancestry Since(LogCursor first) => new(TermEnds.Since(first));
+    public static Ancestry Since(LogCursor first) => new(TermHistory.Since(first));
 
     /// <summary>Reads what <see cref="Encode"/> wrote; null when it is malformed.</summary>
     public static Ancestry? Read(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes);
-        return TermEnds.Read(ref reader) is { } ends && VersionVector.Read(ref reader) is { } merged
+        return TermHistory.Read(ref reader) is { } ends && VersionVector.Read(ref reader) is { } merged
             && VersionVector.Read(ref reader) is { } claimed && reader.TryReadUInt64(out var lastMarker)
             ? new Ancestry(ends) { Merged = merged, Claimed = claimed, LastMarker = lastMarker }
             : null;
@@ -71,7 +71,7 @@ internal sealed class Ancestry
         return LastMarker <= _ends.LastShared(ends)?.Index.Value ? new(ends) { Merged = Merged, Claimed = Claimed, LastMarker = LastMarker } : new(ends);
     }
 
-    /// <inheritdoc cref="TermEnds.LastShared"/>
+    /// <inheritdoc cref="TermHistory.LastShared"/>
     public LogCursor? LastShared(Ancestry other) => _ends.LastShared(other._ends);
 
     /// <summary>The terms of the own log that have entries from an index on.</summary>

@@ -13,7 +13,7 @@ internal sealed class RosterAt(LogIndex index, ReadOnlyMemory<byte> entry)
     private const int MaxVarint = 10;
 
     /// <summary>The roster of a group's committed state; null where there is none.</summary>
-    public static RosterAt? Of((LogIndex Index, RosterEntry Entry)? roster) =>
+    public static RosterAt? Of((LogIndex Index, ConfigEntry Entry)? roster) =>
         roster is { } known ? new RosterAt(known.Index, known.Entry.Encode()) : null;
 
     /// <summary>Reads what <see cref="Encode"/> wrote.</summary>
@@ -38,8 +38,8 @@ internal sealed class RosterAt(LogIndex index, ReadOnlyMemory<byte> entry)
     }
 
     /// <summary>The roster in a group of so many voters; null when the entry is none for it.</summary>
-    public (LogIndex Index, RosterEntry Entry)? In(int voters) =>
-        RosterEntry.TryRead(entry.Span, voters, out var read) && read is not null ? (index, read) : null;
+    public (LogIndex Index, ConfigEntry Entry)? In(int voters) =>
+        ConfigEntry.TryRead(entry.Span, voters, out var read) && read is not null ? (index, read) : null;
 
     /// <summary>Whether two say the same.</summary>
     public static bool AreSame(RosterAt? one, RosterAt? other) =>

@@ -168,12 +168,12 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
             return false;
         var isOfThisLog = offer.Anchor.Term == _host.Term || sender.Peer == _leader.Peer;
         if (!isOfThisLog || !IsUsable(offer.Anchor)
-            || (_host.Settings.IsMajority && offer.Roster?.In(_host.Settings.Voters) is null))
+            || (_host.Settings.IsMajority && offer.VoterSet?.In(_host.Settings.Voters) is null))
             return true;
         var known = _offers.Find(o => o.Anchor == offer.Anchor && (sender.IsExtended ? !o.IsOfRust : o.Sources.Contains(sender.Peer)));
         if (known is null)
-            _offers.Add(known = new SnapshotOffer(offer.Anchor, offer.Count, offer.Roster, isOfRust: !sender.IsExtended));
-        else if (known.Count != offer.Count || !RosterAt.AreSame(known.Roster, offer.Roster))
+            _offers.Add(known = new SnapshotOffer(offer.Anchor, offer.Count, offer.VoterSet, isOfRust: !sender.IsExtended));
+        else if (known.Count != offer.Count || !RosterAt.AreSame(known.VoterSet, offer.VoterSet))
             return true; // another state under the same place; the first one counts
         known.Sources.Add(sender.Peer);
         known.Ancestry ??= offer.Ancestry;
@@ -262,7 +262,7 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
         _replica.History?.Leave(_host, chosen.Anchor, fetched);
         _replica.Install(fetched.Items, chosen.Anchor, fetched);
         _replica.Watch?.Installed(_host.Now - _beganAt, chosen.Count);
-        _host.Install(_leader, chosen.Anchor, _lineage, chosen.Roster?.In(_host.Settings.Voters), fetched.Shared);
+        _host.Install(_leader, chosen.Anchor, _lineage, chosen.VoterSet?.In(_host.Settings.Voters), fetched.Shared);
         var following = IsBufferedAfter(chosen.Anchor) ? _buffer.Messages.Where(m => m.EndIndex > chosen.Anchor.Index) : [];
         return _host.TryComplete(_leader, chosen.Anchor.Index, following, _buffer.LeaderCommit);
     }

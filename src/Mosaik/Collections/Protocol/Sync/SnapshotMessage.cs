@@ -13,7 +13,7 @@ namespace Mosaik.Collections.Protocol.Sync;
 internal abstract record SnapshotMessage
 {
     private const ulong RosterType = 0x13;
-    private const ulong AncestryType = TermEnds.TlvType;
+    private const ulong AncestryType = TermHistory.TlvType;
     private const ulong PastType = 0x19;
     private const int MaxSmall = 96;
 
@@ -148,7 +148,7 @@ internal abstract record SnapshotMessage
             return new Request(null, null);
         if (!LogCursor.TryRead(ref reader, out var last) || !RaftWire.IsSane(last))
             return null;
-        var terms = TermEnds.FindIn(reader);
+        var terms = TermHistory.FindIn(reader);
         var ancestry = terms.IsEmpty ? null : Ancestry.Read(terms);
         return MessageTail.TryRead(ref reader, isExtended, out var tail) && (terms.IsEmpty || ancestry is not null)
             ? new Request(last, tail.Lineage, ancestry)
@@ -173,14 +173,14 @@ internal abstract record SnapshotMessage
                 return null;
         }
 
-        return offer with { Roster = roster, Ancestry = ancestry, Past = past };
+        return offer with { VoterSet = roster, Ancestry = ancestry, Past = past };
     }
 
     /// <summary>Give me the state, or what is behind the last entry that I have for certain.</summary>
     internal sealed record Request(LogCursor? Last, UniqueId? Lineage, Ancestry? Ancestry = null) : SnapshotMessage;
 
     /// <summary>Here is one.</summary>
-    internal sealed record Offer(LogCursor Anchor, int Count, RosterAt? Roster, Ancestry? Ancestry = null, Past? Past = null) : SnapshotMessage;
+    internal sealed record Offer(LogCursor Anchor, int Count, RosterAt? VoterSet, Ancestry? Ancestry = null, Past? Past = null) : SnapshotMessage;
 
     /// <summary>Give me these items of it; the end is not included.</summary>
     internal sealed record Fetch(LogCursor Anchor, ulong Start, ulong End) : SnapshotMessage;

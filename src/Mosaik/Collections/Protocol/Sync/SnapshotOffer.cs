@@ -19,7 +19,7 @@ internal sealed class SnapshotOffer(LogCursor anchor, int count, RosterAt? roste
     public int Count => count;
 
     /// <summary>The roster it stands on.</summary>
-    public RosterAt? Roster => roster;
+    public RosterAt? VoterSet => roster;
 
     /// <summary>What it has come from, if a member has said so.</summary>
     public Ancestry? Ancestry { get; set; }

@@ -37,7 +37,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     public RetainedTail? Tail => _tail;
 
     /// <inheritdoc/>
-    public TermEnds? Terms => replica.History?.Ancestry.Terms;
+    public TermHistory? Terms => replica.History?.Ancestry.Terms;
 
     /// <inheritdoc/>
     public TimeSpan NextDeadline
@@ -78,7 +78,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         replica.History?.OnCommitted(host, _tail.SafeToPrune);
         foreach (var (requester, anchor, items, ancestry) in replica.TakeSnapshots())
         {
-            var roster = host.CommittedRosterEntry;
+            var roster = host.CommittedConfigEntry;
             if (roster?.Index > anchor.Index)
                 continue; // changed behind the snapshot; the requester asks again
             var snapshot = Retain(anchor, items);
@@ -132,7 +132,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             }
 
             // What the requester has committed behind this is lost, which it cannot see: the state it gets may be further.
-            if (LogParting.Before(host, last) is { } shared)
+            if (LogDivergence.Before(host, last) is { } shared)
                 host.Send(sender.Peer, SnapshotMessage.UnavailableFrame(shared));
         }
 
@@ -157,11 +157,11 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         host.Repeat(requester, anchor);
         if (anchor.Index.IsZero)
             return; // no state yet: the entries are all there is
-        Offer(requester.Peer, Retain(anchor, replica.Core.Freeze(anchor.Index.Value).Items), host.CommittedRosterEntry);
+        Offer(requester.Peer, Retain(anchor, replica.Core.Freeze(anchor.Index.Value).Items), host.CommittedConfigEntry);
     }
 
     private void Offer(
-        PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, RosterEntry Entry)? roster, Ancestry? ancestry = null, Past? past = null)
+        PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, ConfigEntry Entry)? roster, Ancestry? ancestry = null, Past? past = null)
     {
         host.Send(requester, SnapshotMessage.OfferFrame(snapshot.Anchor, snapshot.Count, RosterAt.Of(roster), ancestry, past));
         replica.Watch?.Offered();

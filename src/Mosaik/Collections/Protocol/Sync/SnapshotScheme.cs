@@ -14,7 +14,7 @@ internal sealed class SnapshotScheme(Replica replica, SnapshotSyncOptions option
     public bool KeepsHistory => false;
 
     /// <inheritdoc/>
-    public IKeptState State { get; } = new KeptItems(replica);
+    public ISnapshotStore State { get; } = new ItemSnapshotStore(replica);
 
     /// <summary>Items are copied out of them: one must not hold on to all that came with it.</summary>
     public bool KeepsMessages => false;

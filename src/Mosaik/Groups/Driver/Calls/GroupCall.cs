@@ -60,7 +60,7 @@ internal class CommandCall(
     public bool MayBeForgotten => Retry is Deduplicated { MayBeForgotten: true };
 
     /// <summary>Enables retries. With <paramref name="once"/>, they stop when deduplication is no longer certain.</summary>
-    public void RetryWith(RetrySettings settings, TimeSpan now, OnceCall? once, CancellationToken cancellationToken)
+    public void RetryWith(RetrySettings settings, TimeSpan now, DeduplicatedCall? once, CancellationToken cancellationToken)
     {
         if (settings.Timeout != TimeSpan.Zero)
             Retry = once is null ? new Cancelable(this, _commands, now, settings, cancellationToken) : new Deduplicated(this, now, settings, once, cancellationToken);
@@ -77,7 +77,7 @@ internal class CommandCall(
 
     public override void Fail(Exception error) => Result.TrySetException(error);
 
-    private sealed class Deduplicated(CommandCall call, TimeSpan now, RetrySettings settings, OnceCall once, CancellationToken cancellationToken)
+    private sealed class Deduplicated(CommandCall call, TimeSpan now, RetrySettings settings, DeduplicatedCall once, CancellationToken cancellationToken)
         : Cancelable(call, call._commands, now, settings, cancellationToken)
     {
         private int _gapsBeforeSending;

@@ -128,7 +128,7 @@ internal sealed class GroupCalls
             Queue.Ended(commands, bytes);
         foreach (var completion in batch.Queries)
             Complete(completion, batch.Status);
-        if (_drained is not null && ((_open.Count == 0 && Queue.IsEmpty) || !(_core.Online || _core.HoldsCalls) || batch.Status.Attendance.LacksQuorum))
+        if (_drained is not null && ((_open.Count == 0 && Queue.IsEmpty) || !(_core.Online || _core.HoldsCalls) || batch.Status.QuorumStatus.LacksQuorum))
             _drained.TrySetResult();
     }
 

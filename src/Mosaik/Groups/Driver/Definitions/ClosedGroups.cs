@@ -1,6 +1,6 @@
-using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
-using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 

@@ -1,5 +1,5 @@
 using Mosaik.Groups.Driver.Bonds;
-using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
 
@@ -61,7 +61,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     {
         var progress = ProgressOf(core, context);
         Resolve(progress);
-        if (!context.CountsVoters || !core.IsVoter || core.RosterInForce.Count > 0 || context.IsSuspended)
+        if (!context.CountsVoters || !core.IsVoter || core.VotersInForce.Count > 0 || context.IsSuspended)
         {
             (_bootstrap, Bootstrap) = (null, null);
             return;

@@ -1,8 +1,8 @@
 using Mosaik.Discovery;
 using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Definitions;
-using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;

@@ -1,6 +1,6 @@
 using System.Runtime.ExceptionServices;
-using Mosaik.Groups.Driver.Keeping;
-using Mosaik.Groups.Protocol.Journal;
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Layouts;
 
 namespace Mosaik.Groups.Driver.Layouts;

@@ -10,7 +10,7 @@ internal static class AttendanceText
     {
         if (status.Suspension is { } suspension)
             return suspension.Reason;
-        var (members, needed, present, forgetful, mayFound) = status.Attendance;
+        var (members, needed, present, forgetful, mayFound) = status.QuorumStatus;
         if (needed == 0 || status.Leader is not null || status.State != RaftState.Running)
             return null;
         if (members == 0 && !mayFound)

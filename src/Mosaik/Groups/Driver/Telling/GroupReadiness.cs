@@ -24,10 +24,10 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
 
     public bool AffectsReadiness => group.Options.AffectsReadiness;
 
-    public bool HasQuorum => group.Driver.Status.Current is { IsOnline: true, Core.Attendance.Needed: > 1 };
+    public bool HasQuorum => group.Driver.Status.Current is { IsOnline: true, Core.QuorumStatus.Needed: > 1 };
 
     /// <summary>Whether too few replicas have opened the group, so that a call would wait for a leader in vain.</summary>
-    public bool IsAwaitingReplicas => group.Driver.Status.Current is { Arrivals: 0, Core.Attendance.Needed: > 0 }
+    public bool IsAwaitingReplicas => group.Driver.Status.Current is { Arrivals: 0, Core.QuorumStatus.Needed: > 0 }
         && Check(context.Discovery.Driver.Readiness.Survey()).State == PartState.AwaitingReplicas;
 
     public PartVerdict Check(Surroundings node)
@@ -36,7 +36,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         lock (_lock)
         {
             var now = context.Now;
-            _leaderlessSince = facts.Core.Leader is null && facts.Core.Attendance.Present >= facts.Core.Attendance.Needed ? _leaderlessSince ?? now : null;
+            _leaderlessSince = facts.Core.Leader is null && facts.Core.QuorumStatus.Present >= facts.Core.QuorumStatus.Needed ? _leaderlessSince ?? now : null;
             facts = facts with
             {
                 WasReady = _wasReady,

@@ -1,4 +1,4 @@
-using Mosaik.Groups.Driver.Keeping;
+using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 
@@ -52,8 +52,8 @@ internal sealed class RaftEventLog(GroupContext context)
             case RaftEvent.WaitsForData:
                 StorageLog.WaitsForData(logger, group);
                 break;
-            case RaftEvent.WaitsForCompany e:
-                StorageLog.WaitsForCompany(logger, group, context.Options.RejoinTimeout, e.Missing.Select(static p => p.ToString("N", null)));
+            case RaftEvent.WaitsForKnownPeers e:
+                StorageLog.WaitsForKnownPeers(logger, group, context.Options.RejoinTimeout, e.Missing.Select(static p => p.ToString("N", null)));
                 break;
             case RaftEvent.Resized e:
                 GroupsLog.Resized(logger, group, e.Voters, e.Index);

@@ -36,7 +36,7 @@ internal sealed record BootstrapCensus
     public bool HasRestartedAlone { get; init; }
 
     /// <summary>The number of voters that bootstrapping needs.</summary>
-    public int Needed => FoundingRule.FoundersOf(Group.Safety.RosterSize, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
+    public int Needed => BootstrapQuorum.FoundersOf(Group.Safety.RosterSize, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
 
     /// <summary>Decides what the voter may do.</summary>
     public BootstrapVerdict Judge()

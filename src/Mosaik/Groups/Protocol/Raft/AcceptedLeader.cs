@@ -31,7 +31,7 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     public bool IsLagging { get; set; }
 
     /// <summary>While it rests, and this node with it: whether it was told that this node counts. Null = it is expected to be heard.</summary>
-    public bool? RestsCounted { get; set; }
+    public bool? QuiescentAsVoter { get; set; }
 
     /// <summary>What makes the own log its log; null = it is, or nothing is known yet.</summary>
     public ISyncCatchUp? CatchUp { get; set; }

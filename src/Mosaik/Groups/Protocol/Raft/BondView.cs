@@ -68,7 +68,7 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// Whether the peer has led the current term with the entries that this node has, whatever their positions say. It says nothing
     /// about another term: who has lost the lead may have taken over another history.
     /// </summary>
-    public bool SharesFounding { get; set; }
+    public bool SharesBootstrap { get; set; }
 
     /// <summary>When it was made.</summary>
     public TimeSpan MadeAt { get; init; }

@@ -12,10 +12,10 @@ internal enum EntryKind : byte
     NoOp = 1,
 
     /// <summary>The first roster.</summary>
-    Founding = 2,
+    Bootstrap = 2,
 
     /// <summary>The roster changes by one member.</summary>
-    RosterChange = 4,
+    ConfigChange = 4,
 
     /// <summary>A roster of fewer members than usual, on its way back from one.</summary>
     Rebuild = 5,

@@ -19,8 +19,8 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private readonly Dictionary<ulong, Forwarded> _forwarded = [];
     private readonly Queue<(ulong Id, TimeSpan Deadline)> _commandDeadlines = new();
     private readonly Queue<(ulong Id, TimeSpan Deadline)> _queryDeadlines = new();
-    private readonly Grace _commandGrace = new();
-    private readonly Grace _queryGrace = new();
+    private readonly DeadlineExtension _commandGrace = new();
+    private readonly DeadlineExtension _queryGrace = new();
     private long _sent;
 
     /// <summary>How many there are.</summary>
@@ -232,7 +232,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         queue.TryPeek(out var oldest) ? oldest.Deadline : TimeSpan.MaxValue;
 
     // A call that was overtaken, or sent on another bond, is lost: nothing that moves is before it.
-    private void PutOff(Queue<(ulong Id, TimeSpan Deadline)> waiting, Grace grace, BondView bond, long place, TimeSpan until)
+    private void PutOff(Queue<(ulong Id, TimeSpan Deadline)> waiting, DeadlineExtension grace, BondView bond, long place, TimeSpan until)
     {
         for (; waiting.TryPeek(out var next); waiting.Dequeue())
         {

@@ -45,25 +45,25 @@ internal sealed partial class RaftCore
         if (commands.IsEmpty)
             throw new ArgumentException("At least one command is required.", nameof(commands));
         Enter(now, effects);
-        EndRest();
+        EndQuiescence();
         if (!_authorized)
-            _turn.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Unauthorized);
+            _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Unauthorized);
         else if (HoldsCalls)
             effects.Commands.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
         else if (_election is not null)
-            _turn.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Candidate);
+            _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Candidate);
         else if (!_provider.TryPrepare(commands[0]))
-            _turn.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
+            _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
         else if (_leading is { } leading)
             leading.Take(token, null, null, commands, mode);
         else if (State != RaftState.Running)
-            _turn.Fail(token, OfflineOutcome.NotSubmitted, State == RaftState.Diverged ? OfflineReason.Diverged : OfflineReason.NoLeader);
+            _step.Fail(token, OfflineOutcome.NotSubmitted, State == RaftState.Diverged ? OfflineReason.Diverged : OfflineReason.NoLeader);
         else if (_following is not { } leader || _bonds.Find(leader.Member) is not { } bond)
-            _turn.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
+            _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
         else if (RaftFrames.SizeOf(commands) > _settings.MaxForwardBytes)
-            _turn.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.TooLarge);
+            _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.TooLarge);
         else
-            _turn.Send(bond, RaftFrames.ForwardCommand(
+            _step.Send(bond, RaftFrames.ForwardCommand(
                 commands, _pending.AddForward(token, commands.Length, mode, bond, now + _settings.ForwardTimeout), bond.IsExtended ? _term : null));
         Leave();
     }
@@ -80,7 +80,7 @@ internal sealed partial class RaftCore
     {
         Enter(now, effects);
         if (isStrong)
-            EndRest();
+            EndQuiescence();
         var deadline = now + _settings.QueryTimeout;
         if (State == RaftState.Diverged)
             effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Diverged, default, Committed.Index, null));
@@ -91,7 +91,7 @@ internal sealed partial class RaftCore
         else if (_leading is { } leading)
             leading.Take(new Read(token, null, 0, query, deadline));
         else if (_following is { } leader && _bonds.Find(leader.Member) is { } bond && State == RaftState.Running)
-            _turn.Send(bond, RaftFrames.ForwardQuery(query.Span, _pending.AddQuery(token, bond, deadline)));
+            _step.Send(bond, RaftFrames.ForwardQuery(query.Span, _pending.AddQuery(token, bond, deadline)));
         else
             effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
         Leave();
@@ -111,7 +111,7 @@ internal sealed partial class RaftCore
     private bool OnForwarded(Leadership leading, BondView bond, ForwardMessage message)
     {
         if (message is ForwardMessage.Query query)
-            leading.Take(new Read(null, bond, query.RequestId, query.Bytes, _turn.Now + _settings.QueryTimeout));
+            leading.Take(new Read(null, bond, query.RequestId, query.Bytes, _step.Now + _settings.QueryTimeout));
         if (message is not ForwardMessage.Command call)
             return true;
 
@@ -119,7 +119,7 @@ internal sealed partial class RaftCore
         if (call.Term is { } meant && meant != _term)
             return true;
         if (call.Term is not null)
-            leading.Committee.OnSignOfLife(bond); // its answers wait behind its calls
+            leading.ProgressTracker.OnSignOfLife(bond); // its answers wait behind its calls
         foreach (var command in call.Commands)
         {
             if (!_log.IsCommand(command.Span))
@@ -134,18 +134,18 @@ internal sealed partial class RaftCore
     {
         if (message is ForwardMessage.QueryResponse response && _pending.PlaceOf(response.RequestId) is { } asked)
         {
-            _pending.Answer(response.RequestId, response.Result, response.Position, _turn.Effects);
+            _pending.Answer(response.RequestId, response.Result, response.Position, _step.Effects);
             PutOffCalls(bond, asked);
         }
 
         if (message is not ForwardMessage.CommandAck ack)
             return true;
         var sent = _pending.PlaceOf(ack.RequestId);
-        if (!_pending.TryAcknowledge(ack.RequestId, ack.Assigned, term, _turn.Effects))
+        if (!_pending.TryAcknowledge(ack.RequestId, ack.Assigned, term, _step.Effects))
             return false;
         if (sent is { } place)
             PutOffCalls(bond, place);
-        _pending.Commit(_log.Store, Committed.Index, _turn.Effects);
+        _pending.Commit(_log.Store, Committed.Index, _step.Effects);
         return true;
     }
 }

@@ -9,28 +9,28 @@ namespace Mosaik.Groups.Protocol.Raft;
 internal sealed partial class RaftCore
 {
     /// <summary>What this node says in a handshake of how far it is.</summary>
-    public BondTraits Traits => _headStart.Traits;
+    public BondTraits Traits => _earlyElection.Traits;
 
     /// <summary>Whether it would ask for its first votes early if nobody else were expected.</summary>
-    public bool MayStartEarly => _headStart.IsPossible && MayCampaign;
+    public bool MayStartEarly => _earlyElection.IsPossible && MayCampaign;
 
-    private bool MayLead => State == RaftState.Running && _authorized && _electorate.IsVoter;
+    private bool MayLead => State == RaftState.Running && _authorized && _quorum.IsVoter;
 
-    private bool MayCampaign => MayLead && _electorate.IsCandidate && !_isShutOut;
+    private bool MayCampaign => MayLead && _quorum.IsCandidate && !_isShutOut;
 
     private bool HearsLeader => _following is { } leader && _bonds.Contains(leader.Member.PeerId)
-        && _turn.Now < leader.HeardAt + _settings.ElectionTimeout;
+        && _step.Now < leader.HeardAt + _settings.ElectionTimeout;
 
     /// <summary>Whether all members that anything speaks for are bonded, as far as the owner can tell. To be said again after bonds have changed.</summary>
     public void SetExpectsNobody(bool expectsNobody, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
-        _headStart.Plan(expectsNobody);
+        _earlyElection.Plan(expectsNobody);
         Leave();
     }
 
     /// <summary>Majority: what this voter may do while its log has no roster.</summary>
-    public void Permit(BootstrapPermit permit) => _electorate.Permit(permit);
+    public void Permit(BootstrapPermit permit) => _quorum.Permit(permit);
 
     /// <summary>Fails all calls in flight, because another core takes the place of this one.</summary>
     public void Retire(TimeSpan now, RaftEffects effects)
@@ -42,21 +42,21 @@ internal sealed partial class RaftCore
 
     private void StartEarly()
     {
-        if (!MayCampaign || !_electorate.MayAsk(_log.Last))
+        if (!MayCampaign || !_quorum.MayAsk(_log.Last))
             return;
         BecomeCandidate();
     }
 
     private void OnElectionTimeout()
     {
-        _electorate.ReportMissingQuorum();
+        _quorum.ReportMissingQuorum();
         if (!_timer.IsOpen)
         {
             _timer.WaitUntilOpen();
             return;
         }
 
-        if (MayCampaign && _electorate.MayAsk(_log.Last))
+        if (MayCampaign && _quorum.MayAsk(_log.Last))
         {
             BecomeCandidate();
             return;
@@ -72,7 +72,7 @@ internal sealed partial class RaftCore
     /// <summary>Campaigns at once, or as soon as the first candidacy is allowed.</summary>
     private void CampaignNow()
     {
-        if (MayCampaign && _timer.IsOpen && _electorate.MayAsk(_log.Last))
+        if (MayCampaign && _timer.IsOpen && _quorum.MayAsk(_log.Last))
         {
             BecomeCandidate();
             return;
@@ -86,13 +86,13 @@ internal sealed partial class RaftCore
     // What the leader asks for needs no patience.
     private void TakeOver()
     {
-        if (Online && MayCampaign && Departure != DeparturePhase.Final && _electorate.MayAsk(_log.Last))
+        if (Online && MayCampaign && Departure != DeparturePhase.Final && _quorum.MayAsk(_log.Last))
             BecomeCandidate(isSuccessor: true);
     }
 
     private void BecomeCandidate(bool isSuccessor = false)
     {
-        var next = _electorate.NextTerm(_term);
+        var next = _quorum.NextTerm(_term);
         if (!RaftWire.IsSane(next))
         {
             _timer.Restart();
@@ -104,21 +104,21 @@ internal sealed partial class RaftCore
         _election = new Election(_settings.Member, _bonds);
         _timer.OnCandidacy();
         _timer.Restart();
-        _turn.Raise(new RaftEvent.ElectionStarted(_term));
-        _turn.Broadcast(RaftFrames.RequestVote(_term, _settings.Self, _log.Last, isSuccessor, _parts.Describe(), _log.LineageToSend));
+        _step.Raise(new RaftEvent.ElectionStarted(_term));
+        _step.Broadcast(RaftFrames.RequestVote(_term, _settings.Self, _log.Last, isSuccessor, _tieBreak.Describe(), _log.LineageToSend));
         CountVotes(_election);
     }
 
     private void BecomeLeader(Election election)
     {
-        var committee = _electorate.Elect(election, _log.Last);
+        var progress = _quorum.Elect(election, _log.Last);
         _election = null;
-        _leading = new Leadership(_settings, _turn, _bonds, _log, _pending, committee, _parts, _departure, _term);
+        _leading = new Leadership(_settings, _step, _bonds, _log, _pending, progress, _tieBreak, _departure, _term);
         _timer.Stop();
-        _reunion.OnElected();
-        _turn.Raise(new RaftEvent.LeaderElected(_settings.Self, _term));
+        _restartBarrier.OnElected();
+        _step.Raise(new RaftEvent.LeaderElected(_settings.Self, _term));
         if (_term == Term.One)
-            _founding.Begin(_settings.Member);
+            _history.Begin(_settings.Member);
         _leading.Begin();
     }
 
@@ -143,24 +143,24 @@ internal sealed partial class RaftCore
     private void BeginTerm(Term term, GroupMember? vote)
     {
         (_term, _vote) = (term, vote);
-        _founding.ForgetComparisons();
-        _headStart.End();
+        _history.ForgetComparisons();
+        _earlyElection.End();
     }
 
     // Everything that holds only under the leader of a term.
     private void LeaveTerm()
     {
-        EndRest();
+        EndQuiescence();
         FlushAnswer();
         if (Leader is { } lost)
-            _turn.Raise(new RaftEvent.LeaderLost(lost, _term));
+            _step.Raise(new RaftEvent.LeaderLost(lost, _term));
         _leading?.End();
         if (_log.Last.Index.IsZero)
-            _founding.Forget();     // who has led without an entry has founded nothing
+            _history.Forget();     // who has led without an entry has founded nothing
         _following?.End();
         (_leading, _election, _following) = (null, null, null);
         if (!_carried.TryCarry(_term))
-            _pending.FailAll(_turn.Effects);
+            _pending.FailAll(_step.Effects);
     }
 
     private bool OnRequestVote(BondView bond, in RequestVote request)
@@ -175,20 +175,20 @@ internal sealed partial class RaftCore
         if (request.Term > _term)
             BecomeFollower(request.Term);
         var vote = request.Term < _term ? Vote.Denied : Decide(bond.Member, request);
-        _turn.Send(bond, RaftFrames.RequestVoteResponse(_term, vote));
+        _step.Send(bond, RaftFrames.RequestVoteResponse(_term, vote));
         return true;
     }
 
     // Who is outside and behind cannot win. Who hears a leader does not help to depose it.
     private bool IsDisturbance(BondView bond, in RequestVote request)
     {
-        if (_electorate.IsOutsider(bond.Member) && request.Last < _log.Last)
+        if (_quorum.IsOutsider(bond.Member) && request.Last < _log.Last)
         {
             Outrun(request.Term);
             return true;
         }
 
-        if (!_electorate.KeepsLeader || request.Term <= _term || request.IsSuccessor)
+        if (!_quorum.KeepsLeader || request.Term <= _term || request.IsSuccessor)
             return false;
         return _leading?.HasQuorum ?? HearsLeader;
     }
@@ -203,14 +203,14 @@ internal sealed partial class RaftCore
         var isBefore = Role == RaftRole.Follower ? asked >= _term : asked > _term;
         if (!isBefore || Role == RaftRole.Leader || HearsLeader || !MayCampaign)
             return;
-        _electorate.Outrun(asked);
+        _quorum.Outrun(asked);
         _timer.Hurry();
     }
 
     private Vote Decide(GroupMember candidate, in RequestVote request)
     {
-        var (last, part) = (request.Last, _parts.Compare(request.Part, request.Lineage));
-        if (!_electorate.IsVoter)
+        var (last, part) = (request.Last, _tieBreak.Compare(request.Part, request.Lineage));
+        if (!_quorum.IsVoter)
             return Vote.Abstained;
         if (_vote is { } vote && vote != candidate)
             return Vote.Denied;
@@ -223,18 +223,18 @@ internal sealed partial class RaftCore
                 _timer.Hurry();
 
             // Who never leads must not keep the others from it: no member that may has come forward with more.
-            return _electorate.LeavesItToOthers ? Record(candidate, Vote.Abstained) : Vote.Denied;
+            return _quorum.LeavesItToOthers ? Record(candidate, Vote.Abstained) : Vote.Denied;
         }
 
-        if (_electorate.HoldsBack(last))
+        if (_quorum.HoldsBack(last))
             return Vote.Denied;
-        return Record(candidate, _electorate.Judge(isEqual: _log.Last == last, _timer.IsYoung));
+        return Record(candidate, _quorum.Judge(isEqual: _log.Last == last, _timer.IsYoung));
     }
 
     private void NoteShorterLog()
     {
         if (Leader is null)
-            _electorate.NoteShorterLog();
+            _quorum.NoteShorterLog();
     }
 
     private Vote Record(GroupMember candidate, Vote vote)
@@ -262,7 +262,7 @@ internal sealed partial class RaftCore
         }
         else
         {
-            _leading?.Committee.OnLateVote(bond, response.Vote);
+            _leading?.ProgressTracker.OnLateVote(bond, response.Vote);
         }
 
         return true;
@@ -270,7 +270,7 @@ internal sealed partial class RaftCore
 
     private void CountVotes(Election election)
     {
-        if (_electorate.IsElected(election))
+        if (_quorum.IsElected(election))
             BecomeLeader(election);
     }
 }

@@ -18,17 +18,17 @@ internal sealed partial class RaftCore
             _carried.OnLateHeartbeat(message.Term, bond, message.EndIndex);
         if (message.Term < _term)
         {
-            _turn.Send(bond, RaftFrames.AppendEntriesResponse(_term, _log.Last.Index, Vote.Denied, default));
+            _step.Send(bond, RaftFrames.AppendEntriesResponse(_term, _log.Last.Index, Vote.Denied, default));
             return true;
         }
 
         var isAccepted = message.Term == _term && _following?.Member == bond.Member;
         if ((isAccepted ? _following : TryAccept(bond, message)) is not { } leader)
             return true;
-        leader.HeardAt = _turn.Now;
+        leader.HeardAt = _step.Now;
         _timer.Restart();
         if (message.Entries.Count > 0)
-            _pending.PutOffCommands(bond, 0, _turn.Now + _settings.ForwardTimeout); // acknowledgements wait behind entries
+            _pending.PutOffCommands(bond, 0, _step.Now + _settings.ForwardTimeout); // acknowledgements wait behind entries
         if (message.Tail.Round is { } round && round > leader.HighestRound)
             leader.HighestRound = round;
         if (State != RaftState.Running)
@@ -47,7 +47,7 @@ internal sealed partial class RaftCore
     {
         if (Refuses(bond, message))
         {
-            _turn.Raise(new RaftEvent.RefusedLeader(bond.Peer, message.Term, EndOf(message), _log.Committed));
+            _step.Raise(new RaftEvent.RefusedLeader(bond.Peer, message.Term, EndOf(message), _log.Committed));
             BecomeFollower(message.Term);
             NoteShorterLog();
             CampaignNow();
@@ -58,7 +58,7 @@ internal sealed partial class RaftCore
             BecomeFollower(message.Term);
         if (Leader is not null)
         {
-            _turn.Raise(new RaftEvent.RivalLeader(bond.Peer, message.Term));
+            _step.Raise(new RaftEvent.RivalLeader(bond.Peer, message.Term));
             if (_leading is not null || (MayCampaign && _timer.IsOpen))
                 CampaignNow();
 
@@ -68,11 +68,11 @@ internal sealed partial class RaftCore
 
         if (_election is not null)
             BecomeFollower(_term);
-        if (_log.Rosters.Current?.Contains(bond.Member) == true)
+        if (_log.Configs.Current?.Contains(bond.Member) == true)
             _timer.OnMemberLeads();
-        _electorate.NoteLeader();
-        _headStart.End();
-        _turn.Raise(new RaftEvent.LeaderElected(bond.Peer, _term));
+        _quorum.NoteLeader();
+        _earlyElection.End();
+        _step.Raise(new RaftEvent.LeaderElected(bond.Peer, _term));
 
         // The same leader may be missed and come back within its term.
         var isBehind = _lastFollowed is { } last && last.Term == _term && last.Member == bond.Member
@@ -84,11 +84,11 @@ internal sealed partial class RaftCore
     // A leader that lacks committed entries of this node and is not ahead of it would take them back. So would that of a smaller part.
     private bool Refuses(BondView bond, in AppendEntries message)
     {
-        if (_parts.Compare(bond.Part, message.Tail.Lineage) is var part and not PartOrder.None)
-            return part == PartOrder.Smaller && MayLead && !_electorate.NeverLeads;
+        if (_tieBreak.Compare(bond.Part, message.Tail.Lineage) is var part and not PartOrder.None)
+            return part == PartOrder.Smaller && MayLead && !_quorum.NeverLeads;
         if (_settings.IsMajority || !MayLead || message.EndIndex >= _log.Committed.Index)
             return false;
-        return !_electorate.NeverLeads && EndOf(message) < _log.Last;
+        return !_quorum.NeverLeads && EndOf(message) < _log.Last;
     }
 
     private static LogCursor EndOf(in AppendEntries message)
@@ -122,14 +122,14 @@ internal sealed partial class RaftCore
         if (!_sync.KeepsHistory && _log.Store.TermAt(message.Previous.Index) is not null && message.Previous.Index > _log.Committed.Index)
             TryTruncate(message.Previous.Index.Value, bond.Peer);
         if (!leader.IsLagging)
-            _turn.Raise(new RaftEvent.CatchUpStarted(bond.Peer, message.Previous, _log.Last));
+            _step.Raise(new RaftEvent.CatchUpStarted(bond.Peer, message.Previous, _log.Last));
 
         // Two logs that were founded apart can end alike: this member has granted its vote then, and is counted for what it lacks. The
         // request for a snapshot has to be committed without it.
         if (!_settings.IsMajority && !_sync.KeepsHistory)
             leader.Tell(bond, _log.Committed.Index.Value, Vote.Abstained);
         leader.CatchUp = _sync.CreateCatchUp(this, bond, message);
-        leader.CatchUp.Advance(_turn.Now);
+        leader.CatchUp.Advance(_step.Now);
         return true;
     }
 
@@ -186,7 +186,7 @@ internal sealed partial class RaftCore
         var wasLagging = leader.IsLagging;
         Verified(leader, bond, index, message.LeaderCommit);
         if (wasLagging && !leader.IsLagging)
-            _turn.Raise(new RaftEvent.CatchUpCompleted(bond.Peer, _log.Last));
+            _step.Raise(new RaftEvent.CatchUpCompleted(bond.Peer, _log.Last));
         return true;
     }
 
@@ -206,8 +206,8 @@ internal sealed partial class RaftCore
         _timer.OnCaughtUp();
         _timer.OnFound();
         _plainPace.Completed();
-        _reunion.OnVerified();
-        leader.Tell(bond, index, _electorate.IsCounted ? Vote.Granted : Vote.Abstained);
+        _restartBarrier.OnVerified();
+        leader.Tell(bond, index, _quorum.IsCounted ? Vote.Granted : Vote.Abstained);
         _log.CommitUpTo(Math.Min(leaderCommit.Value, index));
     }
 
@@ -216,13 +216,13 @@ internal sealed partial class RaftCore
     /// </summary>
     private bool SettleFounding(BondView leader, UniqueId? lineage, Term term, ulong verified, bool wasEmpty)
     {
-        if ((_log.Store.TermAt(LogIndex.One) != Term.One && !_founding.IsMixed) || _founding.AgreesWith(leader, lineage))
+        if ((_log.Store.TermAt(LogIndex.One) != Term.One && !_history.IsMixed) || _history.AgreesWith(leader, lineage))
             return true;
 
         // What is left of another founding would pass for the leader's under its lineage.
         if (!wasEmpty && _log.Last.Index.Value > verified && !TryTruncate(verified + 1, leader.Peer))
             return false;
-        _founding.Adopt(leader, lineage, term);
+        _history.Adopt(leader, lineage, term);
         return true;
     }
 
@@ -246,14 +246,14 @@ internal sealed partial class RaftCore
         {
             SnapshotBytes = answer.To.IsExtended ? leader.CatchUp?.SnapshotBytes : null,
         };
-        _turn.Send(answer.To, RaftFrames.AppendEntriesResponse(_term, Vouch(leader, answer), answer.Vote, tail));
+        _step.Send(answer.To, RaftFrames.AppendEntriesResponse(_term, Vouch(leader, answer), answer.Vote, tail));
     }
 
     /// <summary>The bond with the leader is gone. It is followed until it is missed, or has another bond.</summary>
     private void LoseLeader(AcceptedLeader leader, BondView bond)
     {
         leader.HeardAt = TimeSpan.MinValue;
-        leader.RestsCounted = null;
+        leader.QuiescentAsVoter = null;
         leader.IsVerified = false;    // nothing reaches it: who waits to be online would call in vain until the next election
         if (leader.CatchUp is null)
             return;
@@ -269,7 +269,7 @@ internal sealed partial class RaftCore
     private void NoteSignOfLife(PeerId peer)
     {
         if (_following is { CatchUp: not null } leader && leader.Member.PeerId == peer
-            && _turn.Now < leader.HeardAt + _settings.ReplayFetchTimeout)
+            && _step.Now < leader.HeardAt + _settings.ReplayFetchTimeout)
             _timer.Restart();
     }
 }

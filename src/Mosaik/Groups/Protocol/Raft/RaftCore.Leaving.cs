@@ -13,7 +13,7 @@ internal sealed partial class RaftCore
     public bool HoldsCalls => _carried.Term is not null || AwaitsSuccessor;
 
     /// <summary>Whether the roster was ever resized, so that members of earlier versions cannot read the log.</summary>
-    public bool IsResized => _log.Rosters.Current?.TargetSize is not null;
+    public bool IsResized => _log.Configs.Current?.TargetSize is not null;
 
     /// <summary>What this node announces in a handshake.</summary>
     public MemberProfile Profile => _settings.IsMajority ? new(_settings.DesiredVoters, _settings.Zone) : default;
@@ -29,7 +29,7 @@ internal sealed partial class RaftCore
     public void BeginLeaving(TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
-        EndRest();
+        EndQuiescence();
         _departure.Announce();
         _timer.Yields = true;
         Leave();
@@ -51,7 +51,7 @@ internal sealed partial class RaftCore
     public bool HandOver(TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
-        _leading?.Rest.End();
+        _leading?.Quiescence.End();
         var isAnybodyThere = _leading?.HandOver() ?? false;
         if (isAnybodyThere)
             _carried.Announce(_term, null, null);

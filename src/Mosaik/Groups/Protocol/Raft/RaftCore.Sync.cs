@@ -19,23 +19,23 @@ internal sealed partial class RaftCore : ISyncHost
 
     bool ISyncHost.IsLeader => _leading is not null;
 
-    bool ISyncHost.IsMixed => _founding.IsMixed;
+    bool ISyncHost.IsMixed => _history.IsMixed;
 
-    TimeSpan ISyncHost.Now => _turn.Now;
+    TimeSpan ISyncHost.Now => _step.Now;
 
     RandomSource ISyncHost.Random => _random;
 
     UniqueId? ISyncHost.LineageToSend => _log.LineageToSend;
 
-    void ISyncHost.Send(PeerId to, SharedFrame frame) => _turn.Send(to, frame);
+    void ISyncHost.Send(PeerId to, SharedFrame frame) => _step.Send(to, frame);
 
-    void ISyncHost.Broadcast(SharedFrame frame) => _turn.Broadcast(frame);
+    void ISyncHost.Broadcast(SharedFrame frame) => _step.Broadcast(frame);
 
     bool ISyncHost.IsSameEntry(LogCursor cursor, BondView sender, UniqueId? lineage) => _log.IsSame(cursor, sender, lineage);
 
-    bool ISyncHost.AgreesOnFounding(BondView sender, UniqueId? lineage) => _founding.AgreesWith(sender, lineage);
+    bool ISyncHost.AgreesOnBootstrap(BondView sender, UniqueId? lineage) => _history.AgreesWith(sender, lineage);
 
-    LogIndex ISyncHost.AcknowledgedBy(BondView bond) => new(_leading?.Committee.AcknowledgedBy(bond) ?? 0);
+    LogIndex ISyncHost.AcknowledgedBy(BondView bond) => new(_leading?.ProgressTracker.AcknowledgedBy(bond) ?? 0);
 
     bool ISyncHost.IsWellFormed(EntryBlock entries) => _log.IsWellFormed(entries);
 
@@ -43,7 +43,7 @@ internal sealed partial class RaftCore : ISyncHost
 
     bool ISyncHost.TryAppend(LogEntry entry) => _log.TryAppend(entry);
 
-    void ISyncHost.AdoptFounding(BondView leader, UniqueId? lineage) => _founding.Adopt(leader, lineage, _term);
+    void ISyncHost.AdoptBootstrap(BondView leader, UniqueId? lineage) => _history.Adopt(leader, lineage, _term);
 
     bool ISyncHost.TryFeed(ReadOnlyMemory<byte> command)
     {
@@ -56,7 +56,7 @@ internal sealed partial class RaftCore : ISyncHost
         if (_leading is { } leading)
             leading.Take(null, null, null, commands, SubmitMode.Feed);
         else if (_following is { } leader && _bonds.Find(leader.Member) is { } bond && RaftFrames.SizeOf(commands) <= _settings.MaxForwardBytes)
-            _turn.Send(bond, RaftFrames.ForwardCommand(commands, null, bond.IsExtended ? _term : null));
+            _step.Send(bond, RaftFrames.ForwardCommand(commands, null, bond.IsExtended ? _term : null));
     }
 
     void ISyncHost.Repeat(BondView to, LogCursor cursor) => _leading?.Repeat(to, cursor);
@@ -64,11 +64,11 @@ internal sealed partial class RaftCore : ISyncHost
     LogCursor? ISyncHost.KeptBefore(LogCursor anchor, UniqueId? lineage, LogCursor? shared) => _log.KeptBefore(anchor, lineage, shared);
 
     void ISyncHost.Install(
-        BondView leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, RosterEntry Entry)? roster, LogCursor? shared)
+        BondView leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? roster, LogCursor? shared)
     {
         _log.Install(leader.Peer, anchor, lineage, roster, shared);
         _provider.Committed(anchor);
-        _founding.Install(leader, lineage);
+        _history.Install(leader, lineage);
     }
 
     bool ISyncHost.TryComplete(BondView leader, LogIndex verified, IEnumerable<AppendEntries> buffered, LogIndex leaderCommit)
@@ -79,7 +79,7 @@ internal sealed partial class RaftCore : ISyncHost
         Verified(following, leader, verified.Value, buffered.Any() && verified < leaderCommit ? verified : leaderCommit);
         if (following.IsLagging)
             return true;
-        _turn.Raise(new RaftEvent.CatchUpCompleted(leader.Peer, _log.Last));
+        _step.Raise(new RaftEvent.CatchUpCompleted(leader.Peer, _log.Last));
 
         // Taken in one by one and committed together: every commit is a state that readers get.
         var last = verified.Value;

@@ -1,7 +1,7 @@
+using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Messages;
-using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
@@ -20,7 +20,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// histories that meet are told apart by striped terms and by lineage, the greater cursor wins, the others rewind and
 /// say so. Profile Majority(n): a roster of n processes founded together, fixed quorums, check-quorum, stickiness,
 /// reads confirmed by a round, lost voters replaced one by one through the log. Who counts is asked of the
-/// <see cref="Electorate"/>.</para>
+/// <see cref="QuorumPolicy"/>.</para>
 /// <para>What a role needs exists only while it lasts: <see cref="Leadership"/>, <see cref="Election"/>, <see cref="AcceptedLeader"/>. The
 /// entries and the machine are in <see cref="RaftLog"/>. The core takes messages apart, and goes from role to role.</para>
 /// <para>What its owner owes it. Safety rests on the order:</para>
@@ -49,16 +49,16 @@ internal sealed partial class RaftCore
     private readonly ISyncProvider _provider;
     private readonly PlainPace _plainPace;
     private readonly BondTable _bonds = new();
-    private readonly Turn _turn;
+    private readonly StepContext _step;
     private readonly PendingCalls _pending;
-    private readonly Founding _founding;
+    private readonly BootstrapHistory _history;
     private readonly RaftLog _log;
-    private readonly Electorate _electorate;
+    private readonly QuorumPolicy _quorum;
     private readonly ElectionTimer _timer;
-    private readonly HeadStart _headStart;
-    private readonly Parts _parts;
-    private readonly Witness _witness;
-    private readonly Reunion _reunion;
+    private readonly EarlyElection _earlyElection;
+    private readonly PartitionTieBreak _tieBreak;
+    private readonly RollbackDetector _rollbackDetector;
+    private readonly RestartBarrier _restartBarrier;
     private readonly Departure _departure;
     private readonly CarriedCalls _carried;
 
@@ -85,22 +85,22 @@ internal sealed partial class RaftCore
         _settings = settings;
         _random = random;
         _sync = sync ?? LogReplayScheme.Instance;
-        _turn = new Turn(_bonds);
-        _founding = new Founding(_bonds, isOnly: settings.IsMajority);
+        _step = new StepContext(_bonds);
+        _history = new BootstrapHistory(_bonds, isOnly: settings.IsMajority);
         _pending = new PendingCalls(random, machine, settings.IsMajority);
         _plainPace = new PlainPace(settings.ReplayAnswerBytes);
-        _log = new RaftLog(settings, log, machine, _pending, _founding, _turn, _sync.KeepsHistory, OnCommitted);
-        _witness = new Witness(settings, _turn, _bonds, _log);
-        _reunion = new Reunion(settings, _turn, _bonds);
-        _departure = new Departure(settings, _turn, _bonds, _log.Rosters);
-        _carried = new CarriedCalls(settings, _turn, _pending);
-        _electorate = settings.IsMajority
-            ? new RosterElectorate(settings, _turn, _bonds, _log.Rosters, machine, _departure)
-            : new PresentElectorate(settings, _bonds, machine, random, _reunion);
-        _timer = new ElectionTimer(settings, _turn, machine, _electorate, random);
-        _headStart = new HeadStart(settings, _turn, _bonds, machine, _electorate);
+        _log = new RaftLog(settings, log, machine, _pending, _history, _step, _sync.KeepsHistory, OnCommitted);
+        _rollbackDetector = new RollbackDetector(settings, _step, _bonds, _log);
+        _restartBarrier = new RestartBarrier(settings, _step, _bonds);
+        _departure = new Departure(settings, _step, _bonds, _log.Configs);
+        _carried = new CarriedCalls(settings, _step, _pending);
+        _quorum = settings.IsMajority
+            ? new MajorityQuorumPolicy(settings, _step, _bonds, _log.Configs, machine, _departure)
+            : new AvailableQuorumPolicy(settings, _bonds, machine, random, _restartBarrier);
+        _timer = new ElectionTimer(settings, _step, machine, _quorum, random);
+        _earlyElection = new EarlyElection(settings, _step, _bonds, machine, _quorum);
         _provider = _sync.CreateProvider(this);
-        _parts = new Parts(settings, _turn, _bonds, _log, _founding, _provider);
+        _tieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _history, _provider);
     }
 
     /// <summary>What this node does in the current term.</summary>
@@ -108,7 +108,7 @@ internal sealed partial class RaftCore
         _leading is not null ? RaftRole.Leader : _election is not null ? RaftRole.Candidate : RaftRole.Follower;
 
     /// <summary>Majority: whether this process has the role Voter.</summary>
-    public bool IsVoter => _electorate.IsVoter;
+    public bool IsVoter => _quorum.IsVoter;
 
     /// <summary>The current term.</summary>
     public Term Term => _term;
@@ -141,13 +141,13 @@ internal sealed partial class RaftCore
         IsOnline = Online,
         IsAuthorized = _authorized,
         IsRosterComplete = IsRosterComplete,
-        IsSettled = Online && _electorate.IsSettled && (!_settings.IsMajority || Committed.Term == _term),
+        IsSettled = Online && _quorum.IsSettled && (!_settings.IsMajority || Committed.Term == _term),
         IsVoter = IsEffectiveVoter,
         Voters = Voters,
-        TargetVoters = _settings.TargetSizeOf(_log.Rosters.Committed),
+        TargetVoters = _settings.TargetSizeOf(_log.Configs.Committed),
         Departure = Departure,
         IsDurable = IsDurable,
-        Attendance = _electorate.Attendance,
+        QuorumStatus = _quorum.QuorumStatus,
         HasPeerWithLog = _log.Last.Index.IsZero && _bonds.AnyHasLog,
         CommitteeSize = CommitteeSize,
         Committed = Committed,
@@ -156,7 +156,7 @@ internal sealed partial class RaftCore
     };
 
     /// <summary>Which founding the entries of term 1 belong to; null when there are none, or it is not known.</summary>
-    public UniqueId? FoundingLineage => _founding.Lineage;
+    public UniqueId? BootstrapLineage => _history.Lineage;
 
     /// <summary>Whether a catch-up is under way.</summary>
     public bool IsCatchingUp => CatchUp is not null;
@@ -174,27 +174,27 @@ internal sealed partial class RaftCore
     public int PendingCount => _pending.Count + (_leading?.Waiting ?? 0);
 
     /// <summary>Members that count, this node included; 0 when it does not lead. In Majority: members of the roster.</summary>
-    public int CommitteeSize => _leading?.Committee.Count ?? 0;
+    public int CommitteeSize => _leading?.ProgressTracker.Count ?? 0;
 
     /// <summary>Majority: processes that the leader keeps account of.</summary>
-    public int TrackedCount => _leading?.Committee.TrackedCount ?? 0;
+    public int TrackedCount => _leading?.ProgressTracker.TrackedCount ?? 0;
 
     /// <summary>Majority: the members of the last committed roster, ascending; empty before the founding.</summary>
-    public IReadOnlyList<GroupMember> Voters => _log.Rosters.Committed?.List ?? [];
+    public IReadOnlyList<GroupMember> Voters => _log.Configs.Committed?.List ?? [];
 
     /// <summary>
     /// Majority: the members of the roster in force in this log, committed or not; empty before the founding.
     /// </summary>
-    public IReadOnlyList<GroupMember> RosterInForce => _log.Rosters.Current?.List ?? [];
+    public IReadOnlyList<GroupMember> VotersInForce => _log.Configs.Current?.List ?? [];
 
     /// <summary>Whether this process counts: a member of the last committed roster; in Available always.</summary>
-    public bool IsEffectiveVoter => _electorate.IsEffective;
+    public bool IsEffectiveVoter => _quorum.IsEffective;
 
     /// <summary>
     /// Majority: online, and the last committed roster has its target size, each member being this process or bonded with that
     /// incarnation. In Available: online.
     /// </summary>
-    public bool IsRosterComplete => Online && _electorate.IsComplete;
+    public bool IsRosterComplete => Online && _quorum.IsComplete;
 
     /// <summary>The time by which <see cref="Advance"/> has to be called; <see cref="TimeSpan.MaxValue"/> = never.</summary>
     public TimeSpan NextDeadline
@@ -204,11 +204,11 @@ internal sealed partial class RaftCore
             if (State == RaftState.Terminated)
                 return TimeSpan.MaxValue;
             var next = _leading?.NextDeadline ?? _timer.Deadline;
-            next = IsResting ? TimeSpan.MaxValue : Earlier(next, _headStart.Deadline);
+            next = IsQuiescent ? TimeSpan.MaxValue : Earlier(next, _earlyElection.Deadline);
             next = Earlier(next, _pending.NextDeadline);
             next = Earlier(next, Earlier(_carried.Deadline, _departure.Deadline));
             next = Earlier(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
-            next = Earlier(next, _witness.NextDeadline(_term));
+            next = Earlier(next, _rollbackDetector.NextDeadline(_term));
             return Earlier(next, _provider.NextDeadline);
         }
     }
@@ -225,7 +225,7 @@ internal sealed partial class RaftCore
     /// <summary>
     /// Majority: a learner votes from now on. It has voted in no term before, and keeps its log. Peers have to be told by new bonds.
     /// </summary>
-    public void BecomeVoter() => _electorate.BecomeVoter();
+    public void BecomeVoter() => _quorum.BecomeVoter();
 
     /// <summary>Whether the local node's own tickets are valid; true until told otherwise.</summary>
     public void SetAuthorized(bool isAuthorized, TimeSpan now, RaftEffects effects)
@@ -293,7 +293,7 @@ internal sealed partial class RaftCore
     {
         Enter(now, effects);
         if (State != RaftState.Terminated && _bonds.Find(peer) is { } bond && !TryHandle(bond, message))
-            _turn.Effects.Closes.Add((bond.Number, CloseCode.ProtocolViolation));
+            _step.Effects.Closes.Add((bond.Number, CloseCode.ProtocolViolation));
         Leave();
     }
 
@@ -333,23 +333,23 @@ internal sealed partial class RaftCore
 
     private void DoWhatIsDue()
     {
-        EndRestIfDue();
+        EndQuiescenceIfDue();
         if (_leading is { } leading)
         {
             if (!leading.TryAdvance())
                 BecomeFollower(_term);
         }
-        else if (!IsResting && _turn.Now >= _timer.Deadline)
+        else if (!IsQuiescent && _step.Now >= _timer.Deadline)
         {
             OnElectionTimeout();
         }
 
-        if (_headStart.TryTake())
+        if (_earlyElection.TryTake())
             StartEarly();
-        _pending.Expire(_turn.Now, _turn.Effects);
-        _witness.Advance(_term);
-        _provider.Advance(_turn.Now);
-        CatchUp?.Advance(_turn.Now);
+        _pending.Expire(_step.Now, _step.Effects);
+        _rollbackDetector.Advance(_term);
+        _provider.Advance(_step.Now);
+        CatchUp?.Advance(_step.Now);
     }
 
     /// <summary>Handles a message; false when it breaks the protocol.</summary>
@@ -358,7 +358,7 @@ internal sealed partial class RaftCore
         if (message.IsEmpty)
             return false;
         var kind = (RaftMessageKind)message.Span[0];
-        EndRestOfLeader(kind);
+        EndQuiescenceOfLeader(kind);
         return kind switch
         {
             RaftMessageKind.AppendEntries =>
@@ -374,7 +374,7 @@ internal sealed partial class RaftCore
             RaftMessageKind.Forward =>
                 ForwardMessage.Read(message, bond.IsExtended) is { } forward && OnForward(bond, forward),
             RaftMessageKind.StateSync => OnStateSync(bond, message),
-            RaftMessageKind.DiskMark => _witness.TryReceive(bond, message.Span, _term),
+            RaftMessageKind.DurableWatermark => _rollbackDetector.TryReceive(bond, message.Span, _term),
             RaftMessageKind.Wake => bond.IsPulsed,
             RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span),
             _ => false,
@@ -385,7 +385,7 @@ internal sealed partial class RaftCore
     {
         if (!OnAppendEntries(bond, message))
             return false;
-        RestOrWake(bond, message);
+        QuiesceOrWake(bond, message);
         return true;
     }
 
@@ -401,15 +401,15 @@ internal sealed partial class RaftCore
     private void AddBond(BondView bond)
     {
         RemoveBond(bond.Peer, departed: false);
-        _leading?.Rest.End();
+        _leading?.Quiescence.End();
         _bonds.Add(bond);
         if (!bond.IsExtended)
-            _founding.BecomeMixed(_following is { IsVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null);
-        _witness.OnCome(bond, _term);
+            _history.BecomeMixed(_following is { IsVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null);
+        _rollbackDetector.OnCome(bond, _term);
         _departure.Tell(bond);
-        _headStart.OnBondsChanged();
-        _reunion.OnBondsChanged();
-        _electorate.OnCome(bond);
+        _earlyElection.OnBondsChanged();
+        _restartBarrier.OnBondsChanged();
+        _quorum.OnCome(bond);
         _leading?.OnCome(bond);
         _provider.BondUp(bond);
         CatchUp?.BondUp(bond);
@@ -420,10 +420,10 @@ internal sealed partial class RaftCore
         if (_bonds.Remove(peer) is not { } bond)
             return;
         bond.HasDeparted = departed;
-        _headStart.OnBondsChanged();
-        _reunion.OnBondsChanged();
-        _electorate.OnGone(bond.Member, departed);
-        _leading?.Rest.End();
+        _earlyElection.OnBondsChanged();
+        _restartBarrier.OnBondsChanged();
+        _quorum.OnGone(bond.Member, departed);
+        _leading?.Quiescence.End();
         _provider.BondDown(bond); // while the leader still knows what it has acknowledged
         _leading?.OnGone(bond);
         _plainPace.Gone(peer);
@@ -435,7 +435,7 @@ internal sealed partial class RaftCore
     // Members that catch up are served from what is committed; what they do not need any more may go.
     private void OnCommitted()
     {
-        _reunion.OnCommitted();
+        _restartBarrier.OnCommitted();
         NoteCarriedRemains();
         _provider.Committed(_log.Committed);
         _log.Prune(_provider.SafeToPrune);

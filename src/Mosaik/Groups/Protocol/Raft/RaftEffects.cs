@@ -1,5 +1,5 @@
+using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Groups.Protocol.Raft.Messages;
-using Mosaik.Groups.Protocol.Raft.Remembering;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 
@@ -40,7 +40,7 @@ internal sealed class RaftEffects
     public string? Termination { get; set; }
 
     /// <summary>Whether that is because the member's disk has less than it once had.</summary>
-    public bool IsOldCopy { get; set; }
+    public bool IsStaleRestore { get; set; }
 
     /// <summary>If the group ends because it was bootstrapped again: the leader of the new history.</summary>
     public PeerId? OtherHistoryOf { get; set; }
@@ -61,7 +61,7 @@ internal sealed class RaftEffects
         Events.Clear();
         Write = null;
         Termination = null;
-        IsOldCopy = false;
+        IsStaleRestore = false;
         OtherHistoryOf = null;
         Status = default;
     }

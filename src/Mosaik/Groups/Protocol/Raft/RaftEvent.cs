@@ -40,7 +40,7 @@ internal abstract record RaftEvent
     public sealed record WaitsForData : RaftEvent;
 
     /// <summary>Available: this node does not lead before some of those are there who may have more on their disks.</summary>
-    public sealed record WaitsForCompany(IReadOnlyList<PeerId> Missing) : RaftEvent;
+    public sealed record WaitsForKnownPeers(IReadOnlyList<PeerId> Missing) : RaftEvent;
 
     /// <summary>Majority: a member was added to the committed roster. The reason is known on the leader only.</summary>
     public sealed record VoterAdded(GroupMember Member, LogIndex Index, int Members) : RaftEvent;

@@ -13,13 +13,13 @@ internal sealed partial class RaftLog
 
     /// <summary>Commits and applies entries up to an index, as far as there are any.</summary>
     /// <param name="index">The last one.</param>
-    /// <param name="committee">On the leader, which knows why it removes a member: who counts for it.</param>
-    public void CommitUpTo(ulong index, Committee? committee = null)
+    /// <param name="progress">On the leader, which knows why it removes a member: who counts for it.</param>
+    public void CommitUpTo(ulong index, ProgressTracker? progress = null)
     {
         index = Math.Min(index, Last.Index.Value);
         if (index <= Committed.Index.Value)
             return;
-        ApplyUpTo(index, isReplay: false, committee);
+        ApplyUpTo(index, isReplay: false, progress);
         _committed();
     }
 
@@ -33,7 +33,7 @@ internal sealed partial class RaftLog
     public void Answer(object token, ReadOnlyMemory<byte> query)
     {
         var isAnswered = _machine.TryQuery(query, out var result, out var error);
-        _turn.Effects.Queries.Add(new QueryCompletion(
+        _step.Effects.Queries.Add(new QueryCompletion(
             token, isAnswered ? QueryOutcome.Answered : QueryOutcome.Failed, result, Committed.Index, error));
     }
 
@@ -43,10 +43,10 @@ internal sealed partial class RaftLog
         // A query the machine refuses is not answered; its caller gives up in time.
         if (_machine.TryQuery(query, out var result, out _)
             && result.Length <= RaftWire.MaxPayload - RaftWire.Overhead)
-            _turn.Send(from, RaftFrames.ForwardQueryResponse(requestId, result.Span, Committed.Index));
+            _step.Send(from, RaftFrames.ForwardQueryResponse(requestId, result.Span, Committed.Index));
     }
 
-    private void ApplyUpTo(ulong index, bool isReplay, Committee? committee = null)
+    private void ApplyUpTo(ulong index, bool isReplay, ProgressTracker? progress = null)
     {
         while (Committed.Index.Value < index)
         {
@@ -66,12 +66,12 @@ internal sealed partial class RaftLog
                 // An entry of the protocol itself.
                 Committed = new LogCursor(term, new LogIndex(first));
                 if (!isReplay)
-                    OnProtocolEntryCommitted(first, committee);
+                    OnProtocolEntryCommitted(first, progress);
             }
 
             // While the machine has its replies.
             if (!isReplay)
-                _pending.Commit(_store, Committed.Index, _turn.Effects);
+                _pending.Commit(_store, Committed.Index, _step.Effects);
         }
     }
 
@@ -96,27 +96,27 @@ internal sealed partial class RaftLog
         return index;
     }
 
-    private void OnProtocolEntryCommitted(ulong index, Committee? committee)
+    private void OnProtocolEntryCommitted(ulong index, ProgressTracker? progress)
     {
-        if (Rosters.At(index) is not { } entry)
+        if (Configs.At(index) is not { } entry)
             return;
-        Rosters.Commit(index);
-        var members = entry.Roster.Count;
+        Configs.Commit(index);
+        var members = entry.VoterSet.Count;
         var at = new LogIndex(index);
         switch (entry.Change)
         {
-            case RosterChangeKind.Founding:
-                foreach (var member in entry.Roster.Members)
-                    _turn.Raise(new RaftEvent.VoterAdded(member, at, members));
+            case ConfigChangeKind.Bootstrap:
+                foreach (var member in entry.VoterSet.Members)
+                    _step.Raise(new RaftEvent.VoterAdded(member, at, members));
                 break;
-            case RosterChangeKind.Add or RosterChangeKind.Rebuild:
-                _turn.Raise(new RaftEvent.VoterAdded(entry.Subject, at, members));
+            case ConfigChangeKind.Add or ConfigChangeKind.Rebuild:
+                _step.Raise(new RaftEvent.VoterAdded(entry.Subject, at, members));
                 break;
-            case RosterChangeKind.Resize:
-                _turn.Raise(new RaftEvent.Resized(_settings.TargetSizeOf(entry.Roster), at));
+            case ConfigChangeKind.Resize:
+                _step.Raise(new RaftEvent.Resized(_settings.TargetSizeOf(entry.VoterSet), at));
                 break;
             default:
-                _turn.Raise(new RaftEvent.VoterRemoved(entry.Subject, committee?.Removed(entry.Subject), at, members));
+                _step.Raise(new RaftEvent.VoterRemoved(entry.Subject, progress?.Removed(entry.Subject), at, members));
                 break;
         }
     }

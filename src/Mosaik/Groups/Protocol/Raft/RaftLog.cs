@@ -14,8 +14,8 @@ internal sealed partial class RaftLog
     private readonly ILogStore _store;
     private readonly IRaftMachine _machine;
     private readonly PendingCalls _pending;
-    private readonly Founding _founding;
-    private readonly Turn _turn;
+    private readonly BootstrapHistory _history;
+    private readonly StepContext _step;
     private readonly bool _keepsHistory;
     private readonly Action _committed;
 
@@ -24,16 +24,16 @@ internal sealed partial class RaftLog
     /// <param name="store">Where the entries are.</param>
     /// <param name="machine">In its initial state.</param>
     /// <param name="pending">Calls that wait for entries.</param>
-    /// <param name="founding">What entries of term 1 are.</param>
-    /// <param name="turn">Where effects go.</param>
+    /// <param name="history">What entries of term 1 are.</param>
+    /// <param name="step">Where effects go.</param>
     /// <param name="keepsHistory">Whether nothing is ever pruned, so that the machine can be rebuilt.</param>
     /// <param name="committed">Called whenever more is committed.</param>
     public RaftLog(
-        RaftSettings settings, ILogStore store, IRaftMachine machine, PendingCalls pending, Founding founding, Turn turn,
+        RaftSettings settings, ILogStore store, IRaftMachine machine, PendingCalls pending, BootstrapHistory history, StepContext step,
         bool keepsHistory, Action committed)
     {
         (_settings, _store, _machine, _pending) = (settings, store, machine, pending);
-        (_founding, _turn, _keepsHistory, _committed) = (founding, turn, keepsHistory, committed);
+        (_history, _step, _keepsHistory, _committed) = (history, step, keepsHistory, committed);
     }
 
     /// <summary>Whether the group can go on with this log.</summary>
@@ -52,10 +52,10 @@ internal sealed partial class RaftLog
     public LogCursor Committed { get; private set; }
 
     /// <summary>Majority: the rosters in the log.</summary>
-    public RosterLog Rosters { get; } = new();
+    public ConfigLog Configs { get; } = new();
 
     /// <summary>The lineage that goes with entries of this log. Said only while there is something it is true of.</summary>
-    public UniqueId? LineageToSend => Last.Index.IsZero ? null : _founding.Lineage;
+    public UniqueId? LineageToSend => Last.Index.IsZero ? null : _history.Lineage;
 
     private int MaxLostEntries => _machine.NeedsAllLost ? int.MaxValue : 10_000;
 
@@ -69,7 +69,7 @@ internal sealed partial class RaftLog
             return true;
         foreach (var entry in entries)
         {
-            if (!RosterEntry.IsWellFormed(entry.Bytes.Span, _settings.Voters))
+            if (!ConfigEntry.IsWellFormed(entry.Bytes.Span, _settings.Voters))
                 return false;
         }
 
@@ -78,21 +78,21 @@ internal sealed partial class RaftLog
 
     /// <summary>Whether the own entry at the cursor's index is the sender's.</summary>
     public bool IsSame(LogCursor cursor, BondView sender, UniqueId? lineage) =>
-        _store.TermAt(cursor.Index) == cursor.Term && (_founding.IsUnique(cursor.Term) || _founding.AgreesWith(sender, lineage));
+        _store.TermAt(cursor.Index) == cursor.Term && (_history.IsUnique(cursor.Term) || _history.AgreesWith(sender, lineage));
 
     /// <summary>Whether the own entry at an index is this one of the sender's.</summary>
     public bool Holds(ulong index, LogEntry entry, BondView sender, UniqueId? lineage)
     {
         if (_store.TermAt(new LogIndex(index)) != entry.Term)
             return false;
-        return _founding.IsUnique(entry.Term) || _founding.AgreesWith(sender, lineage)
+        return _history.IsUnique(entry.Term) || _history.AgreesWith(sender, lineage)
             || (_store.TryGet(new LogIndex(index), out var own) && own.Bytes.Span.SequenceEqual(entry.Bytes.Span));
     }
 
     /// <summary>Appends an entry; false when it is about the roster and may not follow the one in force.</summary>
     public bool TryAppend(LogEntry entry)
     {
-        if (_settings.IsMajority && !TryNoteRoster(Last.Index.Value + 1, entry.Bytes.Span))
+        if (_settings.IsMajority && !TryTrackConfig(Last.Index.Value + 1, entry.Bytes.Span))
             return false;
         Append(entry);
         return true;
@@ -119,7 +119,7 @@ internal sealed partial class RaftLog
                 Terminate($"Committed entry {index} on this node conflicts with the log of leader {leader}: "
                     + "the group was bootstrapped twice with the same key, or a majority of the voters restarted "
                     + "without their state.");
-                _turn.Effects.OtherHistoryOf = leader;
+                _step.Effects.OtherHistoryOf = leader;
                 return false;
             }
 
@@ -128,15 +128,15 @@ internal sealed partial class RaftLog
         }
 
         if (_store.TermAt(new LogIndex(index)) == Term.One)
-            _founding.ForgetComparisons();
-        _pending.Truncate(index, _store, _turn.Effects);
+            _history.ForgetComparisons();
+        _pending.Truncate(index, _store, _step.Effects);
         var oldLast = Last.Index;
         _store.Truncate(new LogIndex(index));
         Writes?.Truncate(oldLast, Last.Index);
         LowerStored(Last.Index);
-        Rosters.Truncate(index);
+        Configs.Truncate(index);
         if (index == 1)
-            _founding.Forget();
+            _history.Forget();
         return true;
     }
 
@@ -151,16 +151,16 @@ internal sealed partial class RaftLog
 
     /// <summary>The machine has a state of the leader's: the log begins behind it. See <see cref="ISyncHost.Install"/>.</summary>
     public void Install(
-        PeerId leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, RosterEntry Entry)? roster, LogCursor? shared)
+        PeerId leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? roster, LogCursor? shared)
     {
         if (KeptBefore(anchor, lineage, shared) is { } kept)
         {
             var from = Committed;
             var lost = _store.GetRange(new LogRange(kept.Index.Next, from.Index));
-            _turn.Effects.Divergences.Add(new RaftDivergence(from, kept, leader, [.. lost.TakeLast(MaxLostEntries)], IsRebuilt: true, _founding.Lineage));
+            _step.Effects.Divergences.Add(new RaftDivergence(from, kept, leader, [.. lost.TakeLast(MaxLostEntries)], IsRebuilt: true, _history.Lineage));
         }
 
-        _pending.Install(anchor.Index, _turn.Effects);
+        _pending.Install(anchor.Index, _step.Effects);
         var before = Committed.Index;
         Committed = anchor;
         if (_settings.IsMajority && _store.TermAt(anchor.Index) == anchor.Term)
@@ -173,14 +173,14 @@ internal sealed partial class RaftLog
             LowerStored(before);
             _store.ResetTo(anchor);
             Writes?.Replace();
-            Rosters.Reset(roster?.Index.Value ?? 0, roster?.Entry);
+            Configs.Reset(roster?.Index.Value ?? 0, roster?.Entry);
         }
 
-        Rosters.Commit(anchor.Index.Value);
+        Configs.Commit(anchor.Index.Value);
     }
 
-    private bool TryNoteRoster(ulong index, ReadOnlySpan<byte> entry) => !RosterEntry.IsAboutRoster(entry)
-        || (RosterEntry.TryRead(entry, _settings.Voters, out var roster) && roster is not null && Rosters.TryAppend(index, roster));
+    private bool TryTrackConfig(ulong index, ReadOnlySpan<byte> entry) => !ConfigEntry.IsConfigEntry(entry)
+        || (ConfigEntry.TryRead(entry, _settings.Voters, out var roster) && roster is not null && Configs.TryAppend(index, roster));
 
     /// <summary>The last committed entry that a state from elsewhere keeps; null when none is lost, as far as is known.</summary>
     public LogCursor? KeptBefore(LogCursor anchor, UniqueId? lineage, LogCursor? shared)
@@ -188,14 +188,14 @@ internal sealed partial class RaftLog
         var from = Committed;
 
         // Nothing of what was founded apart is in the leader's log, however far that goes.
-        if (_founding.IsOther(lineage) && !from.Index.IsZero)
+        if (_history.IsOther(lineage) && !from.Index.IsZero)
             return LogCursor.Zero;
 
         // A log that does not go back so far cannot say better than the leader, but that none of it stays.
         if (shared is { } theirs)
         {
             var before = _store.Available.Start.Previous;
-            var last = LogParting.LastShared(_store, theirs) ?? new LogCursor(theirs.Term, theirs.Index < before ? theirs.Index : before);
+            var last = LogDivergence.LastShared(_store, theirs) ?? new LogCursor(theirs.Term, theirs.Index < before ? theirs.Index : before);
             if (last.Index < from.Index)
                 return last;
         }
@@ -211,7 +211,7 @@ internal sealed partial class RaftLog
         var entries = _store.GetRange(new LogRange(new LogIndex(firstKept), from.Index));
         var to = new LogCursor(index == 1 ? Term.Zero : TermOf(index - 1), new LogIndex(index - 1));
         var isRebuilt = _machine.TryReset();
-        _turn.Effects.Divergences.Add(new RaftDivergence(from, to, leader, entries, isRebuilt, _founding.Lineage));
+        _step.Effects.Divergences.Add(new RaftDivergence(from, to, leader, entries, isRebuilt, _history.Lineage));
         if (isRebuilt)
         {
             Committed = LogCursor.Zero;
@@ -221,7 +221,7 @@ internal sealed partial class RaftLog
 
         State = RaftState.Diverged;
         DivergedAt = to;
-        _pending.FailAll(_turn.Effects);
+        _pending.FailAll(_step.Effects);
         return false;
     }
 
@@ -229,7 +229,7 @@ internal sealed partial class RaftLog
     private void Terminate(string reason)
     {
         State = RaftState.Terminated;
-        _turn.Effects.Termination = reason;
+        _step.Effects.Termination = reason;
     }
 
     private Term TermOf(ulong index) => _store.TermAt(new LogIndex(index))

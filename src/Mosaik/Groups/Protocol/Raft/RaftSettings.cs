@@ -101,5 +101,5 @@ internal sealed record RaftSettings
     public GroupMember Member => new(Self, Incarnation);
 
     /// <summary>Majority: the voter count that a leader maintains under a roster.</summary>
-    public int TargetSizeOf(Roster? roster) => roster?.TargetSize ?? Voters;
+    public int TargetSizeOf(VoterSet? roster) => roster?.TargetSize ?? Voters;
 }

@@ -25,7 +25,7 @@ internal readonly record struct RaftStatus
 
     /// <summary>Whether it leads, or follows with a verified log.</summary>
     /// <remarks>Not before the founding is known to be committed: until then the group does not survive the loss of one member.</remarks>
-    public bool IsOnline { get => field && !Attendance.IsFounding; init; }
+    public bool IsOnline { get => field && !QuorumStatus.IsFounding; init; }
 
     /// <summary>Whether its own tickets are valid.</summary>
     public bool IsAuthorized { get; init; }
@@ -33,7 +33,7 @@ internal readonly record struct RaftStatus
     /// <summary><see cref="RaftCore.IsRosterComplete"/>.</summary>
     public bool IsRosterComplete { get; init; }
 
-    /// <summary>Whether it is online, and <see cref="Electorate.IsSettled"/>.</summary>
+    /// <summary>Whether it is online, and <see cref="QuorumPolicy.IsSettled"/>.</summary>
     /// <remarks>In Majority an entry of the current term has to be applied too. Until then, acknowledged writes of earlier terms may be missing.</remarks>
     public bool IsSettled { get; init; }
 
@@ -53,7 +53,7 @@ internal readonly record struct RaftStatus
     public bool IsDurable { get; init; }
 
     /// <summary>Who is there of those that a leader needs.</summary>
-    public Attendance Attendance { get; init; }
+    public QuorumStatus QuorumStatus { get; init; }
 
     /// <summary>Whether this member has an empty log, and a bonded member has shown that it has entries.</summary>
     public bool HasPeerWithLog { get; init; }

@@ -53,7 +53,7 @@ internal static class ReadinessRule
     /// <summary>The verdict for an offline group that waits for a roll-out; null if it may be offline for another reason.</summary>
     private static PartVerdict? OfRollOut(GroupFacts group, Surroundings node)
     {
-        var (core, voters) = (group.Core, group.Core.Attendance);
+        var (core, voters) = (group.Core, group.Core.QuorumStatus);
 
         // Having been online proves less: a node may follow a leader for a moment after the leader's quorum has closed the group.
         if (group.HasSettled || voters.Needed == 0)

@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 internal interface IFetchingStore : IStateStore
 {
     /// <summary>What others get in place of the state as it is now: pieces that say where it is to be had.</summary>
-    ISavedState Offer();
+    ISnapshotReader Offer();
 
     /// <summary>Begins to get the state. Nothing of the machine changes.</summary>
     IStateFetch Fetch(PeerId source, IReadOnlyList<ReadOnlyMemory<byte>> pieces);

@@ -30,7 +30,7 @@ internal interface ISyncHost
     /// <summary>
     /// Majority: the roster entry that the committed state stands on, and where it is; null before the founding.
     /// </summary>
-    (LogIndex Index, RosterEntry Entry)? CommittedRosterEntry { get; }
+    (LogIndex Index, ConfigEntry Entry)? CommittedConfigEntry { get; }
 
     /// <summary>How much plain members are asked for; it outlives a catch-up.</summary>
     PlainPace PlainPace { get; }
@@ -63,7 +63,7 @@ internal interface ISyncHost
     bool IsSameEntry(LogCursor cursor, BondView sender, UniqueId? lineage);
 
     /// <summary>Whether own entries of term 1 are known to be the sender's.</summary>
-    bool AgreesOnFounding(BondView sender, UniqueId? lineage);
+    bool AgreesOnBootstrap(BondView sender, UniqueId? lineage);
 
     /// <summary>Up to where a member has told this node that it has everything; 0 unless this node leads.</summary>
     LogIndex AcknowledgedBy(BondView bond);
@@ -81,7 +81,7 @@ internal interface ISyncHost
     bool TryAppend(LogEntry entry);
 
     /// <summary>The own entries of term 1 are the leader's from now on.</summary>
-    void AdoptFounding(BondView leader, UniqueId? lineage);
+    void AdoptBootstrap(BondView leader, UniqueId? lineage);
 
     /// <summary>
     /// Submits a command of the machine's own making, on the leader only and without an answer; false elsewhere.
@@ -116,7 +116,7 @@ internal interface ISyncHost
     /// missing there.
     /// </param>
     void Install(
-        BondView leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, RosterEntry Entry)? roster,
+        BondView leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? roster,
         LogCursor? shared = null);
 
     /// <summary>

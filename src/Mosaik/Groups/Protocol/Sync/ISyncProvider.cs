@@ -12,7 +12,7 @@ internal interface ISyncProvider
     TimeSpan NextDeadline { get; }
 
     /// <summary>Where the terms of what is committed end, also before the log; null = only the log knows.</summary>
-    TermEnds? Terms => null;
+    TermHistory? Terms => null;
 
     /// <summary>The entries that are kept; null if the log is never pruned.</summary>
     RetainedTail? Tail => null;

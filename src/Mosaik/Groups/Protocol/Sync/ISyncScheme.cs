@@ -13,7 +13,7 @@ internal interface ISyncScheme
     bool KeepsMessages => true;
 
     /// <summary>How the state is kept on a disk; null where the history is.</summary>
-    IKeptState? State => null;
+    ISnapshotStore? State => null;
 
     /// <summary>The part every member has, in every role.</summary>
     ISyncProvider CreateProvider(ISyncHost host);

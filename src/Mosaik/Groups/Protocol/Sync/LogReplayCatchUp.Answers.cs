@@ -40,7 +40,7 @@ internal sealed partial class LogReplayCatchUp
                 (int)(part.End - part.Start), answer.Entries.Count, answer.Entries.Size, _host.Now - part.AskedAt, _host.Now);
         }
 
-        if (answer.Entries.LeastTerm == Term.One && !SharesFounding(sender, answer.Lineage))
+        if (answer.Entries.LeastTerm == Term.One && !SharesBootstrap(sender, answer.Lineage))
         {
             _parts.Drop(part);
             if (isFromLeader)
@@ -101,7 +101,7 @@ internal sealed partial class LogReplayCatchUp
 
     // The leader itself may have lost the lead since it sent what is followed here, and have taken over another
     // founding.
-    private bool SharesFounding(BondView sender, UniqueId? lineage)
+    private bool SharesBootstrap(BondView sender, UniqueId? lineage)
     {
         if (_host.Settings.IsMajority)
             return true;

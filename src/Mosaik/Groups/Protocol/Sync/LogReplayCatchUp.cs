@@ -146,7 +146,7 @@ internal sealed partial class LogReplayCatchUp : ISyncCatchUp
 
     // Equal positions prove nothing in term 1, and nothing at all where there are plain members.
     private bool IsInDoubt => !_host.Settings.IsMajority && !_host.Log.Last.Index.IsZero
-        && (_host.IsMixed || _host.Log.TermAt(LogIndex.One) == Term.One) && !_host.AgreesOnFounding(_leader, _lineage);
+        && (_host.IsMixed || _host.Log.TermAt(LogIndex.One) == Term.One) && !_host.AgreesOnBootstrap(_leader, _lineage);
 
     private bool IsOwn(ulong index, LogEntry entry)
     {
@@ -189,7 +189,7 @@ internal sealed partial class LogReplayCatchUp : ISyncCatchUp
 
                 // What is left was compared byte by byte: with what follows now it is the leader's founding, and no other.
                 if (_byBytes && index > 1)
-                    _host.AdoptFounding(_leader, _lineage);
+                    _host.AdoptBootstrap(_leader, _lineage);
                 if (!_host.TryAppend(entry))
                 {
                     isGood = part.Source != _leader.Peer;
@@ -261,7 +261,7 @@ internal sealed partial class LogReplayCatchUp : ISyncCatchUp
         if (_byBytes && _host.Log.Last.Index.Value > common && !Cut(common + 1))
             return true;
         if (IsInDoubt)
-            _host.AdoptFounding(_leader, _lineage);
+            _host.AdoptBootstrap(_leader, _lineage);
         _isDone = true;
         return _host.TryComplete(_leader, _buffer.Target.Index, _buffer.Messages, _buffer.LeaderCommit);
     }

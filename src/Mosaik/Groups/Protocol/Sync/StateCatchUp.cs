@@ -26,7 +26,7 @@ internal sealed class StateCatchUp : ISyncCatchUp
 
     private readonly ISyncHost _host;
     private readonly IStateStore _store;
-    private readonly TermEnds _terms;
+    private readonly TermHistory _terms;
     private readonly BondView _leader;
     private readonly CatchUpBuffer _buffer;
     private readonly SortedSet<PeerId> _refused = [];
@@ -45,7 +45,7 @@ internal sealed class StateCatchUp : ISyncCatchUp
     // The last entry that the leader's log can share with the own one, if the leader has said that not all of it is there.
     private LogCursor? _shared;
 
-    public StateCatchUp(ISyncHost host, IStateStore store, TermEnds terms, BondView leader, in AppendEntries first)
+    public StateCatchUp(ISyncHost host, IStateStore store, TermHistory terms, BondView leader, in AppendEntries first)
     {
         (_host, _store, _terms, _leader) = (host, store, terms, leader);
         _buffer = new CatchUpBuffer(host.Settings.MaxBufferedBytes);
@@ -237,8 +237,8 @@ internal sealed class StateCatchUp : ISyncCatchUp
 
         // The leader's log may begin behind the parting, and where it does not its answer is only a bound.
         var shared = (_terms.Last == _host.Committed ? offer.Terms?.LastShared(_terms) : null) ?? offer.Terms?.LastUpTo(_host.Committed.Term) ?? _shared;
-        _terms.ResetTo(offer.Terms ?? TermEnds.Since(offer.Anchor));
-        _host.Install(_leader, offer.Anchor, offer.Lineage, offer.Roster, shared);
+        _terms.ResetTo(offer.Terms ?? TermHistory.Since(offer.Anchor));
+        _host.Install(_leader, offer.Anchor, offer.Lineage, offer.VoterSet, shared);
         _shared = null;
         Fetch(offer.Anchor.Index.Value + 1);
     }
@@ -299,7 +299,7 @@ internal sealed class StateCatchUp : ISyncCatchUp
                 if (!_host.TryAppend(entry))
                     return false;
                 if (index == 1 && entry.Term == Term.One && !_host.Settings.IsMajority)
-                    _host.AdoptFounding(_leader, answer.Lineage);
+                    _host.AdoptBootstrap(_leader, answer.Lineage);
             }
 
             index++;

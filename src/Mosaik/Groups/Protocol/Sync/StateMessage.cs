@@ -51,10 +51,10 @@ internal abstract record StateMessage
             Kind.Unavailable => reader.TryReadUInt64(out var id) ? new Unavailable(id) : null,
             _ => null,
         };
-        if (value is Offer plain && TermEnds.FindIn(reader) is { IsEmpty: false } found)
+        if (value is Offer plain && TermHistory.FindIn(reader) is { IsEmpty: false } found)
         {
             var field = new PostcardReader(found);
-            value = TermEnds.Read(ref field) is { } terms && terms.Last == plain.Anchor ? plain with { Terms = terms } : null;
+            value = TermHistory.Read(ref field) is { } terms && terms.Last == plain.Anchor ? plain with { Terms = terms } : null;
         }
 
         if (value is null || !MessageTail.TryRead(ref reader, isExtended: true, out var tail))
@@ -70,8 +70,8 @@ internal abstract record StateMessage
     /// <summary>Serializes it.</summary>
     public SharedFrame ToFrame()
     {
-        var roster = this is Offer { Roster: { } entry } ? entry.Entry.Encode().ToArray() : null;
-        var rest = this is Piece { Bytes.Length: var length } ? length : this is Offer ? TermEnds.MaxLength : 0;
+        var roster = this is Offer { VoterSet: { } entry } ? entry.Entry.Encode().ToArray() : null;
+        var rest = this is Piece { Bytes.Length: var length } ? length : this is Offer ? TermHistory.MaxLength : 0;
         var frame = SharedFrame.Rent(checked(MaxSmall + (roster?.Length ?? 0) + rest));
         var writer = RaftFrames.Begin(frame, RaftMessageKind.StateSync);
         switch (this)
@@ -93,7 +93,7 @@ internal abstract record StateMessage
                 WriteId(ref writer, Kind.Offer, offer.Id);
                 offer.Anchor.Write(ref writer);
                 writer.WriteOption(roster is not null);
-                if (offer.Roster is { } last)
+                if (offer.VoterSet is { } last)
                 {
                     last.Index.Write(ref writer);
                     writer.WriteBytes(roster);
@@ -125,11 +125,11 @@ internal abstract record StateMessage
         writer.WriteUInt64(id);
     }
 
-    private static void WriteTerms(ref PostcardWriter writer, TermEnds terms)
+    private static void WriteTerms(ref PostcardWriter writer, TermHistory terms)
     {
-        var value = new PostcardWriter(new byte[TermEnds.MaxLength]);
+        var value = new PostcardWriter(new byte[TermHistory.MaxLength]);
         terms.Write(ref value);
-        writer.WriteUInt64(TermEnds.TlvType);
+        writer.WriteUInt64(TermHistory.TlvType);
         writer.WriteBytes(value.Written);
     }
 
@@ -144,7 +144,7 @@ internal abstract record StateMessage
         if (!hasRoster)
             return new Offer(id, anchor, null, null);
         return LogIndex.TryRead(ref reader, out var index) && index <= anchor.Index && reader.TryReadBytes(out var bytes)
-            && RosterEntry.TryRead(bytes, voters, out var entry) && entry is not null
+            && ConfigEntry.TryRead(bytes, voters, out var entry) && entry is not null
                 ? new Offer(id, anchor, (index, entry), null)
                 : null;
     }
@@ -165,10 +165,10 @@ internal abstract record StateMessage
 
     /// <summary>It is that after this entry. In Majority with the roster it stands on.</summary>
     internal sealed record Offer(
-        ulong Id, LogCursor Anchor, (LogIndex Index, RosterEntry Entry)? Roster, UniqueId? Lineage) : StateMessage
+        ulong Id, LogCursor Anchor, (LogIndex Index, ConfigEntry Entry)? VoterSet, UniqueId? Lineage) : StateMessage
     {
         /// <summary>In Available: what the state has come from.</summary>
-        public TermEnds? Terms { get; init; }
+        public TermHistory? Terms { get; init; }
     }
 
     /// <summary>The next piece.</summary>

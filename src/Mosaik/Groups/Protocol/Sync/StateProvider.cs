@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// them.
 /// </summary>
 /// <remarks>At most one state per member is under way; one that nobody reads for a while is dropped.</remarks>
-internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedTail tail, TermEnds terms) : ISyncProvider
+internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedTail tail, TermHistory terms) : ISyncProvider
 {
     private static readonly TimeSpan LongestPause = TimeSpan.FromMinutes(2);
 
@@ -20,7 +20,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     public LogIndex SafeToPrune => tail.SafeToPrune;
 
     /// <inheritdoc/>
-    public TermEnds? Terms => terms;
+    public TermHistory? Terms => terms;
 
     /// <inheritdoc/>
     public RetainedTail? Tail => tail;
@@ -97,7 +97,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
         var isServed = IsServed(sender, compare);
 
         // What the member has committed behind this is lost, which it cannot see: the state it gets may be further.
-        if (!isServed && LogParting.Before(host, compare.Cursor) is { } shared)
+        if (!isServed && LogDivergence.Before(host, compare.Cursor) is { } shared)
             Send(sender, new StateMessage.Compared(shared, IsSame: true));
         Send(sender, new StateMessage.Compared(compare.Cursor, isServed));
     }
@@ -113,7 +113,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     private void Begin(BondView sender, ulong id)
     {
         End(sender.Peer);
-        if (!host.Online || host.Committed.Index.IsZero || (host.Settings.IsMajority && host.CommittedRosterEntry is null))
+        if (!host.Online || host.Committed.Index.IsZero || (host.Settings.IsMajority && host.CommittedConfigEntry is null))
         {
             Send(sender, new StateMessage.Unavailable(id));
             return;
@@ -121,7 +121,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
 
         var state = store is IFetchingStore fetching ? fetching.Offer() : store.Save();
         _transfers.Add(sender.Peer, new Transfer(id, state) { Until = host.Now + LongestPause });
-        Send(sender, new StateMessage.Offer(id, host.Committed, host.CommittedRosterEntry, host.LineageToSend)
+        Send(sender, new StateMessage.Offer(id, host.Committed, host.CommittedConfigEntry, host.LineageToSend)
         {
             Terms = terms.Last == host.Committed ? terms : null,
         });
@@ -137,11 +137,11 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
 
         transfer.Until = host.Now + LongestPause;
         var found = transfer.State.TakeNext(out var piece);
-        if (found != SavedPiece.Piece)
+        if (found != SnapshotPiece.Piece)
             End(sender.Peer);
-        Send(sender, found == SavedPiece.Failed
+        Send(sender, found == SnapshotPiece.Failed
             ? new StateMessage.Unavailable(id)
-            : new StateMessage.Piece(id, found == SavedPiece.End, piece));
+            : new StateMessage.Piece(id, found == SnapshotPiece.End, piece));
     }
 
     private void End(PeerId peer)
@@ -152,11 +152,11 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
 
     private void Send(BondView to, StateMessage message) => host.Send(to.Peer, message.ToFrame());
 
-    private sealed class Transfer(ulong id, ISavedState state)
+    private sealed class Transfer(ulong id, ISnapshotReader state)
     {
         public ulong Id => id;
 
-        public ISavedState State => state;
+        public ISnapshotReader State => state;
 
         public TimeSpan Until { get; set; }
     }

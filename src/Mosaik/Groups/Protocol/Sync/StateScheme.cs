@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// </summary>
 internal sealed class StateScheme(IStateStore store) : ISyncScheme
 {
-    private readonly TermEnds _terms = TermEnds.Since(LogCursor.Zero);
+    private readonly TermHistory _terms = TermHistory.Since(LogCursor.Zero);
 
     /// <summary>Committed entries that are kept.</summary>
     public int TailEntries { get; init; } = 100_000;
@@ -21,12 +21,12 @@ internal sealed class StateScheme(IStateStore store) : ISyncScheme
     public bool KeepsHistory => false;
 
     /// <inheritdoc/>
-    public IKeptState State => store;
+    public ISnapshotStore State => store;
 
     /// <inheritdoc/>
     public ISyncProvider CreateProvider(ISyncHost host)
     {
-        _terms.ResetTo(TermEnds.Since(LogCursor.Zero));
+        _terms.ResetTo(TermHistory.Since(LogCursor.Zero));
         return new StateProvider(host, store, new RetainedTail(host, TailEntries, TailBytes, host.Settings.MaxBufferedBytes), _terms);
     }
 

@@ -12,68 +12,68 @@ internal sealed class Leadership
     private readonly BondTable _bonds;
     private readonly RaftLog _log;
     private readonly Term _term;
-    private readonly Committee _committee;
+    private readonly ProgressTracker _progress;
     private readonly Replicator _replicator;
     private readonly QueuedCalls _calls;
     private readonly QueuedReads _reads;
-    private readonly Turn _turn;
+    private readonly StepContext _step;
     private readonly Departure _departure;
     private bool _isLeaving;
     private GroupMember? _successor;
 
     /// <summary>A node that was elected. <see cref="Begin"/> tells the others.</summary>
     /// <param name="settings">The settings.</param>
-    /// <param name="turn">Where effects go.</param>
+    /// <param name="step">Where effects go.</param>
     /// <param name="bonds">The bonds.</param>
     /// <param name="log">The log and the machine.</param>
     /// <param name="pending">Calls of this node.</param>
-    /// <param name="committee">Who counts.</param>
+    /// <param name="progress">Who counts.</param>
     /// <param name="parts">Describes this part of the network.</param>
     /// <param name="departure">Who is leaving.</param>
     /// <param name="term">The term.</param>
     public Leadership(
-        RaftSettings settings, Turn turn, BondTable bonds, RaftLog log, PendingCalls pending, Committee committee, Parts parts, Departure departure,
+        RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PendingCalls pending, ProgressTracker progress, PartitionTieBreak parts, Departure departure,
         Term term)
     {
-        (_turn, _bonds, _log, _term, _committee, _departure) = (turn, bonds, log, term, committee, departure);
-        _replicator = new Replicator(settings, turn, bonds, log, parts, term);
-        _calls = new QueuedCalls(settings, turn, pending);
-        _reads = new QueuedReads(turn, log);
-        Rest = new Rest(settings, turn, bonds, log, committee, _replicator);
-        Rest.ForgetAnswers();
+        (_step, _bonds, _log, _term, _progress, _departure) = (step, bonds, log, term, progress, departure);
+        _replicator = new Replicator(settings, step, bonds, log, parts, term);
+        _calls = new QueuedCalls(settings, step, pending);
+        _reads = new QueuedReads(step, log);
+        Quiescence = new Quiescence(settings, step, bonds, log, progress, _replicator);
+        Quiescence.ForgetAnswers();
     }
 
     /// <summary>Whether heartbeats have stopped because nothing happens.</summary>
-    public Rest Rest { get; }
+    public Quiescence Quiescence { get; }
 
     /// <summary>Who counts.</summary>
-    public Committee Committee => _committee;
+    public ProgressTracker ProgressTracker => _progress;
 
     /// <summary>Calls and queries that wait here.</summary>
     public int Waiting => _calls.Count + _reads.Count;
 
     /// <summary>Whether a quorum has answered lately, so that nobody else can be elected.</summary>
-    public bool HasQuorum => _turn.Now < _committee.Deadline;
+    public bool HasQuorum => _step.Now < _progress.Deadline;
 
     /// <summary>When <see cref="TryAdvance"/> has something to do, apart from ending a rest.</summary>
     public TimeSpan NextDeadline
     {
         get
         {
-            if (Rest.IsOn)
+            if (Quiescence.IsOn)
                 return TimeSpan.MaxValue;
             var next = _replicator.Deadline < _reads.Deadline ? _replicator.Deadline : _reads.Deadline;
-            return next < _committee.Deadline ? next : _committee.Deadline;
+            return next < _progress.Deadline ? next : _progress.Deadline;
         }
     }
 
     // One change at a time, and none before the leader knows that no change of an earlier term can still win.
-    private bool IsRosterSettled => _log.Committed.Term == _term && _log.Rosters.LastIndex <= _log.Committed.Index.Value;
+    private bool IsRosterSettled => _log.Committed.Term == _term && _log.Configs.LastIndex <= _log.Committed.Index.Value;
 
     /// <summary>The first messages of the term.</summary>
     public void Begin()
     {
-        if (_committee.Opening is { } opening)
+        if (_progress.Opening is { } opening)
         {
             AppendOwn(opening);
             return;
@@ -91,7 +91,7 @@ internal sealed class Leadership
     /// <summary>Answers a strong query, at once or when a quorum has confirmed that this node leads still.</summary>
     public void Take(Read read)
     {
-        if (_committee.ConfirmsReads)
+        if (_progress.ConfirmsReads)
             _reads.Add(read);
         else
             _reads.Answer(read);
@@ -100,16 +100,16 @@ internal sealed class Leadership
     /// <summary>An answer to entries or to a heartbeat of this term.</summary>
     public void OnAnswer(BondView bond, in AppendEntriesResponse answer)
     {
-        Rest.OnAnswer(bond, answer);
+        Quiescence.OnAnswer(bond, answer);
         var index = Math.Min(answer.LastIndex.Value, _log.Last.Index.Value);
-        _committee.OnAnswer(bond, answer.Vote, index, Math.Min(answer.Tail.Round ?? 0, _replicator.Round));
+        _progress.OnAnswer(bond, answer.Vote, index, Math.Min(answer.Tail.Round ?? 0, _replicator.Round));
     }
 
     /// <summary>A long message moves on a bond. Reads, whose round waits behind it, are not due before a time.</summary>
     public void OnMoving(BondView bond, TimeSpan until)
     {
-        _committee.OnSignOfLife(bond);
-        _reads.Grace.Extend(until);
+        _progress.OnSignOfLife(bond);
+        _reads.DeadlineExtension.Extend(until);
     }
 
     /// <summary>A bond was made.</summary>
@@ -118,7 +118,7 @@ internal sealed class Leadership
     /// <summary>A bond has ended.</summary>
     public void OnGone(BondView bond)
     {
-        _committee.OnGone(bond);
+        _progress.OnGone(bond);
         _reads.DropThoseOf(bond);
     }
 
@@ -128,17 +128,17 @@ internal sealed class Leadership
     /// <summary>Does what is due. False: no quorum answers any more, and this node has to give up.</summary>
     public bool TryAdvance()
     {
-        if (Rest.IsOn && _turn.Now < Rest.Deadline)
+        if (Quiescence.IsOn && _step.Now < Quiescence.Deadline)
             return true;
-        Rest.End();
-        if (_turn.Now >= _committee.Deadline)
+        Quiescence.End();
+        if (_step.Now >= _progress.Deadline)
             return false;
         _reads.Expire();
-        if (_turn.Now < _replicator.Deadline)
+        if (_step.Now < _replicator.Deadline)
             return true;
-        if (Waiting > 0 || _isLeaving || _departure.IsAnyAnnounced || !Rest.TryBegin())
+        if (Waiting > 0 || _isLeaving || _departure.IsAnyAnnounced || !Quiescence.TryBegin())
             _replicator.Heartbeat();
-        _committee.OnHeartbeat(_log.Committed.Index.Value);
+        _progress.OnHeartbeat(_log.Committed.Index.Value);
         return true;
     }
 
@@ -146,17 +146,17 @@ internal sealed class Leadership
     public bool TryFlush(bool moreFollows)
     {
         AdvanceCommit();
-        if (!TryChangeRoster())
+        if (!TryChangeConfig())
             return false;
         if (_log.Committed.Term == _term && _reads.Begin(_replicator.Round + 1))
             _replicator.Want();
-        if (!_isLeaving && _committee.TakesCommands)
+        if (!_isLeaving && _progress.TakesCommands)
             _calls.Append(_log, _replicator, _term);
         AdvanceCommit();
         NameSuccessor();
         if (_replicator.IsWanted || (!moreFollows && _replicator.HasNews))
             _replicator.Heartbeat();
-        _reads.Answer(_committee);
+        _reads.Answer(_progress);
         ReleaseLeavingMembers();
         return true;
     }
@@ -167,7 +167,7 @@ internal sealed class Leadership
     public bool HandOver()
     {
         foreach (var bond in _bonds)
-            _isLeaving |= _committee.MaySucceed(bond);
+            _isLeaving |= _progress.MaySucceed(bond);
         return _isLeaving;
     }
 
@@ -190,25 +190,25 @@ internal sealed class Leadership
 
     private void AdvanceCommit()
     {
-        var quorum = _committee.QuorumIndex(_log.Stored.Value);
+        var quorum = _progress.QuorumIndex(_log.Stored.Value);
         if (quorum <= _log.Committed.Index.Value || _log.Store.TermAt(new LogIndex(quorum)) != _term)
         {
             // What an earlier leader left open does not have to wait for a command if nobody who counts lacks it.
-            quorum = _committee.CommonIndex;
+            quorum = _progress.CommonIndex;
         }
 
-        _log.CommitUpTo(quorum, _committee);
+        _log.CommitUpTo(quorum, _progress);
     }
 
     /// <summary>Majority: appends the next change if one is due. False: this node was removed.</summary>
-    private bool TryChangeRoster()
+    private bool TryChangeConfig()
     {
         var committed = _log.Committed.Index.Value;
-        if (_committee.TryNoteLeavingVoters(committed))
+        if (_progress.TryNoteLeavingVoters(committed))
             _replicator.Want();
-        if (_log.Rosters.Current is null || !IsRosterSettled)
+        if (_log.Configs.Current is null || !IsRosterSettled)
             return true;
-        if (!_committee.HasLeader)
+        if (!_progress.HasLeader)
         {
             // A leaving leader names its successor first, so that the others need no election timeout.
             if (_departure.Phase != DeparturePhase.None)
@@ -217,9 +217,9 @@ internal sealed class Leadership
             return false;
         }
 
-        if (!_isLeaving && _committee.NextChange(committed) is { } change)
+        if (!_isLeaving && _progress.NextChange(committed) is { } change)
         {
-            Rest.End();
+            Quiescence.End();
             AppendOwn(change.Encode());
         }
 
@@ -233,7 +233,7 @@ internal sealed class Leadership
             return;
         foreach (var member in _departure.Waiting)
         {
-            if (member != _successor && _committee.MayRelease(member, IsRosterSettled))
+            if (member != _successor && _progress.MayRelease(member, IsRosterSettled))
                 _departure.Release(member);
         }
     }
@@ -257,15 +257,15 @@ internal sealed class Leadership
         var phase = DeparturePhase.Announced;
         foreach (var bond in _bonds)
         {
-            if (bond is { IsExtended: true, Departure: DeparturePhase.None } && _committee.MaySucceed(bond) && _committee.AcknowledgedBy(bond) is not null)
+            if (bond is { IsExtended: true, Departure: DeparturePhase.None } && _progress.MaySucceed(bond) && _progress.AcknowledgedBy(bond) is not null)
                 phase = DeparturePhase.None;
         }
 
         foreach (var bond in _bonds)
         {
-            if (bond.Departure != phase || !_committee.MaySucceed(bond))
+            if (bond.Departure != phase || !_progress.MaySucceed(bond))
                 continue;
-            if (!bond.IsExtended || _committee.AcknowledgedBy(bond) is not { } acknowledged || acknowledged < _log.Last.Index.Value)
+            if (!bond.IsExtended || _progress.AcknowledgedBy(bond) is not { } acknowledged || acknowledged < _log.Last.Index.Value)
                 continue;
 
             // Once: who does not want to lead is not asked again, and the others find out by themselves. Everybody is told, because

@@ -4,7 +4,7 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>Calls that a leader has taken in this turn, and appends at its end (docs/protocol/groups.md#calls).</summary>
-internal sealed class QueuedCalls(RaftSettings settings, Turn turn, PendingCalls pending)
+internal sealed class QueuedCalls(RaftSettings settings, StepContext step, PendingCalls pending)
 {
     private readonly List<QueuedCall> _calls = [];
     private readonly List<ReadOnlyMemory<byte>> _commands = [];
@@ -25,7 +25,7 @@ internal sealed class QueuedCalls(RaftSettings settings, Turn turn, PendingCalls
         foreach (var command in commands)
             bytes += command.Length;
         if (settings.IsMajority)
-            RosterEntry.AddCommands(commands, _commands);
+            ConfigEntry.AddCommands(commands, _commands);
         else
             _commands.AddRange(commands);
         _calls.Add(new QueuedCall(token, from, requestId, commands.Length, bytes, mode));
@@ -72,7 +72,7 @@ internal sealed class QueuedCalls(RaftSettings settings, Turn turn, PendingCalls
         foreach (var call in _calls)
         {
             if (call.Token is { } token)
-                turn.Fail(token, OfflineOutcome.Unknown, OfflineReason.LeadershipLost);
+                step.Fail(token, OfflineOutcome.Unknown, OfflineReason.LeadershipLost);
         }
     }
 
@@ -82,7 +82,7 @@ internal sealed class QueuedCalls(RaftSettings settings, Turn turn, PendingCalls
         foreach (var call in _calls)
         {
             if (call.Token is { } token)
-                turn.Effects.Commands.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
+                step.Effects.Commands.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
         }
     }
 
@@ -96,11 +96,11 @@ internal sealed class QueuedCalls(RaftSettings settings, Turn turn, PendingCalls
             if (call.Token is not { } token)
             {
                 if (call is { RequestId: { } id, From: { } caller })
-                    turn.Send(caller, RaftFrames.ForwardCommandAck(id, assigned));
+                    step.Send(caller, RaftFrames.ForwardCommandAck(id, assigned));
             }
             else if (call.Mode == SubmitMode.Feed)
             {
-                turn.Effects.Commands.Add(new CommandCompletion(token, null, assigned));
+                step.Effects.Commands.Add(new CommandCompletion(token, null, assigned));
             }
             else
             {

@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// Strong reads of Majority: answered once a quorum has answered a round that began after the read arrived, and the
 /// state contains what was committed then (docs/protocol/groups.md#strong-queries).
 /// </summary>
-internal sealed class QueuedReads(Turn turn, RaftLog log)
+internal sealed class QueuedReads(StepContext step, RaftLog log)
 {
     private const int MaxReadsPerPeer = 4096;
     private const int MaxReads = 65_536;
@@ -17,10 +17,10 @@ internal sealed class QueuedReads(Turn turn, RaftLog log)
     public int Count => _reads.Count;
 
     /// <summary>Puts all of them off.</summary>
-    public Grace Grace { get; } = new();
+    public DeadlineExtension DeadlineExtension { get; } = new();
 
     /// <summary>When the oldest one is due.</summary>
-    public TimeSpan Deadline => _reads.Count > 0 ? Grace.Of(_reads[0].Deadline) : TimeSpan.MaxValue;
+    public TimeSpan Deadline => _reads.Count > 0 ? DeadlineExtension.Of(_reads[0].Deadline) : TimeSpan.MaxValue;
 
     public void Add(Read read)
     {
@@ -46,11 +46,11 @@ internal sealed class QueuedReads(Turn turn, RaftLog log)
     }
 
     /// <summary>Answers those whose round is confirmed.</summary>
-    public void Answer(Committee committee)
+    public void Answer(ProgressTracker progress)
     {
         if (_reads.Count == 0 || _reads[0].Round == 0)
             return;
-        var confirmed = committee.ConfirmedRound;
+        var confirmed = progress.ConfirmedRound;
         var done = 0;
 
         // What is committed is applied at once here, so the state is at least as new as when the round began.
@@ -71,7 +71,7 @@ internal sealed class QueuedReads(Turn turn, RaftLog log)
     public void Expire()
     {
         var due = 0;
-        while (due < _reads.Count && Grace.Of(_reads[due].Deadline) <= turn.Now)
+        while (due < _reads.Count && DeadlineExtension.Of(_reads[due].Deadline) <= step.Now)
             Fail(_reads[due++]);
         _reads.RemoveRange(0, due);
     }
@@ -89,7 +89,7 @@ internal sealed class QueuedReads(Turn turn, RaftLog log)
         foreach (var read in _reads)
         {
             if (read.Token is { } token)
-                turn.Effects.Queries.Add(QueryCompletion.Redirected(token));
+                step.Effects.Queries.Add(QueryCompletion.Redirected(token));
         }
     }
 
@@ -99,7 +99,7 @@ internal sealed class QueuedReads(Turn turn, RaftLog log)
     {
         // A forwarded one is not answered: its caller gives up in time.
         if (read.Token is { } token)
-            turn.Effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
+            step.Effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
     }
 }
 

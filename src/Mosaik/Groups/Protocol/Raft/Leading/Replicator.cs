@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <summary>
 /// What a leader says to its members: every entry once, and heartbeats (docs/protocol/groups.md#leading).
 /// </summary>
-internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bonds, RaftLog log, Parts parts, Term term)
+internal sealed class Replicator(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PartitionTieBreak parts, Term term)
 {
     private const int PerEntry = 20;
 
@@ -37,10 +37,10 @@ internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bon
         TellAll(Message(NextRound(), log.Last, [], 0, successor), FrameKind.Heartbeat);
 
     /// <summary>The same, and that no heartbeat follows.</summary>
-    public void BeginRest() => TellAll(Message(NextRound(), log.Last, [], 0, beginsRest: true), FrameKind.Heartbeat);
+    public void BeginRest() => TellAll(Message(NextRound(), log.Last, [], 0, beginsQuiescence: true), FrameKind.Heartbeat);
 
     /// <summary>Tells one member that has just come.</summary>
-    public void Greet(BondView bond) => turn.Send(bond, Message(NextRound(), log.Last, [], 0), FrameKind.Heartbeat);
+    public void Greet(BondView bond) => step.Send(bond, Message(NextRound(), log.Last, [], 0), FrameKind.Heartbeat);
 
     /// <summary>
     /// Repeats the last entry for plain members, if it is not committed. They answer entries, not heartbeats: only so is it known that
@@ -56,7 +56,7 @@ internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bon
         foreach (var bond in bonds)
         {
             if (!bond.IsExtended)
-                turn.Send(bond, Message(NextRound(), previous, [last], last.Bytes.Length), FrameKind.Entries);
+                step.Send(bond, Message(NextRound(), previous, [last], last.Bytes.Length), FrameKind.Entries);
         }
     }
 
@@ -100,7 +100,7 @@ internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bon
                 bytes += entries[count++].Bytes.Length;
             var frame = Message(NextRound(), previous, entries[..count], bytes);
             if (onlyTo is { } one)
-                turn.Send(one, frame, kind);
+                step.Send(one, frame, kind);
             else
                 TellAll(frame, kind);
             previous = new LogCursor(entries[count - 1].Term, new LogIndex(previous.Index.Value + (ulong)count));
@@ -111,8 +111,8 @@ internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bon
     // What only one member gets does not postpone what all the others wait for.
     private void TellAll(SharedFrame frame, FrameKind kind)
     {
-        turn.Broadcast(frame, kind);
-        Deadline = turn.Now + settings.HeartbeatInterval;
+        step.Broadcast(frame, kind);
+        Deadline = step.Now + settings.HeartbeatInterval;
         _announcedCommit = log.Committed.Index.Value;
         _isWanted = false;
     }
@@ -120,12 +120,12 @@ internal sealed class Replicator(RaftSettings settings, Turn turn, BondTable bon
     private ulong NextRound() => ++Round;
 
     private SharedFrame Message(
-        ulong round, LogCursor previous, ReadOnlySpan<LogEntry> entries, long bytes, PeerId? successor = null, bool beginsRest = false)
+        ulong round, LogCursor previous, ReadOnlySpan<LogEntry> entries, long bytes, PeerId? successor = null, bool beginsQuiescence = false)
     {
         var tail = new MessageTail(log.LineageToSend, settings.IsMajority ? round : null)
         {
             Successor = successor,
-            BeginsRest = beginsRest,
+            BeginsQuiescence = beginsQuiescence,
             Part = entries.IsEmpty ? parts.Describe() : null,
         };
         return RaftFrames.AppendEntries(term, settings.Self, previous, entries, bytes, log.Committed.Index, tail);

@@ -7,7 +7,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// (docs/protocol/groups.md#leaving).
 /// </summary>
 internal sealed class VoteHandover(
-    RaftSettings settings, Turn turn, BondTable bonds, RosterLog rosters, Departure departure, VoterProgress progress)
+    RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, Departure departure, VoterProgress progress)
 {
     // When the leader learned that voters want to leave, and what was committed then; null while none wants to.
     private (TimeSpan At, ulong Committed)? _request;
@@ -19,12 +19,12 @@ internal sealed class VoteHandover(
     public bool TryNoteRequest(ulong committed)
     {
         var isNew = _request is null;
-        _request = departure.IsAnyAnnounced && departure.Waiting.Exists(departure.HasVote) ? _request ?? (turn.Now, committed) : null;
+        _request = departure.IsAnyAnnounced && departure.Waiting.Exists(departure.HasVote) ? _request ?? (step.Now, committed) : null;
         return isNew && _request is not null;
     }
 
     /// <summary>Whether a standby has answered since the request, and has what was committed then.</summary>
-    public bool CanTakeOver(BondView bond, Roster roster) => _request is { } request && IsStandby(bond, roster)
+    public bool CanTakeOver(BondView bond, VoterSet roster) => _request is { } request && IsStandby(bond, roster)
         && progress.HeardAt(bond.Member) >= request.At && progress.IndexOf(bond.Member) >= request.Committed;
 
     /// <summary>Whether a leaving member may go now.</summary>
@@ -32,7 +32,7 @@ internal sealed class VoteHandover(
     /// <param name="isRosterSettled">Whether the roster in force and an entry of the leader's term are committed.</param>
     public bool MayRelease(GroupMember member, bool isRosterSettled)
     {
-        if (rosters.Current is not { } roster || !departure.HasVote(member))
+        if (configs.Current is not { } roster || !departure.HasVote(member))
             return true;
         if (!isRosterSettled || roster.Count > settings.TargetSizeOf(roster))
             return false;
@@ -53,12 +53,12 @@ internal sealed class VoteHandover(
         && (member == settings.Member || progress.HeardAt(member) >= _request?.At);
 
     // A vote on a disk is not moved into memory: if the standby is about to stop as well, the group could never start again.
-    private bool IsStandby(BondView bond, Roster roster)
+    private bool IsStandby(BondView bond, VoterSet roster)
     {
         if (!bond.IsStayingVoter || roster.Contains(bond.Member))
             return false;
         var heardAt = progress.HeardAt(bond.Member) ?? (bond.MadeAt > progress.BeganAt ? bond.MadeAt : progress.BeganAt);
-        return turn.Now - heardAt <= settings.ElectionTimeout
+        return step.Now - heardAt <= settings.ElectionTimeout
             && (bond.IsDurable || departure.Waiting.Exists(member => roster.Contains(member) && !HasDisk(member)));
     }
 }

@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// one is added, then one removed (docs/protocol/groups.md#replacing-voters).
 /// </summary>
 internal sealed class VoterReplacement(
-    RaftSettings settings, Turn turn, BondTable bonds, RosterLog rosters, Absences absences, VoterProgress progress, Departure departure,
+    RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, LostVoters absences, VoterProgress progress, Departure departure,
     VoteHandover handover)
 {
     private readonly Zones _zones = new(settings, bonds);
@@ -29,9 +29,9 @@ internal sealed class VoterReplacement(
     }
 
     /// <summary>The change that is due and can be committed.</summary>
-    public RosterEntry? Next(ulong committed)
+    public ConfigEntry? Next(ulong committed)
     {
-        if (rosters.Current is not { } roster)
+        if (configs.Current is not { } roster)
             return null;
         var size = settings.TargetSizeOf(roster);
         if (ProposeResize(roster, size, committed) is { } resize)
@@ -39,7 +39,7 @@ internal sealed class VoterReplacement(
         if (roster.Count < size)
             return ProposeRebuild(roster, committed);
         var change = roster.Count <= size ? ProposeAdd(roster, committed) : ProposeRemove(roster);
-        return change is not null && CanCommit(change.Roster) ? change : null;
+        return change is not null && CanCommit(change.VoterSet) ? change : null;
     }
 
     /// <summary>The entry that removes a member is committed. Why it was removed, if that was proposed here.</summary>
@@ -53,7 +53,7 @@ internal sealed class VoterReplacement(
     private bool IsPresent(GroupMember member) => member == settings.Member || bonds.HasVoter(member);
 
     // The entry changes only the target, so the quorum of the current roster commits it. The steps that follow change one member each.
-    private RosterEntry? ProposeResize(Roster roster, int size, ulong committed)
+    private ConfigEntry? ProposeResize(VoterSet roster, int size, ulong committed)
     {
         var wanted = _agreement.Of(size);
         if (wanted == size || !CanCommit(roster))
@@ -63,11 +63,11 @@ internal sealed class VoterReplacement(
             available += departure.PhaseOf(member) == DeparturePhase.None ? 1 : 0;
         foreach (var bond in bonds)
             available += IsCandidate(bond, roster, committed) ? 1 : 0;
-        return wanted < size || available >= wanted ? new RosterEntry(RosterChangeKind.Resize, settings.Member, new Roster(roster.Members, wanted)) : null;
+        return wanted < size || available >= wanted ? new ConfigEntry(ConfigChangeKind.Resize, settings.Member, new VoterSet(roster.Members, wanted)) : null;
     }
 
     /// <summary>A roster below its target size, after a recovery or a resize, grows by whoever has caught up.</summary>
-    private RosterEntry? ProposeRebuild(Roster roster, ulong committed)
+    private ConfigEntry? ProposeRebuild(VoterSet roster, ulong committed)
     {
         BondView? chosen = null;
         foreach (var bond in bonds)
@@ -76,16 +76,16 @@ internal sealed class VoterReplacement(
                 chosen = Better(chosen, bond, roster);
         }
 
-        return chosen is null ? null : new RosterEntry(RosterChangeKind.Rebuild, chosen.Member, roster.With(chosen.Member));
+        return chosen is null ? null : new ConfigEntry(ConfigChangeKind.Rebuild, chosen.Member, roster.With(chosen.Member));
     }
 
-    private RosterEntry? ProposeAdd(Roster roster, ulong committed)
+    private ConfigEntry? ProposeAdd(VoterSet roster, ulong committed)
     {
         var chosen = ReplaceLost(roster, committed) ?? ReplaceLeaving(roster) ?? Rebalance(roster, committed);
-        return chosen is null ? null : new RosterEntry(RosterChangeKind.Add, chosen.Member, roster.With(chosen.Member));
+        return chosen is null ? null : new ConfigEntry(ConfigChangeKind.Add, chosen.Member, roster.With(chosen.Member));
     }
 
-    private BondView? ReplaceLost(Roster roster, ulong committed)
+    private BondView? ReplaceLost(VoterSet roster, ulong committed)
     {
         var isAnyLost = false;
         foreach (var member in roster.Members)
@@ -111,7 +111,7 @@ internal sealed class VoterReplacement(
         return chosen;
     }
 
-    private BondView? ReplaceLeaving(Roster roster)
+    private BondView? ReplaceLeaving(VoterSet roster)
     {
         if (!handover.IsRequested)
             return null;
@@ -126,7 +126,7 @@ internal sealed class VoterReplacement(
     }
 
     /// <summary>A standby whose zone has at least two voters fewer than another zone. Each such swap evens the zones out, so they end.</summary>
-    private BondView? Rebalance(Roster roster, ulong committed)
+    private BondView? Rebalance(VoterSet roster, ulong committed)
     {
         if (!_zones.AreSeveral)
             return null;
@@ -151,12 +151,12 @@ internal sealed class VoterReplacement(
     }
 
     // Bonds come in ascending order, so the smallest id wins among zones with equally many voters.
-    private BondView Better(BondView? best, BondView next, Roster roster) =>
+    private BondView Better(BondView? best, BondView next, VoterSet roster) =>
         best is null || Crowding(next.Member, roster) < Crowding(best.Member, roster) ? next : best;
 
-    private int Crowding(GroupMember member, Roster roster) => _zones.VotersBeside(member, roster, countsSelf: departure.Phase == DeparturePhase.None);
+    private int Crowding(GroupMember member, VoterSet roster) => _zones.VotersBeside(member, roster, countsSelf: departure.Phase == DeparturePhase.None);
 
-    private bool IsCandidate(BondView bond, Roster roster, ulong committed)
+    private bool IsCandidate(BondView bond, VoterSet roster, ulong committed)
     {
         if (!bond.IsVoter || roster.Contains(bond.Member) || bond.Departure != DeparturePhase.None)
             return false;
@@ -164,7 +164,7 @@ internal sealed class VoterReplacement(
             && progress.IndexOf(bond.Member) >= Math.Min(committed, _commitAtPreviousTick);
     }
 
-    private RosterEntry? ProposeRemove(Roster roster)
+    private ConfigEntry? ProposeRemove(VoterSet roster)
     {
         (GroupMember Member, VoterRemoval Reason)? chosen = null;
         var isAnyAbsent = false;
@@ -181,7 +181,7 @@ internal sealed class VoterReplacement(
             }
         }
 
-        var isReplacing = rosters.Last?.Change == RosterChangeKind.Add;
+        var isReplacing = configs.Last?.Change == ConfigChangeKind.Add;
         if (chosen is null && isAnyAbsent && !isReplacing)
             chosen = (roster.Members.First(member => !IsPresent(member)), VoterRemoval.Absent);
         chosen ??= NextLeaving(roster);
@@ -189,11 +189,11 @@ internal sealed class VoterReplacement(
             return null;
         _removal = chosen ?? (isReplacing ? Displaced(roster) : (MostCrowded(roster), VoterRemoval.Surplus));
         var removed = _removal.Value.Member;
-        return roster.Contains(removed) ? new RosterEntry(RosterChangeKind.Remove, removed, roster.Without(removed)) : null;
+        return roster.Contains(removed) ? new ConfigEntry(ConfigChangeKind.Remove, removed, roster.Without(removed)) : null;
     }
 
     // Members that may be gone at any moment come first. The leader comes last, so that the leadership changes only once.
-    private (GroupMember, VoterRemoval)? NextLeaving(Roster roster)
+    private (GroupMember, VoterRemoval)? NextLeaving(VoterSet roster)
     {
         GroupMember[] leaving = [.. roster.Members.Where(member => departure.PhaseOf(member) > DeparturePhase.None)];
         return leaving.Length == 0
@@ -202,15 +202,15 @@ internal sealed class VoterReplacement(
     }
 
     /// <summary>All members are present after an addition: it is undone, unless it has evened out the zones.</summary>
-    private (GroupMember, VoterRemoval) Displaced(Roster roster)
+    private (GroupMember, VoterRemoval) Displaced(VoterSet roster)
     {
-        var added = rosters.Last?.Subject ?? default;
+        var added = configs.Last?.Subject ?? default;
         var crowded = MostCrowded(roster);
         return Crowding(crowded, roster) > Crowding(added, roster) ? (crowded, VoterRemoval.Rebalanced) : (added, VoterRemoval.Surplus);
     }
 
     // Never the leader: removing it would cost an election, and a crowded zone always has another voter.
-    private GroupMember MostCrowded(Roster roster) =>
+    private GroupMember MostCrowded(VoterSet roster) =>
         roster.Members.Where(member => member != settings.Member).MaxBy(member => (Crowding(member, roster), !handover.HasDisk(member), member));
 
     // Superseded ones first, then departed ones, then the one longest without a bond; members come in ascending order.
@@ -231,13 +231,13 @@ internal sealed class VoterReplacement(
         if (absences.HasDeparted(member))
             return VoterRemoval.Departed;
         var isInfinite = settings.VoterReplacementDelay < TimeSpan.Zero;
-        return !isInfinite && turn.Now - AbsentSince(member) >= settings.VoterReplacementDelay ? VoterRemoval.Absent : null;
+        return !isInfinite && step.Now - AbsentSince(member) >= settings.VoterReplacementDelay ? VoterRemoval.Absent : null;
     }
 
     private TimeSpan AbsentSince(GroupMember member) => absences.Since(member, progress.BeganAt);
 
     // A change that cannot be committed would block the group for good.
-    private bool CanCommit(Roster proposed)
+    private bool CanCommit(VoterSet proposed)
     {
         var answering = 0;
         foreach (var member in proposed.Members)
@@ -246,5 +246,5 @@ internal sealed class VoterReplacement(
     }
 
     private bool IsAnswering(GroupMember member) => member == settings.Member || (bonds.HasVoter(member)
-        && progress.HeardAt(member) is { } heard && turn.Now - heard <= settings.ElectionTimeout);
+        && progress.HeardAt(member) is { } heard && step.Now - heard <= settings.ElectionTimeout);
 }

@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leaving;
 /// The heartbeat that names the successor follows, on the same bond, the acknowledgements of all calls up to the end of the leader's log. If
 /// the successor's log has nothing more of that term, no unacknowledged call is in the log.
 /// </remarks>
-internal sealed class CarriedCalls(RaftSettings settings, Turn turn, PendingCalls pending)
+internal sealed class CarriedCalls(RaftSettings settings, StepContext step, PendingCalls pending)
 {
     // The last handover that was announced, and the one whose calls are still pending.
     private Handover? _latest;
@@ -32,7 +32,7 @@ internal sealed class CarriedCalls(RaftSettings settings, Turn turn, PendingCall
         if (_latest?.Term != term || _latest.Leader != leader)
             _latest = new Handover(term, leader);
         _latest.End = end ?? _latest.End;
-        Deadline = turn.Now + settings.ForwardTimeout;
+        Deadline = step.Now + settings.ForwardTimeout;
     }
 
     /// <summary>The heartbeat that names the successor was overtaken by the successor's request for votes.</summary>
@@ -50,7 +50,7 @@ internal sealed class CarriedCalls(RaftSettings settings, Turn turn, PendingCall
     {
         if (_carried is null && _latest?.Term != term)
             return false;
-        pending.RedirectQueries(turn.Effects);
+        pending.RedirectQueries(step.Effects);
         _carried ??= pending.Count > 0 ? _latest : null;
         return true;
     }
@@ -66,11 +66,11 @@ internal sealed class CarriedCalls(RaftSettings settings, Turn turn, PendingCall
     public void Settle()
     {
         if (_carried is { Leader: { } bond } carried && carried.LastKept <= carried.End)
-            pending.RedirectCommands(bond, turn.Effects);
-        if (turn.Now >= Deadline)
+            pending.RedirectCommands(bond, step.Effects);
+        if (step.Now >= Deadline)
         {
             if (_carried is not null)
-                pending.FailAll(turn.Effects);
+                pending.FailAll(step.Effects);
             (_latest, Deadline) = (null, TimeSpan.MaxValue);
         }
 

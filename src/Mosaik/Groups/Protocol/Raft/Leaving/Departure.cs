@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leaving;
 /// The leader releases each leaving member, because only the leader knows whether a roster change is about to depend on that member. The
 /// rules here decide when there is no leader, when the leader is of an earlier version, and when it does not answer.
 /// </remarks>
-internal sealed class Departure(RaftSettings settings, Turn turn, BondTable bonds, RosterLog rosters)
+internal sealed class Departure(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs)
 {
     // The end of a grace period that is running.
     private TimeSpan? _due;
@@ -18,7 +18,7 @@ internal sealed class Departure(RaftSettings settings, Turn turn, BondTable bond
     public DeparturePhase Phase { get; private set; }
 
     /// <summary>When <see cref="Review"/> may decide otherwise without any input.</summary>
-    public TimeSpan Deadline => Phase == DeparturePhase.Announced && _due is { } due && due > turn.Now ? due : TimeSpan.MaxValue;
+    public TimeSpan Deadline => Phase == DeparturePhase.Announced && _due is { } due && due > step.Now ? due : TimeSpan.MaxValue;
 
     /// <summary>Whether this node or a bonded member waits to be released.</summary>
     public bool IsAnyAnnounced => Phase == DeparturePhase.Announced || HasBond(static (_, bond) => bond.Departure == DeparturePhase.Announced);
@@ -53,7 +53,7 @@ internal sealed class Departure(RaftSettings settings, Turn turn, BondTable bond
         member == settings.Member ? Phase : bonds.Find(member) is { IsVoter: true } bond ? bond.Departure : null;
 
     /// <summary>Whether a member is in the roster in force or in the last committed one.</summary>
-    public bool HasVote(GroupMember member) => rosters.Current?.Contains(member) == true || rosters.Committed?.Contains(member) == true;
+    public bool HasVote(GroupMember member) => configs.Current?.Contains(member) == true || configs.Committed?.Contains(member) == true;
 
     /// <summary>This node begins to leave.</summary>
     public void Announce() => Reach(DeparturePhase.Announced);
@@ -71,14 +71,14 @@ internal sealed class Departure(RaftSettings settings, Turn turn, BondTable bond
         }
 
         bond.Departure = DeparturePhase.Final;
-        turn.Send(bond, RaftFrames.Leaving(LeavingStep.Released));
+        step.Send(bond, RaftFrames.Leaving(LeavingStep.Released));
     }
 
     /// <summary>Tells a bond how far this node is. On a new bond that precedes every answer, so no leader takes this node for a standby.</summary>
     public void Tell(BondView bond)
     {
         if (Phase != DeparturePhase.None && bond.AnnouncesDeparture)
-            turn.Send(bond, RaftFrames.Leaving(Phase == DeparturePhase.Final ? LeavingStep.Final : LeavingStep.Announced));
+            step.Send(bond, RaftFrames.Leaving(Phase == DeparturePhase.Final ? LeavingStep.Final : LeavingStep.Announced));
     }
 
     /// <summary>Handles the message Leaving; false if it is malformed.</summary>
@@ -89,7 +89,7 @@ internal sealed class Departure(RaftSettings settings, Turn turn, BondTable bond
         if ((LeavingStep)step == LeavingStep.Final)
             bond.Departure = DeparturePhase.Final;
         else if ((LeavingStep)step == LeavingStep.Announced && bond.Departure == DeparturePhase.None)
-            (bond.Departure, bond.AnnouncedAt) = (DeparturePhase.Announced, turn.Now);
+            (bond.Departure, bond.AnnouncedAt) = (DeparturePhase.Announced, step.Now);
         else if ((LeavingStep)step == LeavingStep.Released && Phase == DeparturePhase.Announced)
             Finish();
         return true;
@@ -102,7 +102,7 @@ internal sealed class Departure(RaftSettings settings, Turn turn, BondTable bond
     {
         if (Phase != DeparturePhase.Announced)
             return;
-        var roster = rosters.Current;
+        var roster = configs.Current;
         if (settings.IsMajority && (roster is null || Remaining(roster) < roster.Quorum))
         {
             Finish();   // no roster change can be committed, with or without this node
@@ -132,24 +132,24 @@ internal sealed class Departure(RaftSettings settings, Turn turn, BondTable bond
 
     private void FinishAfterGrace()
     {
-        _due ??= turn.Now + GracePeriod;
-        if (turn.Now >= _due)
+        _due ??= step.Now + GracePeriod;
+        if (step.Now >= _due)
             Finish();
     }
 
     /// <summary>How many members of a roster can still be counted on.</summary>
-    private int Remaining(Roster roster) => roster.Members.Count(member => PhaseOf(member) < DeparturePhase.Final);
+    private int Remaining(VoterSet roster) => roster.Members.Count(member => PhaseOf(member) < DeparturePhase.Final);
 
-    private bool IsChanging(Roster roster) => roster != rosters.Committed || roster.Count > settings.TargetSizeOf(roster);
+    private bool IsChanging(VoterSet roster) => roster != configs.Committed || roster.Count > settings.TargetSizeOf(roster);
 
-    private bool IsNeeded(Roster roster) => HasVote(settings.Member)
+    private bool IsNeeded(VoterSet roster) => HasVote(settings.Member)
         && (IsChanging(roster) || HoldsQuorum || HasBond(static (self, bond) => self.IsStandby(bond)));
 
     private bool IsStandby(BondView bond) => bond.IsStayingVoter && !HasVote(bond.Member) && (bond.IsDurable || !settings.IsDurable);
 
     // A leader of an earlier version replaces a voter only after it has departed. Leaving voters therefore depart one at a time, by id, each
     // when the others and one standby are a quorum of the enlarged roster.
-    private bool IsOwnTurn(Roster roster) => !IsChanging(roster) && Remaining(roster) > (roster.Count + 1) / 2
+    private bool IsOwnTurn(VoterSet roster) => !IsChanging(roster) && Remaining(roster) > (roster.Count + 1) / 2
         && !roster.Members.Any(member => member < settings.Member && PhaseOf(member) == DeparturePhase.Announced);
 
     private bool HasBond(Func<Departure, BondView, bool> isMatch)

@@ -34,7 +34,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     public Term? Term { get; init; }
 
     /// <summary>Whether no heartbeat follows this one until something happens.</summary>
-    public bool BeginsRest { get; init; }
+    public bool BeginsQuiescence { get; init; }
 
     /// <summary>In the answer of a member that catches up: the bytes of a snapshot that it has received.</summary>
     public ulong? SnapshotBytes { get; init; }
@@ -65,7 +65,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
         if (Term is { } term)
             WriteNumber(ref writer, TermType, term.Value);
 
-        if (BeginsRest)
+        if (BeginsQuiescence)
         {
             writer.WriteUInt64(RestType);
             writer.WriteBytes([]);
@@ -141,7 +141,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
         }
         else if (type == RestType)
         {
-            tail = this with { BeginsRest = true };
+            tail = this with { BeginsQuiescence = true };
         }
 
         return true;

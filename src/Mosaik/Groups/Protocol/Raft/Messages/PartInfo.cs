@@ -4,8 +4,8 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 
 /// <summary>What a leader or a candidate says of its part of the network while parts may be meeting.</summary>
 /// <param name="Size">How many members the part has.</param>
-/// <param name="TermEnds">The last committed entry of each of its latest terms, the newest first; at least one.</param>
-internal sealed record PartInfo(ulong Size, IReadOnlyList<LogCursor> TermEnds)
+/// <param name="TermHistory">The last committed entry of each of its latest terms, the newest first; at least one.</param>
+internal sealed record PartInfo(ulong Size, IReadOnlyList<LogCursor> TermHistory)
 {
     /// <summary>How many terms are named at most.</summary>
     public const int MaxTerms = 8;
@@ -36,7 +36,7 @@ internal sealed record PartInfo(ulong Size, IReadOnlyList<LogCursor> TermEnds)
         Span<byte> room = stackalloc byte[MaxLength];
         var value = new PostcardWriter(room);
         value.WriteUInt64(Size);
-        foreach (var end in TermEnds)
+        foreach (var end in TermHistory)
             end.Write(ref value);
         writer.WriteBytes(value.Written);
     }

@@ -101,7 +101,7 @@ internal enum RaftMessageKind : byte
     StateSync = 5,
 
     /// <summary>What a member has had on its disk; only between those that have one. Far from the numbers that Rust may come to use.</summary>
-    DiskMark = 64,
+    DurableWatermark = 64,
 
     /// <summary>A follower does not rest, and needs heartbeats; only on bonds with a pulse.</summary>
     Wake = 65,

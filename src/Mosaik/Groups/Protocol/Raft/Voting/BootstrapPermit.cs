@@ -3,7 +3,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// <summary>What a voter may do while its log has no roster. The driver derives it from what it knows of other nodes.</summary>
 internal enum BootstrapPermit
 {
-    /// <summary>The voter may bootstrap the group among as many voters as <see cref="FoundingRule"/> allows.</summary>
+    /// <summary>The voter may bootstrap the group among as many voters as <see cref="BootstrapQuorum"/> allows.</summary>
     Bounded,
 
     /// <summary>Every known voter is bonded, so the voter may bootstrap among any number if all of them vote for it.</summary>

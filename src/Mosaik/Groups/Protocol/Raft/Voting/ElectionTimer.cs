@@ -4,7 +4,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>When a node that hears no leader asks for votes (docs/protocol/groups.md#elections).</summary>
 internal sealed class ElectionTimer(
-    RaftSettings settings, Turn turn, IRaftMachine machine, Electorate electorate, RandomSource random)
+    RaftSettings settings, StepContext step, IRaftMachine machine, QuorumPolicy quorumPolicy, RandomSource random)
 {
     private const int OutsiderFactor = 3;
     private const int MostVainLeads = 4;
@@ -28,14 +28,14 @@ internal sealed class ElectionTimer(
     public bool Yields { get; set; }
 
     /// <summary>Whether this node has just joined: others may know more.</summary>
-    public bool IsYoung => turn.Now < _joinedAt + settings.BootstrapDelay;
+    public bool IsYoung => step.Now < _joinedAt + settings.BootstrapDelay;
 
     /// <summary>Whether a candidacy is allowed by now; the first one waits for the bootstrap delay.</summary>
-    public bool IsOpen => turn.Now >= Earliest;
+    public bool IsOpen => step.Now >= Earliest;
 
     private TimeSpan Earliest => _hasCampaigned ? TimeSpan.MinValue : _joinedAt + (_firstTimeout * Factor);
 
-    private bool IsOutsider => electorate.IsOutsider(settings.Member);
+    private bool IsOutsider => quorumPolicy.IsOutsider(settings.Member);
 
     private double Factor => (double)machine.Preference.Factor * (IsOutsider ? OutsiderFactor : 1);
 
@@ -43,7 +43,7 @@ internal sealed class ElectionTimer(
     /// <param name="knowsRoster">Whether it knows who counts, and has no need to wait for whoever else may be there.</param>
     public void Start(bool knowsRoster = false)
     {
-        _joinedAt = turn.Now;
+        _joinedAt = step.Now;
         _firstTimeout = settings.BootstrapDelay + DrawTimeout();
         if (knowsRoster)
             _firstTimeout = TimeSpan.Zero;
@@ -55,7 +55,7 @@ internal sealed class ElectionTimer(
     {
         // An outsider leaves the lead at once: if the members are reluctant, it has to wait ever longer until one is first.
         var patience = IsOutsider ? 1 << _vainLeads : _vainCatchUps == 0 ? 1 : 2 << _vainCatchUps;
-        Deadline = turn.Now + (DrawTimeout() * Factor * patience);
+        Deadline = step.Now + (DrawTimeout() * Factor * patience);
         if (Yields)
             Deadline += settings.ElectionTimeoutJitter;
         if (Deadline < Earliest)
@@ -66,7 +66,7 @@ internal sealed class ElectionTimer(
     public void RestartAt(TimeSpan at)
     {
         Restart();
-        var due = Deadline - (turn.Now - at);
+        var due = Deadline - (step.Now - at);
         Deadline = due > Earliest ? due : Earliest;
     }
 
@@ -74,7 +74,7 @@ internal sealed class ElectionTimer(
     public void Hurry()
     {
         var most = settings.ElectionTimeoutJitter > LeastCorrection ? settings.ElectionTimeoutJitter : LeastCorrection;
-        var soon = turn.Now + (DrawUpTo(most) * Factor);
+        var soon = step.Now + (DrawUpTo(most) * Factor);
         if (soon < Earliest)
             soon = Earliest;
         if (soon < Deadline)
@@ -86,7 +86,7 @@ internal sealed class ElectionTimer(
     {
         // What asks for a candidacy may repeat itself before the first one is allowed, and must not postpone it.
         var earliest = Earliest;
-        if (earliest > turn.Now && earliest < Deadline)
+        if (earliest > step.Now && earliest < Deadline)
             Deadline = earliest;
     }
 

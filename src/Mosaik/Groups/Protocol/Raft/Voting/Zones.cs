@@ -24,7 +24,7 @@ internal sealed class Zones(RaftSettings settings, BondTable bonds)
     /// <param name="member">This node or a bonded member.</param>
     /// <param name="roster">The roster, which need not contain the member.</param>
     /// <param name="countsSelf">False if this node is leaving.</param>
-    public int VotersBeside(GroupMember member, Roster roster, bool countsSelf = true)
+    public int VotersBeside(GroupMember member, VoterSet roster, bool countsSelf = true)
     {
         var zone = member == settings.Member ? settings.Zone : bonds.Find(member)?.Profile.Zone;
         var count = 0;
@@ -40,7 +40,7 @@ internal sealed class Zones(RaftSettings settings, BondTable bonds)
     }
 
     /// <summary>The greatest <see cref="VotersBeside"/> among the members of a roster.</summary>
-    public int MostBeside(Roster roster)
+    public int MostBeside(VoterSet roster)
     {
         var most = 0;
         foreach (var member in roster.Members)

@@ -1,0 +1,76 @@
+using System.Buffers;
+using Mosaik.Collections.Persistent;
+using Mosaik.Collections.Protocol.Merging;
+using Mosaik.Collections.Protocol.Sync;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Sync;
+
+namespace Mosaik.Collections.Protocol;
+
+/// <summary>
+/// A collection on a disk (docs/protocol/storage.md#snapshots): what it has come from, then its items in the order of the tree, with the bytes
+/// that they have in snapshots.
+/// </summary>
+internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
+{
+    /// <inheritdoc/>
+    /// <remarks>A member that is stopped in the middle of a merge begins with its own history again, and merges what is left of it.</remarks>
+    public bool NeedsOldLog => replica.History is { IsMerging: true };
+
+    /// <inheritdoc/>
+    public ISnapshotReader Save() => new Saved(replica.History?.Ancestry.Encode() ?? default, replica.Core.FreezeItems());
+
+    /// <inheritdoc/>
+    public void Restore(IReadOnlyList<ReadOnlyMemory<byte>> pieces, LogCursor cursor)
+    {
+        var items = new OrderedItems(replica.Core.IsKeyed);
+        foreach (var piece in pieces.Skip(1))
+        {
+            var reader = new CommandReader(piece.Span, isCheck: false);
+            while (reader.Position < piece.Length)
+            {
+                if (replica.Core.ReadItem(ref reader, out var rank) is not { } item || !items.TryAdd([(rank, item)]))
+                    throw new InvalidDataException($"Item {items.Count} on the disk is not an item of this collection. Has the type of its keys changed?");
+            }
+        }
+
+        var tree = items.Build() ?? default;
+        replica.Install(tree, cursor, new Installation(tree, []) { Ancestry = Ancestry.Read(pieces[0].Span) });
+        replica.History?.Checkpoints.OnRestored(replica.Core.Freeze(cursor.Index.Value));
+    }
+
+    private sealed class Saved(ReadOnlyMemory<byte> ancestry, Tree<StoredItem> items) : ISnapshotReader
+    {
+        private const int PieceBytes = 64 * 1024;
+
+        private readonly ArrayBufferWriter<byte> _piece = new();
+        private int _next = -1;
+
+        public SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece)
+        {
+            piece = ancestry;
+            if (_next < 0)
+            {
+                _next = 0;
+                return SnapshotPiece.Piece;
+            }
+
+            _piece.ResetWrittenCount();
+            foreach (var item in items.Range(_next, items.Count - _next))
+            {
+                if (_piece.WrittenCount > 0 && _piece.WrittenCount + item.Bytes.Length > PieceBytes)
+                    break;
+                _piece.Write(item.Bytes);
+                _next++;
+            }
+
+            piece = _piece.WrittenMemory;
+            return piece.IsEmpty ? SnapshotPiece.End : SnapshotPiece.Piece;
+        }
+
+        public void Dispose()
+        {
+            // The tree is immutable, and goes with this object.
+        }
+    }
+}

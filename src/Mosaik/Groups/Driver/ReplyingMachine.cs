@@ -1,0 +1,74 @@
+using System.Runtime.InteropServices;
+using Mosaik.Groups.Driver.Calls;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver;
+
+/// <summary>A machine with replies: keeps those somebody on this node waits for until their call is complete.</summary>
+internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
+    IStateMachine<TCommand, TQuery, TResult, TReply> machine, Func<IStateMachine<TCommand, TQuery, TResult, TReply>>? factory, DatumFormat format)
+    : GroupMachine<TCommand, TQuery, TResult>(machine, factory, format)
+{
+    // Of consecutive commands; those before the last answered one are not needed any more.
+    private readonly List<TReply> _kept = [];
+    private ulong _firstKept;
+    private ulong _answered;
+    private TReply[] _replies = [];
+
+    /// <inheritdoc/>
+    public override bool HasReplies => true;
+
+    /// <inheritdoc/>
+    public override void Answer(object call, LogRange assigned)
+    {
+        base.Answer(call, assigned);
+        if (call is not ReplyCall<TReply> waiting)
+            return;
+        var (first, last) = (assigned.Start.Value, assigned.End.Value);
+        if (first >= _firstKept && last < _firstKept + (ulong)_kept.Count)
+            waiting.Replies = CollectionsMarshal.AsSpan(_kept).Slice((int)(first - _firstKept), (int)assigned.Count).ToArray();
+        _answered = last;
+    }
+
+    private protected override void Apply(ReadOnlySpan<TCommand> commands, int offset, in ApplyContext context)
+    {
+        MakeRoom(offset + commands.Length);
+        ((IStateMachine<TCommand, TQuery, TResult, TReply>)Machine).ApplyBatch( // made by the constructor's factory
+            commands, _replies.AsSpan(offset, commands.Length), context);
+    }
+
+    private protected override object? ReplyTo(int offset) => _replies[offset];
+
+    private protected override void EndBatch(int count, ulong first, LogRange? awaited)
+    {
+        MakeRoom(count);
+        Keep(_replies.AsSpan(0, count), first, awaited);
+        Array.Clear(_replies, 0, count);
+    }
+
+    private void MakeRoom(int count)
+    {
+        if (_replies.Length < count)
+            Array.Resize(ref _replies, Math.Max(count, 2 * _replies.Length));
+    }
+
+    private void Keep(ReadOnlySpan<TReply> replies, ulong first, LogRange? awaited)
+    {
+        // Something is left only of a call whose commands were not all in the last batch: it goes on here.
+        if (awaited is not { } range || range.Start.Value != _firstKept + (ulong)_kept.Count)
+        {
+            _kept.Clear();
+            _answered = 0;
+        }
+        else if (_answered >= _firstKept)
+        {
+            _kept.RemoveRange(0, (int)Math.Min((ulong)_kept.Count, _answered + 1 - _firstKept));
+        }
+
+        if (awaited is not { } wanted)
+            return;
+        _firstKept = wanted.Start.Value - (ulong)_kept.Count;
+        var from = (int)(wanted.Start.Value - first);
+        _kept.AddRange(replies.Slice(from, (int)wanted.Count));
+    }
+}

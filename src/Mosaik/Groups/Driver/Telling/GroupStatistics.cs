@@ -1,0 +1,103 @@
+using Mosaik.Diagnostics;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Telling;
+
+/// <summary>What a member tells those who watch the network, beside its status: its events, and how long writes take.</summary>
+/// <remarks>Written in turns of the group's loop, read by anybody.</remarks>
+/// <param name="node">Has the clock and the chronicle.</param>
+/// <param name="group">The group.</param>
+/// <param name="name">What others may learn that it is called; null = nothing.</param>
+internal sealed class GroupStatistics(GroupsContext node, GroupId group, string? name)
+{
+    private readonly Lock _lock = new();
+    private (long Count, TimeSpan Time) _writes;
+    private TimeSpan _leaderChangedAt = node.Now;
+    private PeerId? _lastLeader;
+    private object? _timed;
+    private TimeSpan _timedFrom;
+
+    public string? Name => name;
+
+    /// <summary>Why the group has terminated. It is set before the last status is published.</summary>
+    public Exception? Failure { get; private set; }
+
+    /// <summary>The id that events are noted under.</summary>
+    public GroupId Group { get; set; } = group;
+
+    /// <summary>The writes that were timed, and their time in all.</summary>
+    public (long Count, TimeSpan Time) Writes
+    {
+        get
+        {
+            lock (_lock)
+                return _writes;
+        }
+    }
+
+    /// <summary>For how long the same leader has been known, or none.</summary>
+    public TimeSpan LeaderAge
+    {
+        get
+        {
+            lock (_lock)
+                return node.Now - _leaderChangedAt;
+        }
+    }
+
+    /// <summary>A write was handed to the core. One is timed at a time, which costs the others a comparison.</summary>
+    public void OnWriteBegun(object call)
+    {
+        if (_timed is null)
+            (_timed, _timedFrom) = (call, node.Now);
+    }
+
+    public void OnWriteEnded(object call, bool isDone)
+    {
+        if (!ReferenceEquals(call, _timed))
+            return;
+        _timed = null;
+        if (!isDone)
+            return;
+        var time = node.Now - _timedFrom;
+        lock (_lock)
+            _writes = (_writes.Count + 1, _writes.Time + time);
+    }
+
+    public void OnEvent(RaftEvent item)
+    {
+        if (item is RaftEvent.LeaderElected or RaftEvent.LeaderLost)
+        {
+            lock (_lock)
+                _leaderChangedAt = node.Now;
+        }
+
+        switch (item)
+        {
+            case RaftEvent.LeaderElected e when e.Leader != _lastLeader:
+                Note(new Happening(HappeningKind.NewLeader, e.Leader) { Other = _lastLeader });
+                _lastLeader = e.Leader;
+                break;
+            case RaftEvent.NoQuorum e when _lastLeader is not null: // every founding begins with too few
+                Note(new Happening(HappeningKind.NoQuorum) { Text = $"{e.Present} of the {e.Needed} voters that it needs" });
+                break;
+            case RaftEvent.VoterRemoved e:
+                Note(new Happening(HappeningKind.VoterRemoved, e.Member.PeerId));
+                break;
+        }
+    }
+
+    public void OnTakenBack(in RaftDivergence divergence) => Note(new Happening(HappeningKind.TakenBack, divergence.Leader)
+    {
+        Number = (long)(divergence.From.Index.Value - Math.Min(divergence.To.Index.Value, divergence.From.Index.Value)),
+    });
+
+    public void OnFailed(Exception cause)
+    {
+        Failure = cause;
+        Note(new Happening(HappeningKind.GroupEnded) { Number = cause is StorageException storage ? 1 + (int)storage.Problem : 0 });
+    }
+
+    private void Note(Happening item) => node.Note(item with { Subject = Group, SubjectName = name ?? "" });
+}

@@ -1,0 +1,142 @@
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Networking.Driver;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver.Telling;
+
+/// <summary>Publishes what a group is on this node: its status, who leads, and what was taken back.</summary>
+internal sealed class StatusPublisher
+{
+    private readonly GroupContext _context;
+    private readonly LogGauge? _logGauge;
+    private readonly LeadershipSource _leadership = new();
+    private readonly TaskSet _tasks;
+    private (int Voters, int Others) _committee;
+
+    /// <param name="context">Of the group.</param>
+    /// <param name="logGauge">Measures the log; null = it is not in memory.</param>
+    public StatusPublisher(GroupContext context, LogGauge? logGauge)
+    {
+        _context = context;
+        _logGauge = logGauge;
+        _tasks = new TaskSet(context.Scheduler);
+        Status = new ObservedValue<GroupStatus>(
+            new GroupStatus(new RaftStatus
+            {
+                IsVoter = !context.CountsVoters,
+                IsAuthorized = context.Options.Tickets.Count == 0,
+                Voters = [],
+            }),
+            context.Scheduler)
+        {
+            Time = context.TimeProvider,
+        };
+        Divergences = new DivergenceHub<RaftDivergence>(context.Scheduler);
+    }
+
+    /// <summary>What is published.</summary>
+    public ObservedValue<GroupStatus> Status { get; }
+
+    /// <summary>Entries that were taken back.</summary>
+    public DivergenceHub<RaftDivergence> Divergences { get; }
+
+    /// <summary>Cancelled when this node's leadership ends; of a node that does not lead, cancelled already.</summary>
+    public CancellationToken LeadershipToken => _leadership.Token;
+
+    /// <summary>Entries were taken back: the way back is published before what is committed since.</summary>
+    public void Tell(IReadOnlyList<RaftDivergence> divergences)
+    {
+        Invariant.Holds(_context.Loop.IsCurrent);
+        foreach (var divergence in divergences)
+        {
+            if (divergence.IsRebuilt)
+                GroupsLog.Diverged(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
+            else
+                GroupsLog.MachineNotRebuildable(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
+            _context.Metrics.Reverted();
+            _context.Account.OnTakenBack(divergence);
+            var before = Status.Current;
+            Status.Publish(before.Next(before.Core with { Committed = divergence.To, IsOnline = false }));
+            Divergences.Post(divergence);
+        }
+    }
+
+    /// <summary>A turn has ended like this.</summary>
+    /// <param name="now">What is true of the core.</param>
+    /// <param name="bonds">How many bonds there are.</param>
+    public void Tell(in RaftStatus now, int bonds)
+    {
+        Invariant.Holds(_context.Loop.IsCurrent);
+        TellCommittee(now.CommitteeSize, bonds);
+        var before = Status.Current;
+        var after = before.Next(now);
+        if (ReferenceEquals(after, before))
+            return;
+        if (after.IsOnline && !before.IsOnline)
+            FirstRehearsal.Begin(_context, _tasks);
+        if (after.IsLeader != before.IsLeader)
+            ChangeLeadership(after.IsLeader);
+        if (after.Committed != before.Committed)
+            _context.Metrics.Committed(after.Committed.Index);
+        if (after.Log != before.Log)
+            _logGauge?.Look();
+        Status.Publish(after);
+    }
+
+    /// <summary>The group has ended; nothing more is told.</summary>
+    public void End(Exception error)
+    {
+        var last = Status.Current;
+        if (last.IsLeader)
+            ChangeLeadership(isLeader: false);
+        if (error.InnerException is { } cause)
+            _context.Account.OnFailed(cause);
+        Status.Publish(last.Next(last.Core with
+        {
+            State = RaftState.Terminated,
+            Leader = null,
+            IsLeader = false,
+            IsOnline = false,
+            IsRosterComplete = false,
+        }));
+        Status.Fail(error);
+        Divergences.End(error);
+    }
+
+    /// <summary>Waits for callbacks of the application.</summary>
+    public ValueTask WhenEndedAsync() => _tasks.WhenEmptyAsync();
+
+    private void TellCommittee(int voters, int bonds)
+    {
+        var others = voters == 0 ? 0 : Math.Max(0, bonds + 1 - voters);
+        if ((voters, others) == _committee)
+            return;
+        _committee = (voters, others);
+        _context.Metrics.Committee(voters, others);
+    }
+
+    private void ChangeLeadership(bool isLeader)
+    {
+        if (isLeader)
+        {
+            _leadership.Begin();
+        }
+        else if (_leadership.Take() is { } ended)
+        {
+            // The callbacks are the application's: not on this loop.
+            _tasks.Start(() => CancelAsync(ended));
+        }
+    }
+
+    private async Task CancelAsync(CancellationTokenSource source)
+    {
+        try
+        {
+            await NodeWork.CancelForApplicationAsync(source).ConfigureAwait(false);
+        }
+        catch (AggregateException error)
+        {
+            GroupsLog.LeadershipCallbackFailed(_context.Logger, error, _context.GroupId);
+        }
+    }
+}

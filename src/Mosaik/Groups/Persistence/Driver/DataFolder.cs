@@ -1,0 +1,173 @@
+using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+using Mosaik.Storage;
+using Mosaik.Storage.Driver;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Persistence.Driver;
+
+/// <summary>The data directory of a node: its lock, its identity, and the folders of its groups (docs/protocol/storage.md). Thread-safe.</summary>
+internal sealed class DataFolder : IDisposable
+{
+    /// <summary>The folder with one for each group.</summary>
+    public const string GroupsName = "groups";
+
+    private const string Property = "NetworkOptions.DataDirectory";
+    private const string KeyName = "key";
+    private const string NodeName = "node";
+
+    private readonly Lock _lock = new();
+    private readonly IDisposable _folderLock;
+    private readonly TaskScheduler _scheduler;
+
+    // Who has asked last for the folder of a group.
+    private readonly Dictionary<GroupId, Completion> _users = [];
+    private bool _isDisposed;
+
+    private DataFolder(IDisk groups, IDisposable folderLock, SecretKey key, DiskSetup setup, TaskScheduler scheduler)
+    {
+        (Groups, _folderLock, Key, Limits, _scheduler) = (groups, folderLock, key, setup.Limits, scheduler);
+        Index = new FolderIndex(groups);
+        Workers = new DiskWorkers(scheduler, setup.Latency);
+    }
+
+    /// <summary>The node's identity.</summary>
+    public SecretKey Key { get; }
+
+    /// <summary>Has a folder for each group.</summary>
+    public IDisk Groups { get; }
+
+    public FolderIndex Index { get; }
+
+    public DiskWorkers Workers { get; }
+
+    public JournalLimits Limits { get; }
+
+    /// <summary>Locks the directory, and finds out who this node is; null where there is none.</summary>
+    /// <param name="path">The directory.</param>
+    /// <param name="setup">Of tests.</param>
+    /// <param name="network">The network.</param>
+    /// <param name="key">The identity; null = that of the directory, or a new one.</param>
+    /// <param name="random">For a new one.</param>
+    /// <param name="scheduler">The node's.</param>
+    /// <exception cref="MosaikConfigurationException">It is in use, or belongs to another node or network.</exception>
+    /// <exception cref="StorageException">It cannot be read or written.</exception>
+    public static DataFolder? Open(
+        string? path, DiskSetup setup, NetworkId network, SecretKey? key, RandomSource random, TaskScheduler scheduler)
+    {
+        IDisposable? held = null;
+        var disk = setup.Disk;
+        try
+        {
+            disk ??= path is null ? null : new SystemDisk(path);
+            if (disk is null)
+                return null;
+            held = disk.TryLock() ?? throw Refused(disk, "is in use by another node; give each node its own "
+                + "data directory");
+            key = Identify(disk, network, key, random);
+            var groups = disk.Open(GroupsName);
+            disk.FlushNames(); // a process that was killed may have made the folder only
+            var folder = new DataFolder(groups, held, key, setup, scheduler);
+            held = null;
+            return folder;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            var isFull = error is IOException io && disk?.IsFull(io) == true;
+            throw new StorageException(disk?.Path ?? path!, isFull ? StorageProblem.Full : StorageProblem.Failed, error); // one is there
+        }
+        finally
+        {
+            held?.Dispose();
+        }
+    }
+
+    /// <summary>Asks for the folder of a group: a member that is being left may still write to it.</summary>
+    /// <returns>When it is free, and what gives it back.</returns>
+    public (Task Free, Action Release) Reserve(GroupId group)
+    {
+        var released = new Completion(_scheduler);
+        lock (_lock)
+        {
+            var free = _users.TryGetValue(group, out var before) ? before.WaitAsync().AsTask() : Task.CompletedTask;
+            _users[group] = released;
+            return (free, () => Release(group, released));
+        }
+    }
+
+    /// <summary>The directory of a group, for messages.</summary>
+    public string PathOf(GroupId group) => Path.Combine(Groups.Path, $"{group}");
+
+    /// <summary>Classifies an error in a directory.</summary>
+    public StorageException Explain(string path, Exception error) => new(path, error switch
+    {
+        JournalDamagedException => StorageProblem.Damaged,
+        JournalFormatException => StorageProblem.NewerFormat,
+        StaleRestoreException => StorageProblem.OldCopy,
+        IOException io when Groups.IsFull(io) => StorageProblem.Full,
+        _ => StorageProblem.Failed,
+    }, error);
+
+    /// <summary>The lock goes when no group writes any more.</summary>
+    public void Dispose()
+    {
+        lock (_lock)
+        {
+            _isDisposed = true;
+            CloseIfUnused();
+        }
+    }
+
+    private static SecretKey Identify(IDisk disk, NetworkId network, SecretKey? given, RandomSource random)
+    {
+        var node = TextFile.Read(disk, NodeName, "peer", "network");
+        var key = given ?? ReadKey(disk);
+        if (key is null && node is not null)
+            throw Refused(disk, $"belongs to node {node["peer"]} but "
+                + "does not contain its key; set NetworkOptions.SecretKey to the key that was used before");
+        if (key is null)
+            TextFile.WriteText(disk, KeyName, (key = SecretKey.Random(random)).ToSecretText() + "\n");
+        if (node is null)
+            TextFile.Write(disk, NodeName, ("peer", $"{key.PeerId}"), ("network", $"{network}"));
+        else if (node["peer"] != $"{key.PeerId}")
+            throw Refused(disk, $"belongs to node {node["peer"]}, "
+                + $"but this node is {key.PeerId}; use that node's SecretKey or another data directory");
+        else if (node["network"] != $"{network}")
+            throw Refused(disk, $"belongs to network {node["network"]}, "
+                + $"but this node is in network {network}; give each network its own data directory");
+        return key;
+    }
+
+    private static SecretKey? ReadKey(IDisk disk) => TextFile.ReadText(disk, KeyName) is not { } text ? null
+        : SecretKey.TryParse(text.Trim(), out var key) ? key
+        : throw new IOException($"The file '{KeyName}' is corrupted: it does not contain a valid secret key.");
+
+    private static MosaikConfigurationException Refused(IDisk disk, string problem) => new(Property, $"'{disk.Path}' {problem}");
+
+    private void Release(GroupId group, Completion released)
+    {
+        try
+        {
+            lock (_lock)
+            {
+                if (_users.GetValueOrDefault(group) == released)
+                    _users.Remove(group);
+                CloseIfUnused();
+            }
+        }
+        finally
+        {
+            released.TrySetResult();
+        }
+    }
+
+    private void CloseIfUnused()
+    {
+        if (!_isDisposed || _users.Count > 0)
+            return;
+        Workers.Close();
+        _folderLock.Dispose();
+    }
+}

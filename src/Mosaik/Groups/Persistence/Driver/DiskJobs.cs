@@ -1,0 +1,98 @@
+using System.Collections.Concurrent;
+using System.Runtime.ExceptionServices;
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Persistence.Driver;
+
+/// <summary>The disk jobs that a group's loop has started. A disk that hangs keeps the group offline, but never from being left.</summary>
+/// <param name="context">The group's context.</param>
+/// <param name="workers">Where the jobs run.</param>
+/// <param name="isLeaving">Whether the application is leaving the group.</param>
+internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<bool> isLeaving)
+{
+    /// <summary>How long a group that is being left waits for a disk that completes nothing.</summary>
+    public static readonly TimeSpan LeavingPatience = TimeSpan.FromSeconds(10);
+
+    private readonly ConcurrentQueue<DiskJob> _done = new();
+    private readonly Signal _finished = new(context.Scheduler, context.TimeProvider);
+    private TimeSpan? _waitingSince;
+    private int _running;
+
+    /// <summary>Whether no job is running.</summary>
+    public bool IsIdle => _running == 0;
+
+    /// <summary>Is called on the loop for each job that has completed.</summary>
+    public Action<DiskJob>? Completed { get; set; }
+
+    /// <summary>Starts a job. The loop is woken when it has completed.</summary>
+    public void Start(DiskJob job)
+    {
+        _running++;
+        workers.Start(job, OnDone);
+    }
+
+    /// <summary>Marks the jobs that have completed.</summary>
+    public void TakeDone()
+    {
+        for (; _done.TryDequeue(out var job); _running--)
+        {
+            job.IsDone = true;
+            _waitingSince = null;
+            Completed?.Invoke(job);
+        }
+    }
+
+    /// <summary>Runs a job between two turns, and throws what it throws.</summary>
+    /// <exception cref="DiskHangsException">The group is being left, and the disk does not respond.</exception>
+    public async Task RunAsync(Action body)
+    {
+        var job = new DiskJob(body);
+        Start(job);
+        for (TakeDone(); !job.IsDone; TakeDone())
+            await WaitAsync(Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+        if (job.Error is { } error)
+            ExceptionDispatchInfo.Throw(error);
+    }
+
+    /// <summary>Waits for a task that depends on the disk.</summary>
+    /// <exception cref="DiskHangsException">The group is being left, and the disk does not respond.</exception>
+    public async Task WaitForAsync(Task task, bool isEnding = false)
+    {
+        if (!task.IsCompleted)
+            _ = task.ContinueWith(_ => context.Loop.Wake(), CancellationToken.None, TaskContinuationOptions.None, context.Scheduler);
+        while (!task.IsCompleted)
+            await WaitAsync(Timeout.InfiniteTimeSpan, isEnding).ConfigureAwait(false);
+        await task.ConfigureAwait(false);
+    }
+
+    /// <summary>Waits until the loop is woken.</summary>
+    /// <exception cref="DiskHangsException">The group is being left, and the disk does not respond.</exception>
+    public async ValueTask WaitAsync(TimeSpan longest, bool isEnding = false)
+    {
+        if (isEnding || isLeaving())
+        {
+            var left = (_waitingSince ??= context.Now) + LeavingPatience - context.Now;
+            if (left <= TimeSpan.Zero)
+                throw new DiskHangsException();
+            longest = longest == Timeout.InfiniteTimeSpan || left < longest ? left : longest;
+        }
+
+        await context.Loop.WaitAsync(longest).ConfigureAwait(false);
+    }
+
+    /// <summary>After the loop has ended: waits for the remaining jobs, however long they take.</summary>
+    public async Task DrainAsync()
+    {
+        for (TakeDone(); !IsIdle; TakeDone())
+            await _finished.WaitAsync(Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+    }
+
+    private void OnDone(DiskJob job)
+    {
+        _done.Enqueue(job);
+        _finished.Set();
+        context.Loop.Wake();
+    }
+}

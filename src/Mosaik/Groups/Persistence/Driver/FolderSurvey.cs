@@ -1,0 +1,58 @@
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Persistence.Driver;
+
+/// <summary>The groups in the data directory that compete with a definition (docs/protocol/definitions.md#on-the-disk).</summary>
+/// <param name="Groups">Those groups, including the definition's own if there are others.</param>
+/// <param name="Company">The members that the seed was last shared with; empty without a seed.</param>
+/// <param name="Relatives">The directories of all other groups with the same key.</param>
+internal sealed record FolderSurvey(IReadOnlyList<GroupSighting> Groups, IReadOnlyList<PeerId> Company, IReadOnlyList<GroupId> Relatives)
+{
+    /// <summary>Reads the directory. The call blocks.</summary>
+    /// <param name="data">The data directory.</param>
+    /// <param name="context">The group's context.</param>
+    /// <param name="local">The node's other groups, whose directories are in use.</param>
+    /// <exception cref="IOException">The directory cannot be read.</exception>
+    public static FolderSurvey Take(DataFolder data, GroupContext context, ILocalGroups local)
+    {
+        var (own, about) = (context.Definition, context.About);
+        var relatives = data.Index.Find(file => file.Family == about.Family || (about.Identity is not null && file.Identity == about.Identity));
+        relatives.RemoveAll(r => local.IsOpen(r.Id));
+        var others = relatives.Where(r => r.Id != own.Id).Select(static r => r.Id).ToList();
+        var competitors = relatives.FindAll(r => Competes(context, r.Id, r.File));
+        if (competitors.TrueForAll(r => r.Id == own.Id))
+            return new FolderSurvey([], [], others);
+        var groups = competitors.ConvertAll(r => Look(data, r.Id, r.File));
+        var seed = groups.FindIndex(g => g.Id == own.BaseId && g.Has(SightingFacts.Stored));
+        if (own.Safety is not Safety.MajorityProfile || seed < 0 || groups.Exists(g => g.Id != own.BaseId && g.Has(SightingFacts.Stored) && own.IsVariant(g)))
+            return new FolderSurvey(groups, [], others);
+        var (log, restored) = SeedConversion.Read(data.Groups.Open($"{own.BaseId}"), own.BaseId, context.Random);
+        groups[seed] = groups[seed] with { Seed = log.Last };
+        return new FolderSurvey(groups, restored.HardState.KnownPeers, others);
+    }
+
+    private static bool Competes(GroupContext context, GroupId id, GroupFile file)
+    {
+        var about = context.About;
+        if (Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(context.Definition.BaseId, safety) == id)
+            return true;
+
+        // Earlier releases recorded no definition. The key of a collection is derived from its name, but that of a group says too little.
+        return file.Definition is null
+            ? context.Options.Collection is not null
+            : file.Definition == about.Definition || (about.Identity is not null && file.Identity == about.Identity);
+    }
+
+    private static GroupSighting Look(DataFolder data, GroupId id, GroupFile file)
+    {
+        var (probe, safety) = (FolderProbe.Of(data.Groups.Open($"{id}"), file), Safety.TryParse(file.Safety));
+        var facts = (probe.HasEntries ? SightingFacts.Bootstrapped | SightingFacts.Stored : SightingFacts.None)
+            | (probe.HasTerm && safety == Safety.Available ? SightingFacts.Bootstrapped : SightingFacts.None)
+            | (file.ConvertedFrom is null ? SightingFacts.None : SightingFacts.Converted);
+        return new GroupSighting(id, safety, facts) { Description = GroupFile.DescriptionOf(file.Label) };
+    }
+}

@@ -1,0 +1,38 @@
+using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Postcard;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+/// <summary>
+/// What stands for the state of a machine that cannot save itself: all entries up to one, without the room that each flush has left behind
+/// its own. A piece is the body of a batch.
+/// </summary>
+internal sealed class EntrySnapshot(ILogStore log, LogIndex last) : ISnapshotReader
+{
+    private const int PieceBytes = 64 * 1024;
+
+    private readonly JournalBatch _batch = new();
+    private LogIndex _next = LogIndex.One;
+
+    public SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece)
+    {
+        piece = default;
+        if (_next > last)
+            return SnapshotPiece.End;
+        _batch.Clear();
+        for (; _next <= last && _batch.MaxBytes < PieceBytes; _next = _next.Next)
+        {
+            if (!log.TryGet(_next, out var entry))
+                return SnapshotPiece.Failed;
+            _batch.Append(_next, entry.Term, entry.Bytes);
+        }
+
+        var bytes = new byte[_batch.MaxBytes];
+        var writer = new PostcardWriter(bytes);
+        _batch.Write(ref writer);
+        piece = bytes.AsMemory(0, writer.Position);
+        return SnapshotPiece.Piece;
+    }
+
+    public void Dispose() => _batch.Clear();
+}

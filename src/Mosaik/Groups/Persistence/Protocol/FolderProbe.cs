@@ -1,0 +1,76 @@
+using Mosaik.Groups.Protocol.Raft.Durability;
+using Mosaik.Primitives;
+using Mosaik.Storage;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+/// <summary>Finds out whether a group's directory holds anything, without changing it and usually without reading all of it.</summary>
+internal sealed class FolderProbe : IJournalReader
+{
+    private FolderProbe()
+    {
+    }
+
+    /// <summary>Whether the member has seen a term.</summary>
+    public bool HasTerm { get; private set; }
+
+    /// <summary>Whether the member has had log entries. A directory that cannot be read is assumed to have some.</summary>
+    public bool HasEntries { get; private set; }
+
+    /// <summary>Looks at a directory.</summary>
+    public static FolderProbe Of(IDisk disk, GroupFile about)
+    {
+        var names = disk.List();
+        var probe = new FolderProbe { HasEntries = about.Condition != FolderCondition.Whole || names.Any(JournalFiles.IsState) };
+        try
+        {
+            foreach (var name in names.Where(JournalFiles.IsSegment).TakeWhile(_ => !probe.HasEntries))
+                probe.Scan(disk, name);
+        }
+        catch (IOException)
+        {
+            // Opening the directory reports the error. Until then it must not pass for an empty one.
+            probe.HasEntries = true;
+        }
+
+        return probe;
+    }
+
+    void IJournalReader.Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes) => HasEntries = true;
+
+    void IJournalReader.BeginBehind(LogCursor cursor) => HasEntries = true;
+
+    void IJournalReader.Truncate(LogIndex at)
+    {
+    }
+
+    void IJournalReader.Lineage(UniqueId? lineage, bool isMixed)
+    {
+    }
+
+    void IJournalReader.KnownPeers(IReadOnlyList<PeerId> peers)
+    {
+    }
+
+    void IJournalReader.Watermarks(IReadOnlyList<DurableWatermark> marks)
+    {
+    }
+
+    private void Scan(IDisk disk, string name)
+    {
+        using var file = disk.OpenFile(name);
+        var bytes = new byte[Math.Clamp(file.Length, JournalBlock.Size, Array.MaxLength)];
+        file.Read(0, bytes);
+        if (!SegmentHeader.TryRead(bytes.AsSpan(0, JournalBlock.Size), out var header))
+            throw new JournalDamagedException($"the header of {name} is invalid");
+        var reader = new SegmentReader(bytes, header);
+        while (!HasEntries && reader.TryRead(out var batch, out var body))
+        {
+            HasTerm |= !batch.Term.IsZero;
+            if (!JournalBatch.TryRead(body, this))
+                throw new JournalFormatException($"batch {batch.Number} of {name}");
+        }
+
+        HasEntries = HasEntries || reader.HasLaterBatch();
+    }
+}

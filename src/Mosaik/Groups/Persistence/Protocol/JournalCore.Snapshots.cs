@@ -1,0 +1,92 @@
+using System.Runtime.ExceptionServices;
+using Mosaik.Groups.Protocol.Raft.Durability;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+// A snapshot is saved to compact the log, and after a snapshot from another member has replaced the log.
+internal sealed partial class JournalCore
+{
+    private SnapshotSaver? _saver;
+    private SnapshotPoint _applied;
+    private LogCursor _lastSnapshot;
+    private TimeSpan _snapshotRetryAt;
+    private Exception? _snapshotError;
+
+    // The size of all entries that were read or appended.
+    private long _entryBytes;
+
+    private bool MustSnapshot => _pending.NeedsSnapshot && _machine?.NeedsOldLog != true;
+
+    /// <summary>Returns, once, the error of a snapshot that will be retried.</summary>
+    public Exception? TakeSnapshotError()
+    {
+        var error = _snapshotError;
+        _snapshotError = null;
+        return error;
+    }
+
+    /// <summary>Releases the state machine's snapshot, if one is being saved. No job may be running.</summary>
+    public void AbandonSnapshot()
+    {
+        _saver?.Abandon();
+        _saver = null;
+    }
+
+    private void PlanSnapshot(TimeSpan now)
+    {
+        if (_saver is { IsDiscarded: true } discarded)
+        {
+            if (discarded.Error is { } error && _pending.NeedsSnapshot && !discarded.IsObsolete)
+                ExceptionDispatchInfo.Throw(error);
+            if (discarded.Error is not null)
+                (_snapshotError, _snapshotRetryAt) = (discarded.Error, now + _limits.SnapshotRetryDelay);
+            _saver = null;
+        }
+
+        // A checkpoint in flight still uses the name of the temporary file.
+        if (_saver is null && !_isWriting && (_pending.NeedsSnapshot ? MustSnapshot : IsCompactionDue(now)))
+            _saver = BeginSnapshot();
+        if (_isClosing && !_pending.NeedsSnapshot)
+            _saver?.Abandon();
+        if (_saver?.NextJob() is { } job)
+            Jobs.Enqueue(job);
+    }
+
+    /// <remarks>
+    /// The log must have grown by the size of the last snapshot, which bounds write amplification. A snapshot that consists of the entries is
+    /// worthwhile only if most of the log is the padding of small batches.
+    /// </remarks>
+    private bool IsCompactionDue(TimeSpan now)
+    {
+        var cost = _machine is null ? Math.Max(_usage.SnapshotBytes, 2 * _entryBytes) : _usage.SnapshotBytes;
+        return _usage.LogBytes >= Math.Max(_limits.SnapshotAfterBytes, cost) && !_isClosing && now >= _snapshotRetryAt
+            && _applied.IsConsistent && !_applied.Cursor.Index.IsZero && _applied.Cursor != _lastSnapshot;
+    }
+
+    private SnapshotSaver BeginSnapshot()
+    {
+        var cursor = _applied.Cursor;
+        var suffix = new JournalBatch { HasEntryKinds = _isSynchronous };
+
+        // The older snapshot must not be combined with the new log, even if its own log has an entry with this index and term.
+        if (_pending.NeedsSnapshot)
+            suffix.Truncate(LogIndex.One);
+        suffix.BeginBehind(cursor);
+        suffix.Append(_log, after: cursor.Index, _log.Last.Index);
+        return _machine is null
+            ? new SnapshotSaver(_applied with { VoterSet = null }, new EntrySnapshot(_log, cursor.Index), suffix)
+            : new SnapshotSaver(_applied, _machine.Save(), suffix);
+    }
+
+    private JournalJob.Checkpoint CheckpointOf(SnapshotSaver saver)
+    {
+        saver.Suffix.AddMetadata(_requested, since: HardState.Empty);
+        var changes = _pending.BeginBatch(isCheckpoint: true);
+        if (!changes.IsEmpty)
+            changes.AddMetadata(_requested, since: _begun);
+        _saver = null;
+        _lastSnapshot = saver.Point.Cursor;
+        _isSealed = false;
+        return new JournalJob.Checkpoint(changes, _requested, saver.Point, saver.Suffix, IsEntries: _machine is null);
+    }
+}

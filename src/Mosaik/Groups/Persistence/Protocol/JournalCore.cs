@@ -1,0 +1,190 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.ExceptionServices;
+using Mosaik.Groups.Protocol.Raft.Durability;
+using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+/// <summary>
+/// The write-ahead log of a group as a pure state machine: it turns Raft's <see cref="WriteRequest"/>s into <see cref="JournalJob"/>s, and
+/// completed jobs into a durable index (docs/protocol/storage.md#writing).
+/// </summary>
+/// <remarks>
+/// <para>After each step of Raft, the owner calls <see cref="Accept"/> and <see cref="Plan"/>, starts the <see cref="Jobs"/>, and holds back
+/// Raft's effects while <see cref="MustSync"/> is true. It reports each finished job to <see cref="Complete"/>.</para>
+/// <para>One batch is in flight at a time, and the next one contains everything that arrived meanwhile (group commit). A failed batch is
+/// fatal, because the content of the file is unknown afterwards. A failed preallocation or snapshot is retried.</para>
+/// </remarks>
+internal sealed partial class JournalCore
+{
+    private readonly ILogStore _log;
+    private readonly ISnapshotStore? _machine;
+    private readonly JournalLimits _limits;
+    private readonly bool _isSynchronous;
+    private readonly PendingLog _pending;
+
+    // The hard state of the last request, of the last batch that began, and of the last batch that completed.
+    private HardState _requested, _begun, _durable;
+    private JournalUsage _usage;
+    private TimeSpan _lastBatchAt;
+    private ulong _preallocatedAfter;
+    private bool _isWriting, _isPreallocating, _isClosing;
+
+    // Whether the last batch is empty. It proves that the batch before it was complete, so that corruption there is not taken for a torn write.
+    private bool _isSealed;
+
+    /// <param name="journal">What was read from the disk. Its log is the one that Raft continues, and this class only reads it.</param>
+    /// <param name="machine">Takes snapshots, or null if the state machine cannot.</param>
+    /// <param name="isSynchronous">Whether Raft acknowledges only what is durable, as in Majority.</param>
+    /// <param name="limits">The sizes and intervals.</param>
+    public JournalCore(OpenedJournal journal, ISnapshotStore? machine, bool isSynchronous, JournalLimits limits)
+    {
+        (_log, _machine, _isSynchronous, _limits) = (journal.Log, machine, isSynchronous, limits);
+        _pending = new PendingLog(_log.Last.Index, hasEntryKinds: isSynchronous);
+        _requested = journal.HardState;
+        Load(journal);
+    }
+
+    /// <summary>The jobs to start. The owner removes them.</summary>
+    public Queue<JournalJob> Jobs { get; } = new();
+
+    /// <inheritdoc cref="PendingLog.Durable"/>
+    public LogIndex Durable => _pending.Durable;
+
+    /// <summary>Whether a batch is in flight.</summary>
+    public bool IsWriting => _isWriting;
+
+    /// <summary>Whether so much waits for the disk that Raft must not get more input (backpressure).</summary>
+    public bool IsBacklogged => _pending.Batch.EntryBytes > _limits.BacklogBytes || _saver?.Suffix.EntryBytes > 8 * _limits.BacklogBytes;
+
+    /// <summary>Whether Raft's effects have to wait, because its term or vote is not durable yet.</summary>
+    public bool MustSync => _isSynchronous && !_requested.HasSameVote(_durable);
+
+    /// <summary>Whether everything is on the disk and no job is running.</summary>
+    public bool IsIdle => !_isWriting && !_isPreallocating && _saver is null && !MustSnapshot && NextDeadline == TimeSpan.MaxValue;
+
+    /// <summary>When <see cref="Plan"/> will start a batch, unless a job completes first.</summary>
+    public TimeSpan NextDeadline => _isWriting || (_isPreallocating && NeedsSegment) ? TimeSpan.MaxValue : BatchDueAt;
+
+    /// <summary>Whether the next batch may start a new segment, which it must not do while that segment is being preallocated.</summary>
+    private bool NeedsSegment => !_usage.HasRoomFor(_pending.Batch.MaxBytes + JournalBatch.MaxMetadataBytes(_requested));
+
+    private TimeSpan BatchDueAt
+    {
+        get
+        {
+            if (!_pending.Batch.IsEmpty || !_requested.HasSameVote(_begun))
+                return _isSynchronous || _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.LazyInterval;
+            if (_isSealed && (_pending.NeedsSnapshot || _requested == _begun))
+                return TimeSpan.MaxValue;
+            return _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.IdleAfter;
+        }
+    }
+
+    /// <summary>Takes over the changes of one step of Raft.</summary>
+    public void Accept(WriteRequest request)
+    {
+        Invariant.Always(request.HardState.Term >= _requested.Term, "the term never decreases");
+        Invariant.Holds(!_isSynchronous || _requested.Vote is null || request.HardState.Term > _requested.Term || request.HardState.HasSameVote(_requested));
+        _pending.Add(request);
+        _saver?.Add(request);
+        _requested = request.HardState;
+        _applied = request.Applied;
+        for (var i = 0; i < request.Entries.Count; i++)
+            _entryBytes += request.Entries[i].Bytes.Length;
+    }
+
+    /// <summary>Adds the jobs that are due to <see cref="Jobs"/>.</summary>
+    /// <exception cref="IOException">A snapshot that the log depends on could not be saved.</exception>
+    public void Plan(TimeSpan now)
+    {
+        PlanSnapshot(now);
+        if (_isWriting)
+            return;
+        if (_saver is { IsComplete: true } saver && !_isPreallocating)
+        {
+            Begin(CheckpointOf(saver), now);
+            return;
+        }
+
+        if (!NeedsSegment)
+            PlanPreallocation();
+        if (now >= NextDeadline)
+            Begin(NextBatch(), now);
+    }
+
+    /// <summary>Takes the outcome of a job.</summary>
+    /// <param name="job">The job.</param>
+    /// <param name="error">What it threw, if anything.</param>
+    /// <param name="usage">The writer's current <see cref="JournalWriter.Usage"/>.</param>
+    /// <returns>The index to pass to Raft as durable, if the job was a batch.</returns>
+    /// <exception cref="IOException">A batch has failed.</exception>
+    public LogIndex? Complete(JournalJob job, Exception? error, JournalUsage usage)
+    {
+        // A segment whose preallocation has failed is created by the batch that needs it, which then reports the error.
+        _isPreallocating &= job is not JournalJob.Preallocate;
+        if (job is JournalJob.Snapshot)
+            _saver?.OnCompleted(error);
+        if (job is not JournalJob.Batch batch)
+            return null;
+        if (error is not null)
+            ExceptionDispatchInfo.Throw(error);
+        Invariant.Always(_isWriting && batch.HardState == _begun, "batches complete in the order in which they began");
+        _isWriting = false;
+        _durable = batch.HardState;
+        _usage = usage;
+        _pending.EndBatch();
+        return _pending.Durable;
+    }
+
+    /// <summary>Prepares for shutdown: what is pending is written immediately, and only a snapshot that the log depends on is saved.</summary>
+    public void Close() => _isClosing = true;
+
+    /// <summary>Continues with a journal that was opened again after a failed job. No earlier job may be running or be reported.</summary>
+    public void Resume(OpenedJournal journal)
+    {
+        AbandonSnapshot();
+        Jobs.Clear();
+        _isWriting = _isPreallocating = _isSealed = false;
+        _preallocatedAfter = 0;
+        _pending.Resume(journal.Log.Available, _log);
+        Load(journal);
+    }
+
+    [MemberNotNull(nameof(_usage))]
+    private void Load(OpenedJournal journal)
+    {
+        _begun = _durable = journal.HardState;
+        _usage = journal.Usage;
+        _entryBytes = journal.Restored.EntryBytes;
+        _lastSnapshot = journal.Restored.State?.Header.Cursor ?? default;
+    }
+
+    private JournalJob.Append NextBatch()
+    {
+        // The rest of the hard state describes the new log, so it must not be written next to the old one.
+        var state = _pending.NeedsSnapshot ? _begun with { Term = _requested.Term, Vote = _requested.Vote } : _requested;
+        var batch = _pending.BeginBatch(isCheckpoint: false);
+        batch.AddMetadata(state, since: _begun);
+        _isSealed = batch.IsEmpty && state.HasSameVote(_begun);
+        return new JournalJob.Append(batch, state);
+    }
+
+    private void Begin(JournalJob.Batch job, TimeSpan now)
+    {
+        _isWriting = true;
+        _begun = job.HardState;
+        _lastBatchAt = now;
+        Jobs.Enqueue(job);
+    }
+
+    private void PlanPreallocation()
+    {
+        if (_isPreallocating || _isClosing || _usage.NextSegmentBytes is not { } bytes || _preallocatedAfter == _usage.Segment)
+            return;
+        _preallocatedAfter = _usage.Segment;
+        _isPreallocating = true;
+        Jobs.Enqueue(new JournalJob.Preallocate(bytes));
+    }
+}

@@ -1,0 +1,195 @@
+using System.Runtime.InteropServices;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+using Mosaik.Storage;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+// Reading what is there (docs/protocol/storage.md#starting).
+internal sealed partial class JournalFiles
+{
+    /// <summary>Reads the journal, and gets ready to go on with it. An empty folder is one that remembers nothing.</summary>
+    /// <param name="disk">The group's folder.</param>
+    /// <param name="group">The group.</param>
+    /// <param name="incarnation">The memory that the folder becomes if it is empty.</param>
+    /// <param name="random">For the salts of segments.</param>
+    /// <param name="log">Is filled.</param>
+    /// <param name="restored">What the member remembers.</param>
+    /// <param name="sizes">How large segments are; null = as usual.</param>
+    /// <exception cref="JournalDamagedException">Something is missing that was once on the disk.</exception>
+    /// <exception cref="JournalFormatException">A later version has written it.</exception>
+    public static JournalFiles Open(
+        IDisk disk, GroupId group, Incarnation incarnation, RandomSource random, ILogStore log, out RestoredLog restored,
+        SegmentSizes? sizes = null)
+    {
+        var files = new JournalFiles(disk, group, incarnation, random, sizes ?? new SegmentSizes());
+        try
+        {
+            restored = files.Read(log);
+            return files;
+        }
+        catch
+        {
+            files.Dispose();
+            throw;
+        }
+    }
+
+    private RestoredLog Read(ILogStore log)
+    {
+        var segments = ReadHeaders();
+        CheckUnrecordedLength(segments);
+        var restored = ReplayFromNewest(segments, log, out var useless) ?? ReplayAll(segments, log);
+        foreach (var name in _disk.List().Where(n => n.EndsWith(Unfinished, StringComparison.Ordinal)))
+            _disk.Delete(name);
+
+        // A state that the journal does not go on from must not be taken for that of the next batch with its number.
+        foreach (var name in useless)
+            _disk.Delete(name);
+
+        // The names too: whoever was killed may not have come to it.
+        _disk.FlushNames();
+        return restored;
+    }
+
+    /// <summary>From the newest state that the journal goes on from and that can be read; null when there is none.</summary>
+    private RestoredLog? ReplayFromNewest(List<Segment> segments, ILogStore log, out List<string> useless)
+    {
+        useless = [];
+        foreach (var (name, firstBatch) in NamesOf(SnapshotExtension))
+        {
+            // The last one: one before it is empty, made by a process that came no further.
+            var begin = segments.FindLastIndex(s => s.Header.FirstBatch == firstBatch);
+            var isUsed = begin >= 0 && IsBegun(segments[begin]);
+            if (isUsed && StoredSnapshot.Read(_disk, name) is { } state)
+            {
+                CheckGroup(name, state.Header.Group);
+                return Replay(CollectionsMarshal.AsSpan(segments)[begin..], new RestoredLog(log, state));
+            }
+
+            if (isUsed)
+                SkippedSnapshots.Add(name);
+            useless.Add(name);
+        }
+
+        return null;
+    }
+
+    private RestoredLog ReplayAll(List<Segment> segments, ILogStore log)
+    {
+        if (segments.Count == 0 && NamesOf(SnapshotExtension).Any())
+            throw new JournalDamagedException("snapshots exist, but all log segments are missing");
+        if (segments.Count > 0 && segments[0].Header.FirstBatch != 1)
+            throw new JournalDamagedException(
+                $"the snapshot that precedes {segments[0].Name} is missing or unreadable");
+        return Replay(CollectionsMarshal.AsSpan(segments), new RestoredLog(log, null));
+    }
+
+    /// <summary>Files that are named by a number, the greatest first.</summary>
+    private IEnumerable<(string Name, ulong Number)> NamesOf(string ending) =>
+        from name in _disk.List()
+        let number = NumberOf(name, ending)
+        where number is not null
+        orderby number descending
+        select (name, number.Value);
+
+    /// <summary>The segments that follow each other without a gap up to the last one.</summary>
+    /// <remarks>Before them lie at most some that were deleted: after a power cut their names can be there again, one without the other.</remarks>
+    private List<Segment> ReadHeaders()
+    {
+        List<Segment> segments = [];
+        var block = new byte[JournalBlock.Size];
+        foreach (var (name, number) in NamesOf(SegmentExtension))
+        {
+            if (segments.Count > 0 && segments[0].Header.Number != number + 1)
+                break;
+            using var file = _disk.OpenFile(name);
+            file.Read(0, block);
+            if (!SegmentHeader.TryRead(block, out var header))
+            {
+                // It got its name after this block was on the disk.
+                if (segments.Count == 0)
+                    throw new JournalDamagedException($"the header of {name} is invalid");
+                break;
+            }
+
+            CheckGroup(name, header.Group);
+            if (segments.Count == 0)
+                Incarnation = header.Incarnation;
+            if (header.Number != number || header.Incarnation != Incarnation)
+                throw new JournalDamagedException($"{name} belongs to another incarnation of this member");
+            segments.Insert(0, new Segment(name, header));
+        }
+
+        return segments;
+    }
+
+    private void CheckGroup(string name, GroupId group)
+    {
+        if (group != _group)
+            throw new IOException($"'{name}' in '{_disk.Path}' belongs to group {group:S}, not to {_group:S}");
+    }
+
+    private bool IsBegun(Segment segment)
+    {
+        var bytes = ReadAll(segment);
+        return new SegmentReader(bytes, segment.Header).TryRead(out _, out _);
+    }
+
+    private byte[] ReadAll(Segment segment)
+    {
+        using var file = _disk.OpenFile(segment.Name);
+        var bytes = GC.AllocateUninitializedArray<byte>(checked((int)file.Length));
+        file.Read(0, bytes);
+        return bytes;
+    }
+
+    private RestoredLog Replay(ReadOnlySpan<Segment> segments, RestoredLog restored)
+    {
+        for (var i = 0; i < segments.Length; i++)
+        {
+            var segment = segments[i];
+            if (i > 0 && segment.Header.FirstBatch != _nextBatch)
+                throw new JournalDamagedException($"{segment.Name} begins with batch {segment.Header.FirstBatch} instead of {_nextBatch}");
+            var bytes = ReadAll(segment);
+            var reader = new SegmentReader(bytes, segment.Header);
+            long last = 0;
+            for (var at = reader.Position; reader.TryRead(out var batch, out var body); at = reader.Position)
+            {
+                last = at;
+                restored.Take(batch);
+                if (!JournalBatch.TryRead(body, restored))
+                    throw new JournalFormatException($"batch {batch.Number} of {segment.Name}");
+            }
+
+            if (reader.IsTruncated())
+                throw new JournalDamagedException($"{segment.Name} is truncated to {bytes.Length} bytes");
+            if (reader.HasLaterBatch())
+                throw new JournalDamagedException($"batch {reader.Expected} in {segment.Name} is unreadable");
+            _nextBatch = reader.Expected;
+            Size += reader.Position;
+            if (i == segments.Length - 1)
+                ContinueSegment(segment, bytes, last, reader.Position);
+        }
+
+        return restored;
+    }
+
+    /// <summary>
+    /// What was read may be in the cache only, of a process that was killed before its flush, and then nothing marks it as unwritten. So
+    /// the last batch is written once more before anything is relied on.
+    /// </summary>
+    private void ContinueSegment(Segment segment, byte[] bytes, long lastBatch, long end)
+    {
+        _file = _disk.OpenFile(segment.Name);
+
+        // A segment that does not record its length takes no more batches: the next segment then proves where it ends.
+        (_segment, _position, _length, WantedSegment) = (segment.Header, end, segment.Header.Length > 0 ? bytes.Length : end, null);
+        if (lastBatch == 0)
+            return;
+        _file.Write(lastBatch, bytes.AsSpan((int)lastBatch, (int)(end - lastBatch)));
+        _file.Flush();
+    }
+
+    private readonly record struct Segment(string Name, SegmentHeader Header);
+}

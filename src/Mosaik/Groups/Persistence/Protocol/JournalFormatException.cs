@@ -1,0 +1,16 @@
+namespace Mosaik.Groups.Persistence.Protocol;
+
+/// <summary>A later version has written this. It is left as it is: that version can still read it.</summary>
+internal sealed class JournalFormatException : IOException
+{
+    public JournalFormatException(uint format)
+        : base($"A newer version of Mosaik wrote it in format {format}; this version reads format "
+            + $"{JournalBlock.Format}.")
+    {
+    }
+
+    public JournalFormatException(string place)
+        : base($"A newer version of Mosaik wrote data in {place} that this version cannot read.")
+    {
+    }
+}

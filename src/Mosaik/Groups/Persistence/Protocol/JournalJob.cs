@@ -1,0 +1,37 @@
+using Mosaik.Groups.Protocol.Raft.Durability;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+/// <summary>Disk I/O that <see cref="JournalCore"/> requests and <see cref="JournalWriter"/> performs.</summary>
+/// <remarks>At most three jobs run at once: one <see cref="Batch"/>, one <see cref="Preallocate"/> and one <see cref="Snapshot"/>.</remarks>
+internal abstract record JournalJob
+{
+    /// <summary>A job that appends to the current segment and fsyncs it.</summary>
+    /// <param name="Changes">The changes since the previous batch.</param>
+    /// <param name="HardState">The hard state for the batch's header.</param>
+    public abstract record Batch(JournalBatch Changes, HardState HardState) : JournalJob;
+
+    /// <summary>Writes one batch.</summary>
+    public sealed record Append(JournalBatch Changes, HardState HardState) : Batch(Changes, HardState);
+
+    /// <summary>Writes a last batch, publishes the finished snapshot, and starts a segment with the log that follows the snapshot.</summary>
+    /// <param name="Changes">The changes since the previous batch. They keep the older snapshot usable if the new one is corrupted.</param>
+    /// <param name="HardState">The hard state for both batches.</param>
+    /// <param name="Point">The position of the snapshot.</param>
+    /// <param name="Suffix">Everything that the snapshot lacks.</param>
+    /// <param name="IsEntries">Whether the snapshot consists of log entries, because the state machine cannot take snapshots.</param>
+    public sealed record Checkpoint(JournalBatch Changes, HardState HardState, SnapshotPoint Point, JournalBatch Suffix, bool IsEntries)
+        : Batch(Changes, HardState);
+
+    /// <summary>Fills the next segment with zeros, so that later fsyncs do not change the length of a file.</summary>
+    public sealed record Preallocate(long Bytes) : JournalJob;
+
+    /// <summary>A job on the temporary file of a snapshot.</summary>
+    public abstract record Snapshot : JournalJob;
+
+    /// <summary>Appends to the snapshot, and fsyncs it after the last pieces.</summary>
+    public sealed record WritePieces(IReadOnlyList<byte[]> Pieces, bool IsLast) : Snapshot;
+
+    /// <summary>Deletes an unfinished snapshot.</summary>
+    public sealed record Discard : Snapshot;
+}

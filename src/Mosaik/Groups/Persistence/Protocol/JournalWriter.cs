@@ -1,0 +1,82 @@
+using System.Diagnostics;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+/// <summary>Owns the open files of a journal, and performs <see cref="JournalJob"/>s on them. Its calls block on the disk.</summary>
+/// <remarks>Jobs that may run at the same time use different files, so it needs no lock.</remarks>
+internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
+{
+    private readonly JournalFiles _files = opened.Files;
+    private SnapshotWriter? _snapshot;
+
+    /// <inheritdoc cref="JournalFiles.Incarnation"/>
+    public Incarnation Incarnation => _files.Incarnation;
+
+    /// <summary>The sizes after the last successful batch.</summary>
+    public JournalUsage Usage { get; private set; } = opened.Usage;
+
+    /// <summary>Performs a job.</summary>
+    /// <exception cref="IOException">The disk has failed. After a failed batch, the journal must be opened again before the next write.</exception>
+    public void Execute(JournalJob job)
+    {
+        switch (job)
+        {
+            case JournalJob.Append append:
+                Write(append);
+                EndBatch(Usage.SnapshotBytes);
+                break;
+            case JournalJob.Checkpoint checkpoint:
+                Checkpoint(checkpoint);
+                break;
+            case JournalJob.Preallocate preallocate:
+                JournalFiles.PrepareSegment(_files.Disk, preallocate.Bytes);
+                break;
+            case JournalJob.WritePieces write:
+                _snapshot ??= new SnapshotWriter(_files.Disk);
+                foreach (var piece in write.Pieces)
+                    _snapshot.Write(piece);
+                if (write.IsLast)
+                    _snapshot.Complete();
+                break;
+            case JournalJob.Discard:
+                CloseSnapshot();
+                _files.Disk.Delete(SnapshotWriter.Name);
+                break;
+            default:
+                throw new UnreachableException();
+        }
+    }
+
+    /// <summary>Closes the files. No job may be running.</summary>
+    public void Dispose()
+    {
+        CloseSnapshot();
+        _files.Dispose();
+    }
+
+    private void Write(JournalJob.Batch batch) => _files.Write(batch.Changes, batch.HardState.Term, batch.HardState.Vote, batch.HardState.Committed);
+
+    private void Checkpoint(JournalJob.Checkpoint job)
+    {
+        using var snapshot = _snapshot ?? throw new UnreachableException("A checkpoint follows a finished snapshot.");
+        _snapshot = null;
+        if (!job.Changes.IsEmpty)
+            Write(job);
+        var (state, configIndex) = (job.HardState, job.Point.VoterSet?.Index ?? LogIndex.Zero);
+        _files.Checkpoint(snapshot, job.Point.Cursor, configIndex, job.Suffix, state.Term, state.Vote, state.Committed, job.IsEntries);
+        EndBatch(snapshot.Length);
+    }
+
+    private void EndBatch(long snapshotBytes)
+    {
+        _files.NameNewest();
+        Usage = _files.UsageWith(snapshotBytes);
+    }
+
+    private void CloseSnapshot()
+    {
+        var snapshot = _snapshot;
+        _snapshot = null;
+        snapshot?.Dispose();
+    }
+}

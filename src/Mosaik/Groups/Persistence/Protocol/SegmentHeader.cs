@@ -1,0 +1,59 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+using System.Runtime.InteropServices;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+/// <summary>The first block of a segment: whose it is, and where it stands among the others.</summary>
+/// <param name="Group">The group.</param>
+/// <param name="Incarnation">The memory that the journal is.</param>
+/// <param name="Number">Of the segment, from 1, without gaps.</param>
+/// <param name="FirstBatch">The number of the batch that the segment begins with.</param>
+/// <param name="Salt">Random. Batches carry it too: no bytes of a command can be taken for a batch of the segment that they lie in.</param>
+/// <param name="Length">The length of the file, which never changes; 0 in segments of releases that did not record it.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct SegmentHeader(
+    GroupId Group, Incarnation Incarnation, ulong Number, ulong FirstBatch, ulong Salt, int Length)
+{
+    private const int SumAt = JournalBlock.Size - sizeof(ulong);
+
+    private static ReadOnlySpan<byte> Magic => "MOSKLOG1"u8;
+
+    /// <summary>Fills a block.</summary>
+    public void Write(Span<byte> block)
+    {
+        block = block[..JournalBlock.Size];
+        block.Clear();
+        Magic.CopyTo(block);
+        BinaryPrimitives.WriteUInt32LittleEndian(block[8..], JournalBlock.Format);
+        Group.CopyTo(block[16..]);
+        Incarnation.CopyTo(block[48..]);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[64..], Number);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[72..], FirstBatch);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[80..], Salt);
+        BinaryPrimitives.WriteInt32LittleEndian(block[88..], Length);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[SumAt..], XxHash3.HashToUInt64(block[..SumAt]));
+    }
+
+    /// <summary>Reads a block; false when it is damaged, or no header.</summary>
+    /// <exception cref="JournalFormatException">A later version has written it.</exception>
+    public static bool TryRead(ReadOnlySpan<byte> block, out SegmentHeader header)
+    {
+        header = default;
+        if (block.Length < JournalBlock.Size || !block.StartsWith(Magic)
+            || BinaryPrimitives.ReadUInt64LittleEndian(block[SumAt..]) != XxHash3.HashToUInt64(block[..SumAt]))
+            return false;
+        var format = BinaryPrimitives.ReadUInt32LittleEndian(block[8..]);
+        if (format != JournalBlock.Format)
+            throw new JournalFormatException(format);
+        header = new SegmentHeader(
+            GroupId.FromRaw(block.Slice(16, UniqueId.Length)),
+            Incarnation.FromRaw(block.Slice(48, Incarnation.Length)),
+            BinaryPrimitives.ReadUInt64LittleEndian(block[64..]),
+            BinaryPrimitives.ReadUInt64LittleEndian(block[72..]),
+            BinaryPrimitives.ReadUInt64LittleEndian(block[80..]),
+            BinaryPrimitives.ReadInt32LittleEndian(block[88..]));
+        return true;
+    }
+}

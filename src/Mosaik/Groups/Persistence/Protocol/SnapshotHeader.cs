@@ -1,0 +1,58 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+using System.Runtime.InteropServices;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+/// <summary>The first block of a file with a saved state.</summary>
+/// <param name="Group">The group.</param>
+/// <param name="Cursor">The last entry that the state has.</param>
+/// <param name="FirstBatch">The batch from which on the journal goes on from it; it begins a segment.</param>
+/// <param name="ConfigIndex">Majority: where the roster entry stands that is the first piece; 0 = there is none.</param>
+/// <param name="IsEntries">Whether the pieces are all entries up to the cursor, and not what a machine has made of them.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, ulong FirstBatch, LogIndex ConfigIndex, bool IsEntries)
+{
+    private const int SumAt = JournalBlock.Size - sizeof(ulong);
+
+    private static ReadOnlySpan<byte> Magic => "MOSKSTA1"u8;
+
+    /// <summary>Fills a block.</summary>
+    public void Write(Span<byte> block)
+    {
+        block = block[..JournalBlock.Size];
+        block.Clear();
+        Magic.CopyTo(block);
+        BinaryPrimitives.WriteUInt32LittleEndian(block[8..], JournalBlock.Format);
+        Group.CopyTo(block[16..]);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[48..], Cursor.Term.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[56..], Cursor.Index.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[64..], FirstBatch);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[72..], ConfigIndex.Value);
+        block[80] = IsEntries ? (byte)1 : (byte)0;
+        BinaryPrimitives.WriteUInt64LittleEndian(block[SumAt..], XxHash3.HashToUInt64(block[..SumAt]));
+    }
+
+    /// <summary>Reads a block; false when it is damaged, or no header.</summary>
+    /// <exception cref="JournalFormatException">A later version has written it.</exception>
+    public static bool TryRead(ReadOnlySpan<byte> block, out SnapshotHeader header)
+    {
+        header = default;
+        if (!block.StartsWith(Magic)
+            || BinaryPrimitives.ReadUInt64LittleEndian(block[SumAt..]) != XxHash3.HashToUInt64(block[..SumAt]))
+            return false;
+        var format = BinaryPrimitives.ReadUInt32LittleEndian(block[8..]);
+        if (format != JournalBlock.Format)
+            throw new JournalFormatException(format);
+        header = new SnapshotHeader(
+            GroupId.FromRaw(block.Slice(16, UniqueId.Length)),
+            new LogCursor(
+                new Term(BinaryPrimitives.ReadUInt64LittleEndian(block[48..])),
+                new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(block[56..]))),
+            BinaryPrimitives.ReadUInt64LittleEndian(block[64..]),
+            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(block[72..])),
+            block[80] != 0);
+        return true;
+    }
+}

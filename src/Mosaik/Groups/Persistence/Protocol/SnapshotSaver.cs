@@ -1,0 +1,105 @@
+using Mosaik.Groups.Protocol.Raft.Durability;
+using Mosaik.Groups.Protocol.Sync;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+/// <summary>
+/// Saves one snapshot while the group continues. It takes pieces from the state machine on the group's loop, one job at a time, and collects
+/// the log that follows the snapshot.
+/// </summary>
+/// <param name="point">The position of the snapshot.</param>
+/// <param name="pieces">The snapshot.</param>
+/// <param name="suffix">The log that follows the snapshot so far.</param>
+internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces, JournalBatch suffix)
+{
+    private const int BytesPerJob = 1 << 20;
+    private const int PiecesPerJob = 1024;
+
+    private ISnapshotReader? _pieces = pieces;
+    private JournalJob.Snapshot? _lastJob;
+    private bool _isJobRunning;
+    private bool _isAbandoned;
+
+    public SnapshotPoint Point => point;
+
+    /// <summary>The first batch of the segment that will follow the snapshot.</summary>
+    public JournalBatch Suffix => suffix;
+
+    /// <summary>The error because of which the snapshot was abandoned, if any.</summary>
+    public Exception? Error { get; private set; }
+
+    /// <summary>Whether entries that the snapshot covers have been removed from the log.</summary>
+    public bool IsObsolete { get; private set; }
+
+    /// <summary>Whether all pieces are on the disk, so that a checkpoint can publish the snapshot.</summary>
+    public bool IsComplete => !_isAbandoned && !_isJobRunning && _lastJob is JournalJob.WritePieces { IsLast: true };
+
+    /// <summary>Whether the snapshot was abandoned and its file has been deleted.</summary>
+    public bool IsDiscarded => !_isJobRunning && _lastJob is JournalJob.Discard;
+
+    /// <summary>Follows the changes of the log.</summary>
+    public void Add(WriteRequest request)
+    {
+        IsObsolete |= request.TruncateFrom <= point.Cursor.Index || request.ReplacesLog;
+        if (IsObsolete)
+            Abandon();
+        if (!_isAbandoned)
+            suffix.Add(request);
+    }
+
+    /// <summary>Stops saving. The next job deletes the file.</summary>
+    public void Abandon()
+    {
+        _isAbandoned = true;
+        suffix.Clear();
+        ReleasePieces();
+    }
+
+    /// <summary>The next job, or null while one is running and when nothing is left to do.</summary>
+    public JournalJob? NextJob()
+    {
+        if (_isJobRunning || IsComplete || IsDiscarded)
+            return null;
+        _lastJob = (_isAbandoned ? null : TakePieces()) ?? (JournalJob.Snapshot)new JournalJob.Discard();
+        _isJobRunning = true;
+        return _lastJob;
+    }
+
+    /// <summary>The running job has ended.</summary>
+    public void OnCompleted(Exception? error)
+    {
+        _isJobRunning = false;
+        if (error is not null && !_isAbandoned)
+            Fail(error);
+    }
+
+    private JournalJob.WritePieces? TakePieces()
+    {
+        List<byte[]> taken = _lastJob is null && point.VoterSet is { } roster ? [roster.Entry.Encode().ToArray()] : [];
+        for (var bytes = 0; _pieces is not null && bytes < BytesPerJob && taken.Count < PiecesPerJob;)
+        {
+            var found = _pieces.TakeNext(out var piece);
+            if (found == SnapshotPiece.Failed)
+                Fail(new InvalidOperationException("The state machine failed to save a snapshot."));
+            else if (found == SnapshotPiece.End)
+                ReleasePieces();
+            else
+                taken.Add(piece.ToArray()); // The state machine may reuse the memory for the next piece.
+            bytes += piece.Length;
+        }
+
+        return _isAbandoned ? null : new JournalJob.WritePieces(taken, IsLast: _pieces is null);
+    }
+
+    private void Fail(Exception error)
+    {
+        Error = error;
+        Abandon();
+    }
+
+    private void ReleasePieces()
+    {
+        _pieces?.Dispose();
+        _pieces = null;
+    }
+}

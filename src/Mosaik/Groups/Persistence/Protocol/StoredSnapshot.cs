@@ -1,0 +1,47 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+using Mosaik.Storage;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+/// <summary>A saved state, read back and checked to the last byte.</summary>
+/// <param name="Header">What the file says of itself.</param>
+/// <param name="Pieces">The state, in the pieces in which it was written.</param>
+internal sealed record StoredSnapshot(SnapshotHeader Header, IReadOnlyList<ReadOnlyMemory<byte>> Pieces)
+{
+    /// <summary>Bytes of all pieces.</summary>
+    public long Bytes => Pieces.Sum(static piece => (long)piece.Length);
+
+    /// <summary>Reads a file; null when anything in it is damaged.</summary>
+    /// <exception cref="JournalFormatException">A later version has written it.</exception>
+    public static StoredSnapshot? Read(IDisk disk, string name)
+    {
+        using var file = disk.OpenFile(name);
+        var block = new byte[JournalBlock.Size];
+        file.Read(0, block);
+        return SnapshotHeader.TryRead(block, out var header) && ReadPieces(file) is { } pieces ? new StoredSnapshot(header, pieces) : null;
+    }
+
+    private static List<ReadOnlyMemory<byte>>? ReadPieces(IDiskFile file)
+    {
+        List<ReadOnlyMemory<byte>> pieces = [];
+        Span<byte> head = stackalloc byte[SnapshotWriter.PieceHead];
+        for (long at = JournalBlock.Size; ;)
+        {
+            file.Read(at, head);
+            at += head.Length;
+            var length = BinaryPrimitives.ReadUInt32LittleEndian(head);
+            var sum = BinaryPrimitives.ReadUInt64LittleEndian(head[sizeof(uint)..]);
+            if (length == SnapshotWriter.End)
+                return sum == (ulong)pieces.Count ? pieces : null;
+            if (length > file.Length - at)
+                return null;
+            var piece = GC.AllocateUninitializedArray<byte>((int)length);
+            file.Read(at, piece);
+            at += length;
+            if (XxHash3.HashToUInt64(piece) != sum)
+                return null;
+            pieces.Add(piece);
+        }
+    }
+}

@@ -1,0 +1,69 @@
+using System.Text;
+using Mosaik.Storage;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+/// <summary>A small file that people can read, with lines <c>name: value</c>. It is replaced as a whole.</summary>
+internal static class TextFile
+{
+    private const string Format = "format";
+    private const int MaxBytes = 64 * 1024;
+
+    /// <summary>Its text; null when there is no such file.</summary>
+    public static string? ReadText(IDisk disk, string name)
+    {
+        if (!disk.List().Contains(name, StringComparer.Ordinal))
+            return null;
+        using var file = disk.OpenFile(name);
+        var bytes = new byte[Math.Min(file.Length, MaxBytes)];
+        file.Read(0, bytes);
+        return Encoding.UTF8.GetString(bytes);
+    }
+
+    /// <summary>It is on the disk afterwards, and never seen in part.</summary>
+    public static void WriteText(IDisk disk, string name, string text)
+    {
+        using (var file = disk.CreateFile(name + ".tmp"))
+        {
+            file.Write(0, Encoding.UTF8.GetBytes(text));
+            file.Flush();
+        }
+
+        disk.Rename(name + ".tmp", name);
+        disk.FlushNames();
+    }
+
+    /// <summary>Its values; null when there is no such file.</summary>
+    /// <exception cref="JournalFormatException">A later version has written it.</exception>
+    /// <exception cref="IOException">One of those that it must have is missing.</exception>
+    public static Dictionary<string, string>? Read(IDisk disk, string name, params ReadOnlySpan<string> required)
+    {
+        if (ReadText(disk, name) is not { } text)
+            return null;
+        Dictionary<string, string> values = new(StringComparer.Ordinal);
+        foreach (var line in text.Split('\n'))
+        {
+            if (line.Split(':', 2, StringSplitOptions.TrimEntries) is [var key, var value])
+                values[key] = value;
+        }
+
+        if (!uint.TryParse(values.GetValueOrDefault(Format), provider: null, out var format))
+            throw Broken(name, Format);
+        if (format != JournalBlock.Format)
+            throw new JournalFormatException(format);
+        foreach (var key in required)
+        {
+            if (!values.ContainsKey(key))
+                throw Broken(name, key);
+        }
+
+        return values;
+    }
+
+    public static void Write(IDisk disk, string name, params IEnumerable<(string Name, string Value)> values) => WriteText(
+        disk, name, $"{Format}: {JournalBlock.Format}\n" + string.Concat(values.Select(static v => $"{v.Name}: {v.Value.ReplaceLineEndings(" ")}\n")));
+
+    /// <summary>The error for a value that is missing, or none.</summary>
+    public static IOException Broken(string name, string key) => new($"The file '{name}' is corrupted: the line "
+        + $"'{key}' is missing or invalid.");
+}

@@ -1,4 +1,0 @@
-namespace Mosaik.Groups.Protocol.Journal;
-
-/// <summary>An earlier start has learnt from other members that the folder has less than it once had.</summary>
-internal sealed class OldCopyException() : IOException("Other members reported this at an earlier startup.");

@@ -1,0 +1,193 @@
+using Mosaik.Postcard;
+
+namespace Mosaik.Groups.Protocol.Raft;
+
+/// <summary>
+/// What an entry says about the roster, and the entries of profiles that have kinds
+/// (docs/protocol/groups.md#entries-with-a-kind).
+/// </summary>
+/// <param name="Change">What it does.</param>
+/// <param name="Subject">Who is added or removed; none in the founding entry.</param>
+/// <param name="VoterSet">The complete roster from here on.</param>
+internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject, VoterSet VoterSet)
+{
+    private const int CommandBlockBytes = 32 * 1024;
+
+    // An operation of the kind RosterChange, so that a version without resizing rejects the entry. It would skip an unknown kind on its own
+    // disk, and count quorums by an outdated roster.
+    private const byte SizedOperation = 2;
+
+    private static readonly ReadOnlyMemory<byte> NoOpEntry = new byte[] { (byte)EntryKind.NoOp };
+
+    public static ReadOnlyMemory<byte> NoOp => NoOpEntry;
+
+    /// <summary>The entry with which one member goes on alone when a majority is gone for good. No leader writes it: an operator does.</summary>
+    public static ConfigEntry Recovery(GroupMember survivor, int? targetSize = null) =>
+        new(ConfigChangeKind.Rebuild, survivor, new VoterSet([survivor], targetSize));
+
+    /// <summary>Whether an entry is a roster entry of a resized group, which earlier versions cannot read.</summary>
+    public static bool IsSized(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, SizedOperation, ..];
+
+    /// <summary>The target size that an entry carries; null if it carries none.</summary>
+    public static int? TargetSizeOf(ReadOnlySpan<byte> entry) => IsSized(entry) && TryRead(entry, 0, out var read) ? read?.VoterSet.TargetSize : null;
+
+    /// <summary>Adds commands, each behind its kind. They share blocks of memory, because a call may have many small ones.</summary>
+    public static void AddCommands(ReadOnlySpan<ReadOnlyMemory<byte>> commands, List<ReadOnlyMemory<byte>> entries)
+    {
+        while (!commands.IsEmpty)
+        {
+            var count = 1;
+            var size = 1 + commands[0].Length;
+            while (count < commands.Length && size + commands[count].Length < CommandBlockBytes)
+                size += 1 + commands[count++].Length;
+            Memory<byte> block = new byte[size];
+            foreach (var command in commands[..count])
+            {
+                var entry = block[..(1 + command.Length)];
+                entry.Span[0] = (byte)EntryKind.Command;
+                command.CopyTo(entry[1..]);
+                entries.Add(entry);
+                block = block[entry.Length..];
+            }
+
+            commands = commands[count..];
+        }
+    }
+
+    /// <summary>
+    /// Whether an entry has a form that may be in the log of a group of n voters, whatever stands before it.
+    /// </summary>
+    public static bool IsWellFormed(ReadOnlySpan<byte> entry, int voters)
+    {
+        if (entry.IsEmpty)
+            return false;
+        return (EntryKind)entry[0] switch
+        {
+            EntryKind.Command => true,
+            EntryKind.NoOp => entry.Length == 1,
+            EntryKind.Bootstrap or EntryKind.ConfigChange or EntryKind.Rebuild => TryRead(entry, voters, out _),
+            _ => false,
+        };
+    }
+
+    /// <summary>Whether an entry is about the roster.</summary>
+    public static bool IsConfigEntry(ReadOnlySpan<byte> entry) =>
+        !entry.IsEmpty && (EntryKind)entry[0] is EntryKind.Bootstrap or EntryKind.ConfigChange or EntryKind.Rebuild;
+
+    public ReadOnlyMemory<byte> Encode()
+    {
+        var room = new byte[3 + GroupMember.Length + 10 + (VoterSet.Count * GroupMember.Length)];
+        var writer = new PostcardWriter(room);
+        if (VoterSet.TargetSize is { } size)
+        {
+            writer.WriteRaw([(byte)EntryKind.ConfigChange, SizedOperation, (byte)Change]);
+            Subject.Write(ref writer);
+            writer.WriteUInt32((uint)size);
+        }
+        else if (Change == ConfigChangeKind.Bootstrap)
+        {
+            writer.WriteByte((byte)EntryKind.Bootstrap);
+        }
+        else if (Change == ConfigChangeKind.Rebuild)
+        {
+            writer.WriteByte((byte)EntryKind.Rebuild);
+            Subject.Write(ref writer);
+        }
+        else
+        {
+            writer.WriteByte((byte)EntryKind.ConfigChange);
+            writer.WriteByte(Change == ConfigChangeKind.Add ? (byte)0 : (byte)1);
+            Subject.Write(ref writer);
+        }
+
+        writer.WriteCount(VoterSet.Count);
+        foreach (var member in VoterSet.Members)
+            member.Write(ref writer);
+        return room.AsMemory(0, writer.Position);
+    }
+
+    /// <summary>Reads an entry about the roster of a group of n voters.</summary>
+    public static bool TryRead(ReadOnlySpan<byte> entry, int voters, out ConfigEntry? value)
+    {
+        value = null;
+        var reader = new PostcardReader(entry, PostcardForm.Canonical);
+        int? size = null;
+        if (!(IsSized(entry) ? TryReadSizedHead(ref reader, out var change, out var subject, out size) : TryReadHead(ref reader, out change, out subject)))
+            return false;
+        var expected = change == ConfigChangeKind.Add ? voters + 1 : voters;
+        if (!reader.TryReadCount(GroupMember.Length, out var count)
+            || (size is not null ? count == 0 : change == ConfigChangeKind.Rebuild ? count > expected : count != expected))
+            return false;
+        var members = new GroupMember[count];
+        for (var i = 0; i < count; i++)
+        {
+            if (!GroupMember.TryRead(ref reader, out members[i]) || (i > 0 && members[i - 1] >= members[i]))
+                return false;
+        }
+
+        var roster = new VoterSet(members, size);
+        if (!reader.IsAtEnd || (change != ConfigChangeKind.Bootstrap
+            && roster.Contains(subject) != (change != ConfigChangeKind.Remove)))
+            return false;
+        value = new ConfigEntry(change, subject, roster);
+        return true;
+    }
+
+    /// <summary>Whether it may follow the roster before it: it differs by exactly the named member, or only in its target size.</summary>
+    public bool Follows(VoterSet? before) => Change switch
+    {
+        ConfigChangeKind.Bootstrap => before is null,
+        ConfigChangeKind.Rebuild when VoterSet.Count == 1 => true, // also the first roster of a group that had none before
+        ConfigChangeKind.Resize => before is not null && before.IsSameAs(VoterSet),
+        _ when before?.TargetSize != VoterSet.TargetSize => false,
+        ConfigChangeKind.Add or ConfigChangeKind.Rebuild => before is not null && before.Count == VoterSet.Count - 1 && before.With(Subject).IsSameAs(VoterSet),
+        _ => before is not null && before.Count == VoterSet.Count + 1 && before.Without(Subject).IsSameAs(VoterSet),
+    };
+
+    private static bool TryReadHead(ref PostcardReader reader, out ConfigChangeKind change, out GroupMember subject)
+    {
+        (change, subject) = (ConfigChangeKind.Bootstrap, default);
+        if (!reader.TryReadByte(out var kind))
+            return false;
+        if ((EntryKind)kind == EntryKind.Rebuild)
+        {
+            change = ConfigChangeKind.Rebuild;
+            return GroupMember.TryRead(ref reader, out subject);
+        }
+
+        if ((EntryKind)kind != EntryKind.ConfigChange)
+            return (EntryKind)kind == EntryKind.Bootstrap;
+        if (!reader.TryReadByte(out var operation) || operation > 1)
+            return false;
+        change = operation == 0 ? ConfigChangeKind.Add : ConfigChangeKind.Remove;
+        return GroupMember.TryRead(ref reader, out subject);
+    }
+
+    private static bool TryReadSizedHead(ref PostcardReader reader, out ConfigChangeKind change, out GroupMember subject, out int? size)
+    {
+        (change, subject, size) = (default, default, null);
+        if (!reader.TryReadRaw(3, out var head) || !GroupMember.TryRead(ref reader, out subject) || !reader.TryReadUInt32(out var target))
+            return false;
+        (change, size) = ((ConfigChangeKind)head[2], (int)target);
+        return change is >= ConfigChangeKind.Add and <= ConfigChangeKind.Resize && target is > 0 and < int.MaxValue;
+    }
+}
+
+/// <summary>What an entry does to the roster. The entries of a resized group store these numbers.</summary>
+internal enum ConfigChangeKind
+{
+    /// <summary>It is the first one.</summary>
+    Bootstrap = 0,
+
+    /// <summary>One member more.</summary>
+    Add = 1,
+
+    /// <summary>One member less.</summary>
+    Remove = 2,
+
+    /// <summary>One member alone, whatever was before; or one more, up to the target size.</summary>
+    Rebuild = 3,
+
+    /// <summary>The same members with another target size. The subject is the leader that decided it.</summary>
+    Resize = 4,
+}

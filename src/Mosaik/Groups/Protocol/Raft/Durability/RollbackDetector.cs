@@ -1,0 +1,119 @@
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Networking.Frames;
+using Mosaik.Postcard;
+
+namespace Mosaik.Groups.Protocol.Raft.Durability;
+
+/// <summary>
+/// Majority: voters with disks tell each other how far they have come, and remind each other of it on every new bond. One whose folder was
+/// put back from a copy has its old name without all that it promised under it; alone it cannot know
+/// (docs/protocol/groups.md#stale-copies).
+/// </summary>
+internal sealed class RollbackDetector(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log)
+{
+    private const int MaxMarks = 64;
+    private const int MaxMessage = 32;
+
+    private readonly SortedDictionary<GroupMember, DurableWatermark> _marks = [];
+    private IReadOnlyList<DurableWatermark>? _list;
+    private DurableWatermark _told;
+    private TimeSpan _nextAt;
+
+    private enum Kind : byte
+    {
+        Own = 0,
+        Reminder = 1,
+    }
+
+    /// <summary>What the others have had, ascending by member: the same object until it changes.</summary>
+    public IReadOnlyList<DurableWatermark> Watermarks => _list ??= [.. _marks.Values];
+
+    private bool IsOn => settings.IsDurable;
+
+    /// <summary>Whether a member is known to have a disk.</summary>
+    public bool HasDisk(GroupMember member) => member == settings.Member
+        ? IsOn
+        : bonds.Find(member) is { } bond ? bond.IsDurable : _marks.ContainsKey(member);
+
+    /// <summary>When <see cref="Advance"/> has something to tell.</summary>
+    public TimeSpan NextDeadline(Term term) => IsOn && Own(term) != _told ? _nextAt : TimeSpan.MaxValue;
+
+    public void Restore(IReadOnlyList<DurableWatermark> marks)
+    {
+        foreach (var mark in marks)
+            _marks[mark.Member] = mark;
+        _list = marks;
+    }
+
+    /// <summary>Before anything else is said on a bond: who has forgotten something ends before it answers.</summary>
+    public void OnCome(BondView bond, Term term)
+    {
+        if (!IsOn || !bond.IsDurable)
+            return;
+        if (bond.IsVoter && _marks.TryGetValue(bond.Member, out var mark))
+            step.Send(bond, FrameOf(Kind.Reminder, mark));
+        step.Send(bond, FrameOf(Kind.Own, Own(term)));
+    }
+
+    public void Advance(Term term)
+    {
+        if (step.Now < NextDeadline(term))
+            return;
+        (_told, _nextAt) = (Own(term), step.Now + settings.HeartbeatInterval);
+        foreach (var bond in bonds)
+        {
+            if (bond.IsDurable)
+                step.Send(bond, FrameOf(Kind.Own, _told));
+        }
+    }
+
+    /// <summary>A message of another witness; false when it is none.</summary>
+    public bool TryReceive(BondView bond, ReadOnlySpan<byte> message, Term term)
+    {
+        var reader = new PostcardReader(message[1..]);
+        if (!IsOn || !bond.IsDurable || !reader.TryReadByte(out var kind) || kind > (byte)Kind.Reminder
+            || !Term.TryRead(ref reader, out var was) || !LogIndex.TryRead(ref reader, out var index))
+            return false;
+        if ((Kind)kind == Kind.Own)
+        {
+            if (bond.IsVoter)
+                Note(new DurableWatermark(bond.Member, was, index));
+        }
+        else if (term < was || log.Last.Index < index)
+        {
+            log.StopAsStaleRestore(
+                $"{bond.Peer:S} has seen this member at term {was} and entry {index}, but its directory has term "
+                    + $"{term} and entry {log.Last.Index}");
+        }
+
+        return true;
+    }
+
+    private static SharedFrame FrameOf(Kind kind, DurableWatermark mark)
+    {
+        var frame = SharedFrame.Rent(MaxMessage);
+        var writer = RaftFrames.Begin(frame, RaftMessageKind.DurableWatermark);
+        writer.WriteByte((byte)kind);
+        mark.Term.Write(ref writer);
+        mark.Index.Write(ref writer);
+        return RaftFrames.Seal(frame, ref writer);
+    }
+
+    // The term is on the disk before any frame leaves. Entries that are not committed may still be replaced.
+    private DurableWatermark Own(Term term) => new(settings.Member, term, log.Stored < log.Committed.Index ? log.Stored : log.Committed.Index);
+
+    private void Note(DurableWatermark mark)
+    {
+        if (_marks.TryGetValue(mark.Member, out var known))
+        {
+            // After a start a member knows less of what is committed.
+            mark = new(mark.Member, mark.Term > known.Term ? mark.Term : known.Term, mark.Index > known.Index ? mark.Index : known.Index);
+            if (mark == known)
+                return;
+        }
+
+        (_marks[mark.Member], _list) = (mark, null);
+        if (_marks.Count > MaxMarks)
+            _marks.Remove(_marks.Values.MinBy(m => (log.Configs.Current?.Contains(m.Member) == true, m.Index)).Member);
+    }
+}

@@ -1,0 +1,80 @@
+namespace Mosaik.Groups.Protocol.Raft.Durability;
+
+/// <summary>
+/// What Raft asks its storage to persist at the end of a step: the hard state, and the changes of the log since the previous request. It
+/// corresponds to the storage part of <c>Ready</c> in etcd's Raft. The storage replies through <see cref="RaftCore.OnDurable"/>.
+/// </summary>
+/// <remarks>The core reuses one instance, so a request is valid only until the core's next input.</remarks>
+internal sealed class WriteRequest
+{
+    private readonly List<LogEntry> _entries = [];
+    private bool _isIssued;
+
+    /// <summary>The current hard state, whether or not it has changed.</summary>
+    public HardState HardState { get; private set; }
+
+    /// <summary>Whether a snapshot from another member has replaced the whole log. The entries then follow that snapshot.</summary>
+    public bool ReplacesLog { get; private set; }
+
+    /// <summary>The first entry that was removed from the log of the previous request, or null. It applies before <see cref="Entries"/>.</summary>
+    public LogIndex? TruncateFrom { get; private set; }
+
+    /// <summary>The entries to append.</summary>
+    public IReadOnlyList<LogEntry> Entries => _entries;
+
+    /// <summary>The index of the first of <see cref="Entries"/>, or the index after the end of the log if there are none.</summary>
+    public LogIndex FirstIndex { get; private set; }
+
+    /// <summary>The position that a snapshot of the state machine would have if it were taken now.</summary>
+    public SnapshotPoint Applied { get; private set; }
+
+    /// <summary>Records an entry that was appended to the log.</summary>
+    public void Append(LogEntry entry)
+    {
+        BeginNext();
+        _entries.Add(entry);
+    }
+
+    /// <summary>Records that the log was shortened from one last index to another.</summary>
+    public void Truncate(LogIndex oldLast, LogIndex newLast)
+    {
+        BeginNext();
+        var removed = oldLast.Value - newLast.Value;
+        var unsent = (int)Math.Min(removed, (ulong)_entries.Count);
+        _entries.RemoveRange(_entries.Count - unsent, unsent);
+        if (removed > (ulong)unsent)
+            TruncateFrom = newLast.Next;
+    }
+
+    /// <summary>Records that a snapshot has replaced the log.</summary>
+    public void Replace()
+    {
+        BeginNext();
+        _entries.Clear();
+        ReplacesLog = true;
+        TruncateFrom = LogIndex.One;
+    }
+
+    /// <summary>Limits an index that the storage reports to the entries that are still those of the previous request.</summary>
+    public LogIndex LimitToUnchanged(LogIndex durable) => !_isIssued && TruncateFrom is { } from && from <= durable ? from.Previous : durable;
+
+    /// <summary>Completes the request. Later changes go into the next one.</summary>
+    public WriteRequest Issue(in HardState hardState, LogIndex last, SnapshotPoint applied)
+    {
+        BeginNext();
+        HardState = hardState;
+        FirstIndex = new LogIndex(last.Value + 1 - (ulong)_entries.Count);
+        Applied = applied;
+        _isIssued = true;
+        return this;
+    }
+
+    private void BeginNext()
+    {
+        if (!_isIssued)
+            return;
+        _entries.Clear();
+        _isIssued = ReplacesLog = false;
+        TruncateFrom = null;
+    }
+}

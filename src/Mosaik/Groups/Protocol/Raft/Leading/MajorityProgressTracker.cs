@@ -1,0 +1,143 @@
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Voting;
+
+namespace Mosaik.Groups.Protocol.Raft.Leading;
+
+/// <summary>
+/// Majority: the members of the roster in force count, with what they have answered in this term. Who is outside is kept account
+/// of as well: it counts from the moment it is added.
+/// </summary>
+internal sealed class MajorityProgressTracker : ProgressTracker
+{
+    private const int OnStack = 64;
+
+    private readonly RaftSettings _settings;
+    private readonly ConfigLog _rosters;
+    private readonly MajorityQuorumPolicy _quorum;
+    private readonly StepContext _step;
+    private readonly BondTable _bonds;
+    private readonly VoterProgress _progress;
+    private readonly VoterReplacement _replacement;
+    private readonly VoteHandover _handover;
+
+    public MajorityProgressTracker(
+        RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, MajorityQuorumPolicy quorumPolicy, LostVoters absences,
+        ReadOnlyMemory<byte> opening)
+    {
+        (_settings, _step, _bonds, _rosters, _quorum) = (settings, step, bonds, configs, quorumPolicy);
+        _progress = new VoterProgress(step.Now);
+        _handover = new VoteHandover(settings, step, bonds, configs, quorumPolicy.Departure, _progress);
+        _replacement = new VoterReplacement(settings, step, bonds, configs, absences, _progress, quorumPolicy.Departure, _handover);
+        Opening = opening;
+    }
+
+    public override int Count => _rosters.Current?.Count ?? 0;
+
+    public override bool HasLeader => _rosters.Current?.Contains(_settings.Member) == true;
+
+    public override int TrackedCount => _progress.Count;
+
+    public override ReadOnlyMemory<byte>? Opening { get; }
+
+    public override bool ConfirmsReads => true;
+
+    public override bool TakesCommands => !_quorum.Rule.IsInForce;
+
+    public override bool IsComplete => _quorum.IsComplete;
+
+    public override ulong ConfirmedRound => OfQuorum(ulong.MaxValue, static (self, member) => self._progress.RoundOf(member));
+
+    /// <inheritdoc/>
+    /// <remarks>ElectionTimeout after the latest time at which it had a quorum. At first the votes count as answers.</remarks>
+    public override TimeSpan Deadline
+    {
+        get
+        {
+            var quorum = OfQuorum(TimeSpan.MaxValue, static (self, member) => self._progress.HeardAt(member) ?? self._progress.BeganAt);
+            return quorum == TimeSpan.MaxValue ? quorum : quorum + _settings.ElectionTimeout;
+        }
+    }
+
+    public override ulong QuorumIndex(ulong own) => OfQuorum(own, static (self, member) => self._progress.IndexOf(member));
+
+    public override ulong? AcknowledgedBy(BondView bond) => _rosters.Current?.Contains(bond.Member) == true ? _progress.IndexOf(bond.Member) : null;
+
+    public override void OnAnswer(BondView bond, Vote vote, ulong index, ulong round)
+    {
+        _progress.Heard(bond.Member, _step.Now, round);
+        if (vote == Vote.Granted && bond.IsVoter)
+            _progress.Acknowledge(bond.Member, index);
+    }
+
+    public override void OnSignOfLife(BondView bond) => _progress.Heard(bond.Member, _step.Now, round: 0);
+
+    public override void OnPulse(BondView bond, TimeSpan at) => _progress.Heard(bond.Member, at, round: 0);
+
+    public override void OnGone(BondView bond)
+    {
+        if (_rosters.Current?.Contains(bond.Member) != true)
+            _progress.Forget(bond.Member);
+    }
+
+    public override void OnHeartbeat(ulong committed)
+    {
+        _replacement.OnHeartbeat(committed);
+        _quorum.ReportSurplus();
+    }
+
+    public override bool MaySucceed(BondView bond) => base.MaySucceed(bond) && bond.IsVoter && AcknowledgedBy(bond) is not null;
+
+    public override bool TryNoteLeavingVoters(ulong committed) => _handover.TryNoteRequest(committed);
+
+    public override bool MayRelease(GroupMember member, bool isRosterSettled) => _handover.MayRelease(member, isRosterSettled);
+
+    public override ConfigEntry? NextChange(ulong committed) => _replacement.Next(committed);
+
+    public override VoterRemoval? Removed(GroupMember member) => _replacement.Removed(member);
+
+    /// <summary>The greatest value that a quorum of the roster reaches: the one place where quorums are counted.</summary>
+    /// <param name="own">That of the leader, if it is a member.</param>
+    /// <param name="valueOf">That of another member.</param>
+    private T OfQuorum<T>(T own, Func<MajorityProgressTracker, GroupMember, T> valueOf)
+        where T : unmanaged, IComparable<T>
+    {
+        var reached = _rosters.Current is { } roster ? Reached(roster, roster.Quorum, own, valueOf) : default;
+        if (!_quorum.Rule.IsInForce)
+            return reached;
+        var founded = ReachedByFounders(own, valueOf);
+        return founded.CompareTo(reached) < 0 ? founded : reached;
+    }
+
+    /// <summary>The greatest value that as many voters reach as a founding needs, inside the roster or not.</summary>
+    private T ReachedByFounders<T>(T own, Func<MajorityProgressTracker, GroupMember, T> valueOf)
+        where T : unmanaged, IComparable<T>
+    {
+        List<T> values = [own];
+        foreach (var bond in _bonds)
+        {
+            if (bond.IsVoter)
+                values.Add(valueOf(this, bond.Member));
+        }
+
+        // Those that are missing have what one has that never answered.
+        while (values.Count < _quorum.Rule.Founders)
+            values.Add(valueOf(this, default));
+        values.Sort();
+        return values[^_quorum.Rule.Founders];
+    }
+
+    /// <summary>The greatest value that so many members of the roster reach.</summary>
+    private T Reached<T>(VoterSet roster, int members, T own, Func<MajorityProgressTracker, GroupMember, T> valueOf)
+        where T : unmanaged, IComparable<T>
+    {
+        var values = roster.Count <= OnStack ? stackalloc T[roster.Count] : new T[roster.Count];
+        for (var i = 0; i < values.Length; i++)
+        {
+            var member = roster.Members[i];
+            values[i] = member == _settings.Member ? own : valueOf(this, member);
+        }
+
+        values.Sort();
+        return values[^members];
+    }
+}

@@ -1,0 +1,80 @@
+using Mosaik.Groups.Protocol.Raft.Durability;
+using Mosaik.Groups.Protocol.Raft.Messages;
+
+namespace Mosaik.Groups.Protocol.Raft;
+
+// A member with a disk (docs/protocol/groups.md#members-with-a-disk).
+internal sealed partial class RaftCore
+{
+    /// <summary>The last entry that this node answers for.</summary>
+    public LogIndex Stored => _log.Stored;
+
+    /// <summary>Majority: the roster entry that the committed state stands on, and where it is; null before the founding.</summary>
+    public (LogIndex Index, ConfigEntry Entry)? CommittedConfigEntry => _log.Configs.LastCommitted(Committed.Index.Value);
+
+    /// <summary>Whether every member of the last committed roster is known to have a disk.</summary>
+    private bool IsDurable
+    {
+        get
+        {
+            if (_log.Configs.Committed is not { } roster)
+                return false;
+            foreach (var member in roster.Members)
+            {
+                if (!_rollbackDetector.HasDisk(member))
+                    return false;
+            }
+
+            return true;
+        }
+    }
+
+    /// <summary>Starts a member that has a disk, and applies the committed entries. From now on, each <see cref="Flush"/> issues a write request.</summary>
+    /// <param name="state">The hard state from the disk. The log store and the state machine have been restored already.</param>
+    /// <param name="roster">In Majority, the configuration entry of the restored snapshot, and its index.</param>
+    /// <param name="now">The time.</param>
+    /// <param name="effects">Receives the effects.</param>
+    public void Start(in HardState state, (LogIndex Index, ConfigEntry Entry)? roster, TimeSpan now, RaftEffects effects)
+    {
+        Enter(now, effects);
+
+        // Deconstruction makes the compiler reject a new field that is not restored here.
+        var (term, vote, committed, lineage, isMixed, knownPeers, watermarks) = state;
+        (_term, _vote) = (term, vote);
+        _history.Restore(lineage, isMixed);
+        _rollbackDetector.Restore(watermarks);
+        _restartBarrier.Restore(knownPeers);
+        _log.Restore(committed, roster);
+        _timer.Start(knowsRoster: _log.Configs.Current is not null);
+        if (!_term.IsZero)
+            _earlyElection.NoteHistory();
+        if (!_term.IsZero && (_settings.IsMajority || isMixed || knownPeers.Count > 0))
+            _earlyElection.End();   // it remembers others
+        Leave();
+    }
+
+    /// <summary>The storage reports that the log of the last write request is durable up to an index.</summary>
+    public void OnDurable(LogIndex upTo, TimeSpan now, RaftEffects effects)
+    {
+        Enter(now, effects);
+        if (_log.TryRaiseStored(upTo) && _following is { IsVerified: true } leader)
+            leader.TellOwed();
+        Leave();
+    }
+
+    private void IssueWriteRequest()
+    {
+        if (_log.Writes is not { } writes)
+            return;
+        var state = new HardState(_term, _vote, Committed.Index, _history.Lineage, _history.IsMixed, _restartBarrier.KnownPeers, _rollbackDetector.Watermarks);
+        _step.Effects.Write = writes.Issue(state, _log.Last.Index, new SnapshotPoint(Committed, CommittedConfigEntry, State == RaftState.Running));
+    }
+
+    /// <summary>What an answer may say: a leader counts on what is granted, so only what is on the disk.</summary>
+    private LogIndex Vouch(AcceptedLeader leader, AcceptedLeader.Answer answer)
+    {
+        var isEarly = answer.Vote == Vote.Granted && answer.Index > _log.Stored.Value;
+        leader.Owed = isEarly ? answer : null;
+        return isEarly ? _log.Stored : new LogIndex(answer.Index);
+    }
+}

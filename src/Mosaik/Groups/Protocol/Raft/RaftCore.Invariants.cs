@@ -1,0 +1,35 @@
+using System.Diagnostics;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Protocol.Raft;
+
+// Both ends of every input.
+internal sealed partial class RaftCore
+{
+    /// <summary>Begins an input. Whatever it does, <see cref="Leave"/> ends it.</summary>
+    private void Enter(TimeSpan now, RaftEffects effects) => _step.Begin(now, effects);
+
+    /// <summary>Stops the group before a corrupted state is persisted or sent. It also runs in release builds, once per step.</summary>
+    private void CheckSafety()
+    {
+        var last = _log.Last;
+        Invariant.Always(_log.Committed <= last, "the commit index is within the log");
+        Invariant.Always(_log.Stored <= last.Index, "the durable index is within the log");
+        Invariant.Always(last.Term <= _term, "no entry is from a future term");
+        Invariant.Always((_leading is null && _election is null) || _vote == _settings.Member, "a leader or candidate has voted for itself");
+    }
+
+    /// <summary>What holds between two inputs, whoever sent them.</summary>
+    [Conditional("CHECKED")]
+    private void Leave()
+    {
+        CheckSafety();
+        Invariant.Holds(_log.Configs.LastIndex <= _log.Last.Index.Value);
+        Invariant.Holds(_leading is null || (_election is null && _following is null));
+        Invariant.Holds(_election is null || _following is null);
+        Invariant.Holds((_leading is not null) == (_timer.Deadline == TimeSpan.MaxValue));
+        Invariant.Holds(_following is null || _following.Term == _term);
+        Invariant.Holds(!IsQuiescent || (_leading?.Waiting == 0 && _log.Committed == _log.Last) || _following is { CatchUp: null });
+        Invariant.Holds(CatchUp is null || _following is { IsVerified: false });
+    }
+}

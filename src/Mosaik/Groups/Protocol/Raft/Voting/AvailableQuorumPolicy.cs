@@ -1,0 +1,55 @@
+using Mosaik.Groups.Protocol.Raft.Durability;
+using Mosaik.Groups.Protocol.Raft.Leading;
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Quic;
+
+namespace Mosaik.Groups.Protocol.Raft.Voting;
+
+/// <summary>
+/// Available: whoever is bonded votes and counts, so that every part of a divided group goes on
+/// (docs/protocol/groups.md#elections).
+/// </summary>
+internal sealed class AvailableQuorumPolicy(
+    RaftSettings settings, BondTable bonds, IRaftMachine machine, RandomSource random, RestartBarrier restartBarrier)
+    : QuorumPolicy(machine)
+{
+    private const int StripeBits = 20;
+
+    private readonly ulong _stripe = random.NextBelow(1UL << StripeBits);
+
+    public override bool IsVoter => true;
+
+    public override bool IsCounted => !Preference.IsObserver;
+
+    /// <inheritdoc/>
+    /// <remarks>Two candidates practically never share a term above 1.</remarks>
+    public override Term NextTerm(Term current)
+    {
+        if (current.IsZero)
+            return current.Next;
+        var next = (current.Value >> StripeBits << StripeBits) | _stripe;
+        return new Term(next > current.Value ? next : next + (1UL << StripeBits));
+    }
+
+    public override bool MayAsk(LogCursor last) => restartBarrier.Allows(last);
+
+    public override bool HoldsBack(LogCursor last) => restartBarrier.IsWaiting;
+
+    public override Vote Judge(bool isEqual, bool isYoung) =>
+        isYoung || !isEqual || Preference.IsObserver ? Vote.Abstained : Vote.Granted;
+
+    public override bool IsElected(Election election) => election.HasMajorityOfPresent;
+
+    public override ProgressTracker Elect(Election election, LogCursor last)
+    {
+        var progress = new AvailableProgressTracker(settings.Self, last);
+        foreach (var member in election.Requested)
+        {
+            var isPresent = member == settings.Member || bonds.Contains(member);
+            if (isPresent && !election.IsAbstained(member))
+                progress.Acknowledge(member.PeerId, election.IsGranted(member) ? last.Index.Value : 0);
+        }
+
+        return progress;
+    }
+}

@@ -1,0 +1,35 @@
+using System.Runtime.InteropServices;
+
+namespace Mosaik.Groups.Protocol.Raft.Voting;
+
+/// <summary>Majority: members of the roster whose bonds are gone. Every node notes them: it may lead one day.</summary>
+internal sealed class LostVoters(RaftSettings settings, StepContext step, ConfigLog configs)
+{
+    private readonly Dictionary<GroupMember, Loss> _losses = [];
+
+    public void Note(GroupMember member, bool departed)
+    {
+        if (configs.Current?.Contains(member) == true)
+            _losses[member] = new Loss(step.Now, departed);
+        if (_losses.Count > 4 * ((configs.Current?.Count ?? settings.Voters) + 1))
+            ForgetStrangers();
+    }
+
+    public void Forget(GroupMember member) => _losses.Remove(member);
+
+    /// <summary>Whether it said good-bye.</summary>
+    public bool HasDeparted(GroupMember member) => _losses.TryGetValue(member, out var loss) && loss.HasDeparted;
+
+    /// <summary>Since when it is missed by a leader, who began to miss everybody when it was elected.</summary>
+    public TimeSpan Since(GroupMember member, TimeSpan elected) =>
+        _losses.TryGetValue(member, out var loss) && loss.At > elected ? loss.At : elected;
+
+    private void ForgetStrangers()
+    {
+        foreach (var member in _losses.Keys.Where(m => configs.Current?.Contains(m) != true).ToArray())
+            _losses.Remove(member);
+    }
+
+    [StructLayout(LayoutKind.Auto)]
+    private readonly record struct Loss(TimeSpan At, bool HasDeparted);
+}

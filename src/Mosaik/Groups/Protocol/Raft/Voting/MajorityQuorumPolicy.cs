@@ -1,0 +1,217 @@
+using Mosaik.Groups.Protocol.Raft.Leading;
+using Mosaik.Groups.Protocol.Raft.Leaving;
+using Mosaik.Groups.Protocol.Raft.Messages;
+
+namespace Mosaik.Groups.Protocol.Raft.Voting;
+
+/// <summary>
+/// Majority: the members of the last roster in the log vote and count, whoever is there (docs/protocol/groups.md#quorums-and-votes).
+/// </summary>
+internal sealed class MajorityQuorumPolicy(
+    RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, IRaftMachine machine, Departure departure)
+    : QuorumPolicy(machine)
+{
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(30);
+
+    private readonly LostVoters _absences = new(settings, step, configs);
+    private readonly BootstrapQuorum _rule = new(settings, configs);
+    private bool _isVoter = settings.IsVoter;
+    private Term _outrun;
+    private TimeSpan _nextTooManyVoters;
+    private TimeSpan _nextNoQuorum;
+
+    public override bool IsVoter => _isVoter;
+
+    public override bool IsCounted => _isVoter;
+
+    public override bool IsEffective => configs.Committed?.Contains(settings.Member) == true;
+
+    /// <inheritdoc/>
+    /// <remarks>The last committed roster has its target size, and each member is this process or bonded with that incarnation.</remarks>
+    public override bool IsComplete
+    {
+        get
+        {
+            if (configs.Committed is not { } roster || roster.Count != settings.TargetSizeOf(roster))
+                return false;
+            foreach (var member in roster.Members)
+            {
+                if (!IsPresent(member))
+                    return false;
+            }
+
+            return true;
+        }
+    }
+
+    /// <inheritdoc/>
+    /// <remarks>Between adding a voter and removing the one it replaces the roster has one more, and the loss of another ends its majority.</remarks>
+    public override bool IsSettled => !_rule.IsInForce
+        && (!_isVoter || configs.Committed is not { } roster || IsComplete || (IsEffective && roster.Count <= settings.TargetSizeOf(roster)));
+
+    public override QuorumStatus QuorumStatus
+    {
+        get
+        {
+            if (configs.Current is not { } roster || _rule.IsInForce)
+                return new QuorumStatus(0, _rule.Founders, BondedVoters + (_isVoter ? 1 : 0), 0, settings.MayFound || configs.Current is not null);
+            var (present, forgetful) = (0, 0);
+            foreach (var member in roster.Members)
+            {
+                if (IsPresent(member))
+                    present++;
+                else if ((member.PeerId == settings.Self ? settings.Member : bonds.Find(member.PeerId)?.Member ?? member) != member)
+                    forgetful++;
+            }
+
+            return new QuorumStatus(roster.Count, roster.Quorum, present, forgetful);
+        }
+    }
+
+    /// <summary>How many voters are needed besides a quorum of the roster.</summary>
+    public BootstrapQuorum Rule => _rule;
+
+    /// <summary>Who is leaving.</summary>
+    public Departure Departure => departure;
+
+    public override bool KeepsLeader => true;
+
+    protected override bool StandsInAtNeed => true;
+
+    private int BondedVoters
+    {
+        get
+        {
+            var count = 0;
+            foreach (var bond in bonds)
+                count += bond.IsVoter ? 1 : 0;
+            return count;
+        }
+    }
+
+    public override void BecomeVoter() => _isVoter = true;
+
+    public override Term NextTerm(Term current) => _outrun > current ? _outrun.Next : current.Next;
+
+    /// <inheritdoc/>
+    /// <remarks>A log without entries may only begin among as many as <see cref="BootstrapQuorum"/> allows. Everybody else with a log may ask.</remarks>
+    public override bool MayAsk(LogCursor last)
+    {
+        if (!last.Index.IsZero)
+            return configs.Current is not null;
+        if (_rule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse)
+            return false;
+        var voters = BondedVoters + 1;
+        if (voters > _rule.MostFounding)
+            ReportTooManyVoters(voters, _rule.MostFounding);
+        return settings.MayFound && voters >= _rule.Founders && voters <= _rule.MostFounding && !IsFoundedAround();
+    }
+
+    public override bool HoldsBack(LogCursor last) => last.Index.IsZero && (!settings.MayFound || _rule.Permit == BootstrapPermit.Refuse);
+
+    public override void Permit(BootstrapPermit permit) => _rule.Permit = permit;
+
+    /// <inheritdoc/>
+    /// <remarks>A process that the roster in force here does not name.</remarks>
+    public override bool IsOutsider(GroupMember member) => configs.Current is { } roster && !roster.Contains(member);
+
+    public override void Outrun(Term asked)
+    {
+        if (asked > _outrun)
+            _outrun = asked;
+    }
+
+    public override Vote Judge(bool isEqual, bool isYoung) => Vote.Granted;
+
+    public override bool IsElected(Election election)
+    {
+        if (_rule.IsInForce && election.Granted.Count < _rule.Founders)
+            return false;
+        if (configs.Current is { } roster)
+            return roster.Members.Count(election.IsGranted) >= roster.Quorum;
+        if (_rule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse || (_rule.NeedsEveryVote && !HasEveryVote(election)))
+            return false;
+        return election.Granted.Count >= settings.Voters;
+    }
+
+    /// <inheritdoc/>
+    /// <remarks>
+    /// The leader begins with the roster itself, or with an entry without effect: only entries of the own term are committed by counting.
+    /// </remarks>
+    public override ProgressTracker Elect(Election election, LogCursor last)
+    {
+        var opening = configs.Current is null
+            ? new ConfigEntry(ConfigChangeKind.Bootstrap, default, _rule.Choose(election, bonds)).Encode()
+            : ConfigEntry.NoOp;
+        return new MajorityProgressTracker(settings, step, bonds, configs, this, _absences, opening);
+    }
+
+    public override void ReportMissingQuorum()
+    {
+        if (configs.Current is null && !settings.MayFound && step.Now >= _nextNoQuorum)
+        {
+            _nextNoQuorum = step.Now + ReportInterval;
+            step.Raise(new RaftEvent.WaitsForData());
+        }
+
+        if (configs.Current is not { } roster || step.Now < _nextNoQuorum)
+            return;
+        var present = roster.Members.Count(IsPresent);
+        if (present >= roster.Quorum)
+            return;
+        _nextNoQuorum = step.Now + ReportInterval;
+        step.Raise(new RaftEvent.NoQuorum(present, roster.Quorum));
+    }
+
+    /// <summary>Says so if more voters are there than may run, once the group is founded.</summary>
+    public void ReportSurplus()
+    {
+        var voters = BondedVoters + (_isVoter ? 1 : 0);
+        var limit = _rule.MostLater;
+        if (voters > limit)
+            ReportTooManyVoters(voters, limit);
+    }
+
+    public override void OnCome(BondView bond)
+    {
+        _rule.OnCome(bond);
+        _absences.Forget(bond.Member);
+    }
+
+    public override void OnGone(GroupMember member, bool departed) => _absences.Note(member, departed);
+
+    private bool IsPresent(GroupMember member) => member == settings.Member ? _isVoter : bonds.HasVoter(member);
+
+    private bool HasEveryVote(Election election)
+    {
+        foreach (var bond in bonds)
+        {
+            if (bond.IsVoter && !election.IsGranted(bond.Member))
+                return false;
+        }
+
+        return true;
+    }
+
+    // A voter that has a log denies every founding. Asking all the same would only make terms grow, and a leader to
+    // whom such a term is answered steps down: with a patient candidate among the others nobody would ever lead for
+    // long.
+    private bool IsFoundedAround()
+    {
+        foreach (var bond in bonds)
+        {
+            if (bond is { IsVoter: true, HasLog: true })
+                return true;
+        }
+
+        return false;
+    }
+
+    private void ReportTooManyVoters(int seen, int limit)
+    {
+        if (step.Now < _nextTooManyVoters)
+            return;
+        _nextTooManyVoters = step.Now + ReportInterval;
+        step.Raise(new RaftEvent.TooManyVoters(seen, limit));
+    }
+}
