@@ -23,8 +23,8 @@ internal sealed partial class GroupDriver
             do
             {
                 await _membership.CloseAsync(null).ConfigureAwait(false);
-                var (settings, journal) = await _membership.StartAsync(_parts).ConfigureAwait(false);
-                Begin(settings, journal);
+                var (settings, opened) = await _membership.StartAsync(_parts).ConfigureAwait(false);
+                Begin(settings, opened);
                 await RunTurnsAsync().ConfigureAwait(false);
                 while (Journal is { } journal && !TrySettle(journal))
                     await _membership.WaitForDiskAsync(TimeUntil(journal.NextDeadline)).ConfigureAwait(false);

@@ -33,7 +33,7 @@ public sealed class CachePartTests
     [Fact]
     public void A_copy_takes_only_the_next_page_of_a_source_that_knows_enough_and_begins_anew_when_that_stays_away()
     {
-        var (refill, source) = (new Refill(Usual, _writers), _writers.Add(Other));
+        var (refill, source) = (new Refill(Usual, _writers, new CacheTable(1024, static _ => { })), _writers.Add(Other));
         (source.Node, source.HeardAt, source.HearsUs, source.Values) = (Node, 0, true, 10);
         refill.Want();
         refill.Advance(0);

@@ -73,7 +73,7 @@ public sealed class CallOptionsTests
                 await world.DiscoverAsync(nodes);
                 var groups = Array.ConvertAll(nodes, static node => Join(node, GroupOptions.Replicas(3)));
                 await world.UntilAsync(() => groups.All(static g => g.Voters.Count == 3 && g.IsOnline), 30, "the group is complete");
-                world.Transports.Links.Default = world.Transports.Links.Default with { Latency = TimeSpan.FromMilliseconds(5) };
+                world.Transports.Links.Default = world.Transports.Links.Default with { MaxLatency = TimeSpan.FromMilliseconds(9) };
                 List<int> acknowledged = [];
                 var clients = groups.Select((group, i) => RunClientAsync(group, first: 1000 * i)).ToArray();
                 await world.DelayAsync(0.05 + (0.003 * seed));

@@ -84,13 +84,13 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     /// <summary>Handles the message Leaving; false if it is malformed.</summary>
     public bool TryReceive(BondView bond, ReadOnlySpan<byte> message)
     {
-        if (!bond.AnnouncesDeparture || message is not [_, <= (byte)LeavingStep.Released and var step, ..])
+        if (!bond.AnnouncesDeparture || message is not [_, <= (byte)LeavingStep.Released and var phase, ..])
             return false;
-        if ((LeavingStep)step == LeavingStep.Final)
+        if ((LeavingStep)phase == LeavingStep.Final)
             bond.Departure = DeparturePhase.Final;
-        else if ((LeavingStep)step == LeavingStep.Announced && bond.Departure == DeparturePhase.None)
+        else if ((LeavingStep)phase == LeavingStep.Announced && bond.Departure == DeparturePhase.None)
             (bond.Departure, bond.AnnouncedAt) = (DeparturePhase.Announced, step.Now);
-        else if ((LeavingStep)step == LeavingStep.Released && Phase == DeparturePhase.Announced)
+        else if ((LeavingStep)phase == LeavingStep.Released && Phase == DeparturePhase.Announced)
             Finish();
         return true;
     }
