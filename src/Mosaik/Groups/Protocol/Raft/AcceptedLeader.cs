@@ -4,57 +4,53 @@ using Mosaik.Groups.Protocol.Sync;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>What belongs to one leader, as long as this node follows it.</summary>
-/// <param name="member">The process; under the same name another one may come back.</param>
-/// <param name="term">The term in which it leads.</param>
+/// <summary>A follower's state for the leader that it follows in one term: whether the logs match, the catch-up, and the next response.</summary>
 internal sealed class AcceptedLeader(GroupMember member, Term term)
 {
     public GroupMember Member { get; } = member;
 
     public Term Term { get; } = term;
 
-    /// <summary>When it was heard last; never, once its bond has ended.</summary>
+    /// <summary>When the leader was last heard; <see cref="TimeSpan.MinValue"/> once its bond has closed.</summary>
     public TimeSpan HeardAt { get; set; }
 
-    /// <summary>Majority: the greatest round it has named.</summary>
+    /// <summary>Majority: the highest ReadIndex round that the leader has sent.</summary>
     public ulong HighestRound { get; set; }
 
-    /// <summary>
-    /// Whether it lacks what is committed here, and that is here still. Whoever may lead has refused such a leader.
-    /// </summary>
+    /// <summary>Whether the leader lacks entries that are committed here and not rolled back yet. Nodes that may lead refuse such a leader.</summary>
     public bool IsBehind { get; set; }
 
-    /// <summary>Whether the own log is its log, as far as that is known here.</summary>
+    /// <summary>Whether the local log is known to match the leader's.</summary>
     public bool IsVerified { get; set; }
 
-    /// <summary>Whether the last step of a catch-up has ended before the entries that the leader has committed.</summary>
+    /// <summary>Whether the last stage of a catch-up stopped short of the leader's commit index.</summary>
     public bool IsLagging { get; set; }
 
-    /// <summary>While it rests, and this node with it: whether it was told that this node counts. Null = it is expected to be heard.</summary>
+    /// <summary>While quiescent, whether this follower last reported that it counts toward the quorum. Null if it expects heartbeats.</summary>
     public bool? QuiescentAsVoter { get; set; }
 
-    /// <summary>What makes the own log its log; null = it is, or nothing is known yet.</summary>
+    /// <summary>The running catch-up; null if the log matches the leader's or has not been compared yet.</summary>
     public ISyncCatchUp? CatchUp { get; set; }
 
-    /// <summary>What it will be told at the end of the turn.</summary>
+    /// <summary>The response to send at the end of the step.</summary>
     public Answer? Pending { get; private set; }
 
-    /// <summary>The index of the last answer: the end of its log, as far as it is verified here.</summary>
+    /// <summary>The index of the latest response. While the log is verified, this is the match index.</summary>
     public ulong Told { get; private set; }
 
-    /// <summary>The answer of which it has got a part only, because the rest was not on the disk yet.</summary>
+    /// <summary>A response that was sent with a lower index, because the remaining entries were not durable yet.</summary>
     public Answer? Owed { get; set; }
 
-    /// <summary>More is on the disk.</summary>
+    /// <summary>Queues <see cref="Owed"/> again after more entries have become durable.</summary>
     public void TellOwed() => Pending ??= Owed;
 
-    /// <summary>Answers are cumulative: the last one of a turn says everything.</summary>
+    /// <summary>Queues a response. Responses are cumulative, so only the last one of a step is sent.</summary>
     public void Tell(BondView bond, ulong index, Vote vote) => Pending = new Answer(bond, Told = index, vote);
 
-    /// <summary>It is told now.</summary>
+    /// <summary>Clears the queued response once it has been sent.</summary>
     public void OnTold() => Pending = null;
 
-    /// <summary>It is followed no more. What it is remembered for takes no room.</summary>
+    /// <summary>Stops following the leader. Drops the catch-up, so that keeping this object costs little memory.</summary>
     public void End() => (CatchUp, IsVerified) = (null, false);
 
     [StructLayout(LayoutKind.Auto)]

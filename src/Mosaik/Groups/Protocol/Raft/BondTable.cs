@@ -2,14 +2,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The bonds, ascending by peer: whatever walks them does so in the same order on every run.</summary>
+/// <summary>The open bonds, sorted by peer id so that iteration is deterministic.</summary>
 internal sealed class BondTable
 {
     private readonly List<BondView> _bonds = [];
 
     public int Count => _bonds.Count;
 
-    /// <summary>The number of the bond that was made last, whether it still exists or not.</summary>
+    /// <summary>The number of the most recently added bond, even if it has closed since.</summary>
     public long Newest { get; private set; }
 
     /// <summary>Whether a bonded member has shown that it has log entries.</summary>
@@ -25,13 +25,13 @@ internal sealed class BondTable
 
     public bool Contains(PeerId peer) => Search(peer) >= 0;
 
-    /// <summary>The bond with exactly this process.</summary>
+    /// <summary>Finds the bond with this peer id and incarnation.</summary>
     public BondView? Find(GroupMember member) => Find(member.PeerId) is { } bond && bond.Member == member ? bond : null;
 
-    /// <summary>Whether exactly this process is bonded.</summary>
+    /// <summary>Whether a bond with this peer id and incarnation exists.</summary>
     public bool Contains(GroupMember member) => Find(member) is not null;
 
-    /// <summary>Whether exactly this member is bonded as a voter. One with a disk may come back as a learner.</summary>
+    /// <summary>Whether this incarnation is bonded as a voter. A member with a disk may restart as a learner.</summary>
     public bool HasVoter(GroupMember member) => Find(member) is { IsVoter: true };
 
     public void Add(BondView bond)

@@ -1,27 +1,26 @@
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>What a peer has said of itself in its handshake that not all say.</summary>
+/// <summary>The optional capabilities and facts that a peer announces in its handshake.</summary>
 [Flags]
 internal enum BondTraits
 {
-    /// <summary>Nothing.</summary>
     None = 0,
 
-    /// <summary>It founds by <see cref="Voting.BootstrapQuorum"/>.</summary>
+    /// <summary>The peer supports bootstrapping with more than n voters, by the rules of <see cref="Voting.BootstrapQuorum"/>.</summary>
     FoundsAmongMany = 1,
 
-    /// <summary>It has a disk. In Majority what it answers for is there, and it comes back as the same member.</summary>
+    /// <summary>The peer has a disk. In Majority, it acknowledges only durable entries and restarts as the same member.</summary>
     Durable = 2,
 
-    /// <summary>It had seen no term, in this run or before.</summary>
+    /// <summary>The peer had seen no term, in this run or an earlier one.</summary>
     New = 4,
 
-    /// <summary>It is new, and takes a <see cref="Voting.EarlyElection"/> if it can.</summary>
+    /// <summary>The peer is new, and starts an <see cref="Voting.EarlyElection"/> if it can.</summary>
     Eager = 8,
 
-    /// <summary>The bond's connection has a pulse, which stands in for heartbeats and their answers.</summary>
+    /// <summary>The connection has a coalesced heartbeat (pulse), which can replace Raft heartbeats and their responses.</summary>
     Pulsed = 16,
 
-    /// <summary>It announces its departure, and as a leader it releases members that leave.</summary>
+    /// <summary>The peer announces its departure and, as a leader, releases leaving members.</summary>
     AnnouncesDeparture = 32,
 }

@@ -5,19 +5,18 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>A bonded peer as the core knows it.</summary>
+/// <summary>The core's state for one bond, which is the authenticated connection with another member.</summary>
 internal sealed class BondView(long number, GroupMember member, bool isExtended, bool isVoter, BondTraits traits = BondTraits.None)
 {
-    /// <summary>By which frames name it: no other bond of the group has it, and later ones have greater ones.</summary>
+    /// <summary>The id by which outgoing frames address the bond. It is unique in the group, and later bonds have higher numbers.</summary>
     public long Number => number;
 
-    /// <summary>The peer.</summary>
     public PeerId Peer => Member.PeerId;
 
-    /// <summary>The peer with its incarnation; none on a plain bond.</summary>
+    /// <summary>The peer id and incarnation. A legacy peer has no incarnation.</summary>
     public GroupMember Member { get; } = member;
 
-    /// <summary>Whether the peer understands trailing TLVs.</summary>
+    /// <summary>Whether the peer understands trailing TLVs; false for a legacy peer, such as a Rust node.</summary>
     public bool IsExtended { get; } = isExtended;
 
     /// <summary>Majority: whether the peer announced the role Voter.</summary>
@@ -53,32 +52,30 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <summary>Whether the peer has the role Voter and is not leaving.</summary>
     public bool IsStayingVoter => IsVoter && Departure == DeparturePhase.None;
 
-    /// <summary>On a leader: up to where the peer has said that it follows, since the leader woke last; null = it has not.</summary>
+    /// <summary>On a leader, the index that the peer has reported since quiescence last ended; null if it has not, or has denied.</summary>
     public ulong? Follows { get; set; }
 
-    /// <summary>On a leader: when the peer was last known to hear it.</summary>
+    /// <summary>On a leader, when the peer was last known to hear the leader.</summary>
     public TimeSpan AnsweredAt { get; set; }
 
-    /// <summary>
-    /// Majority: whether the peer has said that its log is not empty. It stays so as long as the process lives.
-    /// </summary>
+    /// <summary>Majority: whether the peer has shown that its log is not empty. This stays true while the peer's process lives.</summary>
     public bool HasLog { get; set; }
 
     /// <summary>
-    /// Whether the peer has led the current term with the entries that this node has, whatever their positions say. It says nothing
-    /// about another term: who has lost the lead may have taken over another history.
+    /// Whether the peer, as leader of the current term, is known to share this node's history, even where index and term cannot prove it. This
+    /// holds for one term only, because a deposed leader may adopt another history.
     /// </summary>
     public bool SharesBootstrap { get; set; }
 
-    /// <summary>When it was made.</summary>
+    /// <summary>When the bond was established.</summary>
     public TimeSpan MadeAt { get; init; }
 
-    /// <summary>Whether it has ended by a good-bye.</summary>
+    /// <summary>Whether the bond closed with a leave notification.</summary>
     public bool HasDeparted { get; set; }
 
-    /// <summary>Once it has ended: when the last bytes came; null = at its end.</summary>
+    /// <summary>After the bond has closed, when its last bytes arrived; null means at the time it closed.</summary>
     public TimeSpan? LastHeardAt { get; set; }
 
-    /// <summary>What the peer has said of its part in its last heartbeat.</summary>
+    /// <summary>The peer's side of a partition, as described in its last heartbeat.</summary>
     public PartInfo? Part { get; set; }
 }

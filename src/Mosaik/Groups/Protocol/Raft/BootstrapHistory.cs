@@ -3,42 +3,42 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// Which founding the own entries of term 1 belong to, and so what an index and a term say about the entry of another member
-/// (docs/protocol/groups.md#terms-and-lineage).
+/// Tracks which bootstrap wrote the local entries of term 1, and therefore whether Raft's log matching property holds: that equal index and term
+/// identify the same entry (docs/protocol/groups.md#terms-and-lineage).
 /// </summary>
-/// <param name="bonds">The bonds.</param>
-/// <param name="isOnly">Majority: there is one founding, and an index and a term name one entry everywhere.</param>
+/// <param name="bonds">The open bonds.</param>
+/// <param name="isOnly">True in Majority, where a group has one bootstrap and log matching always holds.</param>
 internal sealed class BootstrapHistory(BondTable bonds, bool isOnly)
 {
-    /// <summary>The lineage of the founding; null when there are no entries of term 1, or it is not known.</summary>
+    /// <summary>The id of the bootstrap; null if the log has no entries of term 1, or the id is unknown.</summary>
     public UniqueId? Lineage { get; private set; }
 
-    /// <summary>Whether there was ever a plain member: what it led proves less than it seems.</summary>
+    /// <summary>Whether the group has ever had a legacy peer. Index and term then do not identify an entry.</summary>
     public bool IsMixed { get; private set; }
 
     /// <summary>
-    /// Whether one index and this term name one entry everywhere. Rust members count terms up by one, so that two may lead the same
-    /// one, and keep entries that differ below those that they agree on.
+    /// Whether an index and this term identify the same entry on all members. Legacy peers increment terms by one, so two of them may lead the same
+    /// term, and they keep conflicting entries before those that match.
     /// </summary>
     public bool IsUnique(Term term) => isOnly || (term != Term.One && !IsMixed);
 
-    /// <summary>Whether own entries of term 1 are known to be the sender's.</summary>
+    /// <summary>Whether the local entries of term 1 are known to equal the sender's.</summary>
     public bool AgreesWith(BondView sender, UniqueId? lineage) =>
 
-        // Lineages decide where both are known; elsewhere the bytes have been compared, or not yet.
+        // Lineages decide if both are known. Otherwise the entries agree only once their bytes have been compared.
         !IsMixed && lineage is not null && Lineage is not null ? lineage == Lineage : sender.SharesBootstrap;
 
-    /// <summary>Whether entries of a lineage are known to be of another founding.</summary>
+    /// <summary>Whether a lineage is known to belong to a different bootstrap.</summary>
     public bool IsOther(UniqueId? lineage) =>
         !isOnly && !IsMixed && lineage is not null && Lineage is not null && lineage != Lineage;
 
-    /// <summary>What this node knew before it was started again.</summary>
+    /// <summary>Restores the values from the hard state after a restart.</summary>
     public void Restore(UniqueId? lineage, bool isMixed) => (Lineage, IsMixed) = (lineage, isMixed);
 
-    /// <summary>This node leads term 1.</summary>
+    /// <summary>Starts a new lineage, because this node leads term 1.</summary>
     public void Begin(GroupMember self) => Lineage = isOnly ? null : Raft.Lineage.Of(self);
 
-    /// <summary>The own entries of term 1 are the leader's from now on.</summary>
+    /// <summary>Records that the local entries of term 1 are now the leader's.</summary>
     public void Adopt(BondView leader, UniqueId? lineage, Term term)
     {
         if (isOnly)
@@ -50,7 +50,7 @@ internal sealed class BootstrapHistory(BondTable bonds, bool isOnly)
             Lineage = term == Term.One ? Raft.Lineage.Of(leader.Member) : null;
     }
 
-    /// <summary>The log stands on a state of the leader's from now on.</summary>
+    /// <summary>Records that the log now starts at a snapshot of the leader's history.</summary>
     public void Install(BondView leader, UniqueId? lineage)
     {
         if (isOnly)
@@ -60,18 +60,18 @@ internal sealed class BootstrapHistory(BondTable bonds, bool isOnly)
         Lineage = lineage;
     }
 
-    /// <summary>There are no entries of term 1 any more.</summary>
+    /// <summary>Clears the lineage, because the log no longer has entries of term 1.</summary>
     public void Forget() => Lineage = null;
 
-    /// <summary>What was compared says nothing any more: the term is over, or entries were removed.</summary>
+    /// <summary>Invalidates earlier log comparisons, because the term has changed or entries were removed.</summary>
     public void ForgetComparisons()
     {
         foreach (var bond in bonds)
             bond.SharesBootstrap = false;
     }
 
-    /// <summary>A plain member is there. What was verified until now stays so.</summary>
-    /// <param name="verified">The leader whose entries the own ones are; null = that is not known.</param>
+    /// <summary>Records that a legacy peer has joined. A log that is already verified stays verified.</summary>
+    /// <param name="verified">The leader whose log is known to match the local one, or null.</param>
     public void BecomeMixed(BondView? verified)
     {
         if (isOnly)

@@ -3,35 +3,35 @@ using Mosaik.Postcard;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// What an entry says about the roster, and the entries of profiles that have kinds
+/// Majority: a configuration entry, which is a log entry that sets the voter set. The static members also encode and validate the other entry kinds
 /// (docs/protocol/groups.md#entries-with-a-kind).
 /// </summary>
-/// <param name="Change">What it does.</param>
-/// <param name="Subject">Who is added or removed; none in the founding entry.</param>
-/// <param name="VoterSet">The complete roster from here on.</param>
+/// <param name="Change">The kind of membership change.</param>
+/// <param name="Subject">The member that is added or removed; the default value in the bootstrap entry.</param>
+/// <param name="VoterSet">The complete voter set from this entry onward.</param>
 internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject, VoterSet VoterSet)
 {
     private const int CommandBlockBytes = 32 * 1024;
 
-    // An operation of the kind RosterChange, so that a version without resizing rejects the entry. It would skip an unknown kind on its own
-    // disk, and count quorums by an outdated roster.
+    // This is an operation of the kind ConfigChange, so that a version without resizing rejects the entry. That version would skip an unknown kind
+    // on its own disk, and count quorums by an outdated voter set.
     private const byte SizedOperation = 2;
 
     private static readonly ReadOnlyMemory<byte> NoOpEntry = new byte[] { (byte)EntryKind.NoOp };
 
     public static ReadOnlyMemory<byte> NoOp => NoOpEntry;
 
-    /// <summary>The entry with which one member goes on alone when a majority is gone for good. No leader writes it: an operator does.</summary>
+    /// <summary>Creates the entry that makes one survivor the only voter after a permanent loss of quorum. Only an operator writes it.</summary>
     public static ConfigEntry Recovery(GroupMember survivor, int? targetSize = null) =>
         new(ConfigChangeKind.Rebuild, survivor, new VoterSet([survivor], targetSize));
 
-    /// <summary>Whether an entry is a roster entry of a resized group, which earlier versions cannot read.</summary>
+    /// <summary>Whether an entry is a configuration entry of a resized group, which earlier versions cannot read.</summary>
     public static bool IsSized(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, SizedOperation, ..];
 
     /// <summary>The target size that an entry carries; null if it carries none.</summary>
     public static int? TargetSizeOf(ReadOnlySpan<byte> entry) => IsSized(entry) && TryRead(entry, 0, out var read) ? read?.VoterSet.TargetSize : null;
 
-    /// <summary>Adds commands, each behind its kind. They share blocks of memory, because a call may have many small ones.</summary>
+    /// <summary>Adds commands, each prefixed with its kind byte. They share buffers, because a call may have many small commands.</summary>
     public static void AddCommands(ReadOnlySpan<ReadOnlyMemory<byte>> commands, List<ReadOnlyMemory<byte>> entries)
     {
         while (!commands.IsEmpty)
@@ -54,9 +54,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         }
     }
 
-    /// <summary>
-    /// Whether an entry has a form that may be in the log of a group of n voters, whatever stands before it.
-    /// </summary>
+    /// <summary>Whether an entry is valid for a group of n voters, without regard to the entries before it.</summary>
     public static bool IsWellFormed(ReadOnlySpan<byte> entry, int voters)
     {
         if (entry.IsEmpty)
@@ -70,7 +68,6 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         };
     }
 
-    /// <summary>Whether an entry is about the roster.</summary>
     public static bool IsConfigEntry(ReadOnlySpan<byte> entry) =>
         !entry.IsEmpty && (EntryKind)entry[0] is EntryKind.Bootstrap or EntryKind.ConfigChange or EntryKind.Rebuild;
 
@@ -106,7 +103,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         return room.AsMemory(0, writer.Position);
     }
 
-    /// <summary>Reads an entry about the roster of a group of n voters.</summary>
+    /// <summary>Decodes a configuration entry of a group of n voters.</summary>
     public static bool TryRead(ReadOnlySpan<byte> entry, int voters, out ConfigEntry? value)
     {
         value = null;
@@ -133,11 +130,11 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         return true;
     }
 
-    /// <summary>Whether it may follow the roster before it: it differs by exactly the named member, or only in its target size.</summary>
+    /// <summary>Whether this entry may follow a voter set. It must differ by exactly the named member, or only in its target size.</summary>
     public bool Follows(VoterSet? before) => Change switch
     {
         ConfigChangeKind.Bootstrap => before is null,
-        ConfigChangeKind.Rebuild when VoterSet.Count == 1 => true, // also the first roster of a group that had none before
+        ConfigChangeKind.Rebuild when VoterSet.Count == 1 => true, // also the first voter set of a group that had none before
         ConfigChangeKind.Resize => before is not null && before.IsSameAs(VoterSet),
         _ when before?.TargetSize != VoterSet.TargetSize => false,
         ConfigChangeKind.Add or ConfigChangeKind.Rebuild => before is not null && before.Count == VoterSet.Count - 1 && before.With(Subject).IsSameAs(VoterSet),
@@ -173,21 +170,21 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     }
 }
 
-/// <summary>What an entry does to the roster. The entries of a resized group store these numbers.</summary>
+/// <summary>How a configuration entry changes the voter set. The entries of a resized group store these numbers.</summary>
 internal enum ConfigChangeKind
 {
-    /// <summary>It is the first one.</summary>
+    /// <summary>Creates the first voter set.</summary>
     Bootstrap = 0,
 
-    /// <summary>One member more.</summary>
+    /// <summary>Adds one voter.</summary>
     Add = 1,
 
-    /// <summary>One member less.</summary>
+    /// <summary>Removes one voter.</summary>
     Remove = 2,
 
-    /// <summary>One member alone, whatever was before; or one more, up to the target size.</summary>
+    /// <summary>Replaces any voter set with a single member, or adds one voter to a set that is below its target size.</summary>
     Rebuild = 3,
 
-    /// <summary>The same members with another target size. The subject is the leader that decided it.</summary>
+    /// <summary>Changes only the target size. The subject is the leader that decided it.</summary>
     Resize = 4,
 }

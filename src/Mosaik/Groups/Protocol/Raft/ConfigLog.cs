@@ -1,30 +1,27 @@
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>
-/// The roster entries of the log: the last one is in force from the moment it is in the log, and truncation brings the
-/// one before it back.
-/// </summary>
-/// <remarks>What lies before the last committed one is forgotten: nothing committed is ever truncated.</remarks>
+/// <summary>The configuration entries of the log. The last one takes effect when it is appended, and truncation restores the previous one.</summary>
+/// <remarks>Entries before the last committed one are dropped, because committed entries are never truncated.</remarks>
 internal sealed class ConfigLog
 {
     private readonly List<(ulong Index, ConfigEntry Entry)> _entries = [];
 
-    /// <summary>The roster in force; null before the founding entry.</summary>
+    /// <summary>The current voter set, committed or not; null before the bootstrap entry.</summary>
     public VoterSet? Current => _entries.Count > 0 ? _entries[^1].Entry.VoterSet : null;
 
-    /// <summary>The last committed roster; null before the founding is committed.</summary>
+    /// <summary>The last committed voter set; null until the bootstrap entry is committed.</summary>
     public VoterSet? Committed { get; private set; }
 
-    /// <summary>The index of the entry in force; 0 when there is none.</summary>
+    /// <summary>The index of the last configuration entry, or 0 if there is none.</summary>
     public ulong LastIndex => _entries.Count > 0 ? _entries[^1].Index : 0;
 
-    /// <summary>The entry in force.</summary>
+    /// <summary>The last configuration entry.</summary>
     public ConfigEntry? Last => _entries.Count > 0 ? _entries[^1].Entry : null;
 
-    /// <summary>Takes an entry of the log in; false when it may not follow the roster in force.</summary>
+    /// <summary>Records an appended configuration entry. Returns false if it may not follow the current voter set.</summary>
     public bool TryAppend(ulong index, ConfigEntry entry)
     {
-        // Only the first entry of all can be the founding one.
+        // Only the first entry of the log can be the bootstrap entry.
         if (!entry.Follows(Current) || (entry.Change == ConfigChangeKind.Bootstrap && index != 1))
             return false;
         _entries.Add((index, entry));
@@ -33,7 +30,7 @@ internal sealed class ConfigLog
 
     public void Truncate(ulong at) => _entries.RemoveAll(e => e.Index >= at);
 
-    /// <summary>The entry at an index, if it is about the roster.</summary>
+    /// <summary>The configuration entry at an index, or null if there is none.</summary>
     public ConfigEntry? At(ulong index)
     {
         foreach ((var at, var entry) in _entries)
@@ -45,7 +42,7 @@ internal sealed class ConfigLog
         return null;
     }
 
-    /// <summary>Everything anew, from an installed state.</summary>
+    /// <summary>Replaces all entries with the configuration of a snapshot.</summary>
     public void Reset(ulong index, ConfigEntry? entry)
     {
         _entries.Clear();
@@ -53,14 +50,14 @@ internal sealed class ConfigLog
             _entries.Add((index, entry));
     }
 
-    /// <summary>The last entry that is committed.</summary>
+    /// <summary>The last configuration entry at or before the commit index.</summary>
     public (LogIndex Index, ConfigEntry Entry)? LastCommitted(ulong committed)
     {
         var last = LastUpTo(committed);
         return last < 0 ? null : (new LogIndex(_entries[last].Index), _entries[last].Entry);
     }
 
-    /// <summary>Everything up to an index is committed: what lies before its last entry is forgotten.</summary>
+    /// <summary>Advances to a commit index, and drops the entries before the last committed one.</summary>
     public void Commit(ulong committed)
     {
         var last = LastUpTo(committed);

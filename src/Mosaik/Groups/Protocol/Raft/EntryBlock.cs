@@ -5,10 +5,10 @@ using Mosaik.Postcard;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// The entries of a received message: slices of its frame, checked once, decoded again while they are walked. Nothing
-/// is allocated per entry.
+/// The log entries of a received message, as slices of its frame. They are validated once and decoded again during enumeration, so nothing is
+/// allocated per entry.
 /// </summary>
-/// <remarks>AppendEntries writes the term before the bytes, log replay the bytes before the term.</remarks>
+/// <remarks>AppendEntries writes the term before the bytes, and log replay writes it after them.</remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly struct EntryBlock
 {
@@ -26,23 +26,18 @@ internal readonly struct EntryBlock
         GreatestTerm = greatest;
     }
 
-    /// <summary>The number of entries.</summary>
     public int Count { get; }
 
-    /// <summary>The least term of an entry; 0 when there is none.</summary>
+    /// <summary>The lowest term of any entry, or 0 if the block is empty.</summary>
     public Term LeastTerm { get; }
 
-    /// <summary>The greatest term of an entry; 0 when there is none.</summary>
+    /// <summary>The highest term of any entry, or 0 if the block is empty.</summary>
     public Term GreatestTerm { get; }
 
-    /// <summary>Bytes they keep in memory.</summary>
+    /// <summary>The encoded size of the entries, in bytes.</summary>
     public int Size => _encoded.Length;
 
-    /// <summary>Reads count and entries.</summary>
-    /// <param name="reader">A reader over the whole of <paramref name="message"/>.</param>
-    /// <param name="message">The message.</param>
-    /// <param name="termFirst">Which order.</param>
-    /// <param name="block">The entries.</param>
+    /// <summary>Reads the count and the entries. The reader must span the whole of <paramref name="message"/>.</summary>
     public static bool TryRead(
         scoped ref PostcardReader reader, ReadOnlyMemory<byte> message, bool termFirst, out EntryBlock block)
     {
@@ -84,13 +79,12 @@ internal readonly struct EntryBlock
         return termFirst || Term.TryRead(ref reader, out term);
     }
 
-    /// <summary>Walks the entries in order.</summary>
+    /// <summary>Enumerates the entries in order.</summary>
     internal struct Enumerator(EntryBlock block)
     {
         private int _position;
         private int _left = block.Count;
 
-        /// <summary>The entry.</summary>
         public LogEntry Current { get; private set; }
 
         public bool MoveNext()

@@ -1,22 +1,20 @@
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>
-/// The first byte of an entry in profiles that change the group's id (docs/protocol/groups.md#entries-with-a-kind).
-/// </summary>
+/// <summary>Majority: the first byte of every log entry (docs/protocol/groups.md#entries-with-a-kind).</summary>
 internal enum EntryKind : byte
 {
     /// <summary>A command follows.</summary>
     Command = 0,
 
-    /// <summary>Nothing follows: the first entry of a new leader.</summary>
+    /// <summary>The empty first entry of a new leader.</summary>
     NoOp = 1,
 
-    /// <summary>The first roster.</summary>
+    /// <summary>The first voter set.</summary>
     Bootstrap = 2,
 
-    /// <summary>The roster changes by one member.</summary>
+    /// <summary>A membership change of one voter, or any configuration entry of a resized group.</summary>
     ConfigChange = 4,
 
-    /// <summary>A roster of fewer members than usual, on its way back from one.</summary>
+    /// <summary>A voter set that restarts from one survivor after a loss of quorum, or grows back to its usual size.</summary>
     Rebuild = 5,
 }

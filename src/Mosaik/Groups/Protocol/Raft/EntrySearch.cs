@@ -1,28 +1,28 @@
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>Looks for commands in a log up to an index, by their bytes. Good until the log changes.</summary>
-/// <param name="log">The log.</param>
-/// <param name="end">The last entry that counts.</param>
-/// <param name="hasKinds">Whether entries begin with their <see cref="EntryKind"/>.</param>
+/// <summary>Searches a log for commands by their bytes, to resolve calls with an unknown outcome. It is valid until the log changes.</summary>
+/// <param name="log">The log to search.</param>
+/// <param name="end">The last index to search.</param>
+/// <param name="hasKinds">Whether entries start with their <see cref="EntryKind"/>.</param>
 internal sealed class EntrySearch(ILogStore log, LogIndex end, bool hasKinds)
 {
-    // Read from the end, as far as somebody has asked: many calls cost one pass.
+    // The log is indexed lazily from its end, so that many searches cost one pass.
     private Dictionary<ReadOnlyMemory<byte>, ulong>? _lastOf;
     private ulong _unread = end.Value;
 
-    /// <summary>Whether a command is the entry that a leader has said it would be.</summary>
+    /// <summary>Whether the log has the command at the index and term that a leader assigned to it.</summary>
     public bool IsAt(LogCursor cursor, ReadOnlyMemory<byte> command) =>
         cursor.Index <= end && log.TryGet(cursor.Index, out var entry) && entry.Term == cursor.Term
         && CommandOf(entry) is { } found && found.Span.SequenceEqual(command.Span);
 
-    /// <summary>Whether it is certain that no entry behind an index is a command.</summary>
+    /// <summary>Whether it is certain that no entry after an index holds the command.</summary>
     public bool IsAbsent(LogIndex after, ReadOnlyMemory<byte> command)
     {
         _lastOf ??= new(new SameBytes());
         for (; _unread > after.Value; _unread--)
         {
             if (!log.TryGet(new LogIndex(_unread), out var entry))
-                return false; // pruned, or part of a state that was fetched
+                return false; // compacted, or covered by an installed snapshot
             if (CommandOf(entry) is { } found)
                 _lastOf.TryAdd(found, _unread);
         }
@@ -30,7 +30,7 @@ internal sealed class EntrySearch(ILogStore log, LogIndex end, bool hasKinds)
         return _lastOf.GetValueOrDefault(command) <= after.Value;
     }
 
-    /// <summary>The index of the last entry of a term or of an earlier one; null if the log does not reach back so far.</summary>
+    /// <summary>The index of the last entry of this term or an earlier one; null if that entry has been compacted.</summary>
     public LogIndex? EndOf(Term term)
     {
         var index = end;

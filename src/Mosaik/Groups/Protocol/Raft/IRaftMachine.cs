@@ -1,47 +1,43 @@
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>
-/// The state machine as the core sees it: encoded bytes in, encoded bytes out. Called by the core's owner only.
-/// </summary>
+/// <summary>The replicated state machine as the core sees it, with encoded commands, queries and results. Only the core's loop calls it.</summary>
 internal interface IRaftMachine
 {
-    /// <summary>How much this node wants to lead; read whenever a timer is armed or a vote is answered.</summary>
+    /// <summary>This node's leadership preference. The core reads it whenever it arms the election timer or answers a vote request.</summary>
     LeadershipPreference Preference { get; }
 
-    /// <summary>Whether a divergence is to have all commands that were taken back, however many they are.</summary>
+    /// <summary>Whether a <see cref="RaftDivergence"/> must list all rolled-back commands, however many there are.</summary>
     bool NeedsAllLost => false;
 
     /// <summary>
-    /// Applies committed commands of one term, in order. The k-th, counted from 0, has the index
-    /// <c>context.Committed.Index + 1 + k</c>. An exception ends the group.
+    /// Applies committed commands of one term, in order. Command k, counted from 0, has the index <c>context.Committed.Index + 1 + k</c>. An
+    /// exception terminates the group.
     /// </summary>
-    /// <param name="commands">The encoded commands; valid as long as anybody keeps them.</param>
-    /// <param name="context">Where in the log they are.</param>
+    /// <param name="commands">The encoded commands. The state machine may keep them.</param>
+    /// <param name="context">Their position in the log.</param>
     void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context);
 
-    /// <summary>
-    /// Commands of this node were applied, the last ones just now: what the machine replied to them goes to their call.
-    /// </summary>
+    /// <summary>Passes the state machine's replies to a local call, immediately after the call's last command was applied.</summary>
     /// <param name="call">The token of the call.</param>
-    /// <param name="assigned">Where its commands are.</param>
+    /// <param name="assigned">The log indices of its commands.</param>
     void Answer(object call, LogRange assigned)
     {
-        // Most machines reply nothing.
+        // Most state machines produce no replies.
     }
 
-    /// <summary>On the leader: what enters the log for the commands of a call, each as long as it was.</summary>
+    /// <summary>On the leader, rewrites the commands of a call before they are appended. Each command must keep its length.</summary>
     ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => commands;
 
-    /// <summary>Goes back to the initial state; false when the machine cannot.</summary>
+    /// <summary>Resets the state machine to its initial state. Returns false if that is not supported.</summary>
     bool TryReset();
 
-    /// <summary>Answers a query from the state as it is.</summary>
+    /// <summary>Runs a query against the current state.</summary>
     /// <param name="query">The encoded query.</param>
     /// <param name="result">The encoded result.</param>
-    /// <param name="error">What the machine threw, or why the query or its result has no encoding.</param>
+    /// <param name="error">The exception from the state machine, or from decoding the query or encoding its result.</param>
     /// <returns>Whether there is a result.</returns>
     bool TryQuery(ReadOnlyMemory<byte> query, out ReadOnlyMemory<byte> result, out Exception? error);
 
-    /// <summary>Whether a command of another member may enter the log. Cheap; never throws.</summary>
+    /// <summary>Whether a command from another member may be appended. The check must be cheap and must not throw.</summary>
     bool IsWellFormed(ReadOnlySpan<byte> command);
 }

@@ -3,12 +3,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// Names a founding: entries of term 1, which any number of isolated processes can make, are the same only when their
-/// lineages are (docs/protocol/groups.md#terms-and-lineage).
+/// Computes the id of a bootstrap. Any number of isolated nodes can write entries of term 1, so such entries are the same only if their lineages
+/// are equal (docs/protocol/groups.md#terms-and-lineage).
 /// </summary>
 internal static class Lineage
 {
-    /// <summary>That of the founding led by a process; incarnation none for a peer that sends none.</summary>
+    /// <summary>The lineage of the bootstrap that a member led. A legacy peer has the default incarnation.</summary>
     public static UniqueId Of(GroupMember founder)
     {
         Span<byte> hashed = stackalloc byte[GroupMember.Length];

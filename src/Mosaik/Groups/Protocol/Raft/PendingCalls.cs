@@ -3,17 +3,14 @@ using Mosaik.Quic;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>
-/// Calls of this node that wait: executes for their entry, forwarded calls and queries for their answer.
-/// </summary>
+/// <summary>This node's requests in flight: executes that wait for their commit, and forwarded calls and queries that wait for the leader.</summary>
 /// <remarks>
-/// Executes are kept in the order of their indices: indices of one term are assigned in order, and no call of a later term
-/// is added before those of the earlier term have ended. All forwarded calls wait equally long, so the oldest one is due first; none is
-/// due while what is before it on the bond moves.
+/// Executes are ordered by index, because a term assigns indices in order and no call of a later term is added until those of the earlier term have
+/// completed. Forwarded calls share one timeout, so the oldest expires first. None expires while data before it on the bond is making progress.
 /// </remarks>
 internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bool isCommitFinal)
 {
-    // Ascending; those before the head are done.
+    // Ordered by index. The items before the head have completed.
     private readonly List<Execute> _executes = [];
     private int _head;
     private readonly Dictionary<ulong, Forwarded> _forwarded = [];
@@ -23,10 +20,9 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private readonly DeadlineExtension _queryGrace = new();
     private long _sent;
 
-    /// <summary>How many there are.</summary>
     public int Count => _executes.Count - _head + _forwarded.Count;
 
-    /// <summary>When the next forwarded one is due.</summary>
+    /// <summary>When the next forwarded call or query times out.</summary>
     public TimeSpan NextDeadline
     {
         get
@@ -37,10 +33,10 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         }
     }
 
-    /// <summary>An execute that has its indices: it ends when the last of them is committed with the term.</summary>
+    /// <summary>Adds an execute with assigned indices. It succeeds when its last index is committed with the given term.</summary>
     public void AddExecute(object token, LogRange assigned, Term term) => _executes.Add(new Execute(token, assigned, term));
 
-    /// <summary>A call that was sent to the leader; the result is its request id.</summary>
+    /// <summary>Adds a call that is forwarded to the leader, and returns its request id.</summary>
     public ulong AddForward(object token, int count, SubmitMode mode, BondView bond, TimeSpan deadline)
     {
         var id = NewId();
@@ -49,7 +45,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         return id;
     }
 
-    /// <summary>A query that was sent to the leader; the result is its request id.</summary>
+    /// <summary>Adds a query that is forwarded to the leader, and returns its request id.</summary>
     public ulong AddQuery(object token, BondView bond, TimeSpan deadline)
     {
         var id = NewId();
@@ -58,19 +54,19 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         return id;
     }
 
-    /// <summary>The place of a call among all that were sent; null = none with this id waits.</summary>
+    /// <summary>The sequence number of a forwarded request in send order; null if no request with this id is pending.</summary>
     public long? PlaceOf(ulong id) => _forwarded.TryGetValue(id, out var call) ? call.Place : null;
 
-    /// <summary>Something has moved on a bond: the commands that were sent there behind it are not due before a time.</summary>
-    /// <param name="bond">The bond.</param>
-    /// <param name="place">That of the call that has moved; 0 = it was none.</param>
-    /// <param name="until">The time.</param>
+    /// <summary>Extends the timeouts of forwarded commands after progress on their bond.</summary>
+    /// <param name="bond">The bond that made progress.</param>
+    /// <param name="place">The sequence number of the answered request, or 0 for other progress. Only later commands are extended.</param>
+    /// <param name="until">The earliest time at which they may expire.</param>
     public void PutOffCommands(BondView bond, long place, TimeSpan until) => PutOff(_commandDeadlines, _commandGrace, bond, place, until);
 
-    /// <summary>The same for queries.</summary>
+    /// <summary>Like <see cref="PutOffCommands"/>, for queries.</summary>
     public void PutOffQueries(BondView bond, long place, TimeSpan until) => PutOff(_queryDeadlines, _queryGrace, bond, place, until);
 
-    /// <summary>The leader appended a forwarded call; false when its answer does not fit the call.</summary>
+    /// <summary>Handles the leader's acknowledgement of a forwarded call. Returns false if the range does not match the call.</summary>
     public bool TryAcknowledge(ulong id, LogRange assigned, Term term, RaftEffects effects)
     {
         if (!_forwarded.TryGetValue(id, out var call) || call.IsQuery)
@@ -85,16 +81,14 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         return true;
     }
 
-    /// <summary>The leader answered a query.</summary>
+    /// <summary>Completes a forwarded query with the leader's result.</summary>
     public void Answer(ulong id, ReadOnlyMemory<byte> result, LogIndex position, RaftEffects effects)
     {
         if (_forwarded.TryGetValue(id, out var call) && call.IsQuery && _forwarded.Remove(id))
             effects.Queries.Add(new QueryCompletion(call.Token, QueryOutcome.Answered, result, position, null));
     }
 
-    /// <summary>
-    /// The part of a range in which there are commands that somebody here waits for, and perhaps others between them.
-    /// </summary>
+    /// <summary>The part of a range that local executes wait for, or null. It may include other commands between theirs.</summary>
     public LogRange? AwaitedIn(ulong first, ulong last)
     {
         if (_head == _executes.Count)
@@ -104,7 +98,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         return start <= end ? LogRange.Of(start, end) : null;
     }
 
-    /// <summary>Ends the executes whose entries are committed, or are not theirs.</summary>
+    /// <summary>Completes the executes whose last index is committed. An execute fails if another entry has taken that index.</summary>
     public void Commit(ILogStore log, LogIndex committed, RaftEffects effects)
     {
         while (_head < _executes.Count && _executes[_head].Assigned.End <= committed)
@@ -112,7 +106,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
             var call = _executes[_head];
             var term = log.TermAt(call.Assigned.End);
 
-            // What was committed there is of an older history, which is about to become the leader's.
+            // The entry committed there belongs to an older history, which the leader's log is about to replace.
             if (term is { } own && own < call.Term)
                 break;
             _head++;
@@ -130,8 +124,8 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     }
 
     /// <summary>
-    /// Ends the executes whose entries are about to be removed. One whose entry has not arrived yet waits for it: what
-    /// is removed in its place is of an older history. What goes here may be in the log of another member, and come back.
+    /// Fails the executes whose entries are about to be truncated. Their outcome is unknown, because another member may still have the entries. An
+    /// execute whose entry has not arrived keeps waiting, because the entry removed at its index belongs to an older history.
     /// </summary>
     public void Truncate(ulong at, ILogStore log, RaftEffects effects)
     {
@@ -146,10 +140,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         }
     }
 
-    /// <summary>
-    /// A state was installed over entries up to an index: whether theirs are in it nobody can tell. Later ones arrive
-    /// again.
-    /// </summary>
+    /// <summary>Fails the executes up to an installed snapshot, which may or may not contain them. Later entries arrive again.</summary>
     public void Install(LogIndex anchor, RaftEffects effects)
     {
         for (; _head < _executes.Count && _executes[_head].Assigned.End <= anchor; _head++)
@@ -162,7 +153,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         DropDone();
     }
 
-    /// <summary>Ends what is due.</summary>
+    /// <summary>Fails the forwarded calls and queries that have timed out.</summary>
     public void Expire(TimeSpan now, RaftEffects effects)
     {
         while (_commandDeadlines.TryPeek(out var oldest) && _commandGrace.Of(oldest.Deadline) <= now)
@@ -181,7 +172,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         }
     }
 
-    /// <summary>Term, leader or role changed: nothing that waits can be told how it ends.</summary>
+    /// <summary>Fails all requests, because their outcome cannot be learned after a change of term, leader or role.</summary>
     public void FailAll(RaftEffects effects)
     {
         foreach (var call in CollectionsMarshal.AsSpan(_executes)[_head..])
@@ -190,7 +181,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         _executes.Clear();
         _head = 0;
 
-        // In the order in which they were sent, not in that of a hash table.
+        // The queues give the send order, which the dictionary does not.
         foreach ((var id, _) in _commandDeadlines)
         {
             if (_forwarded.Remove(id, out var call))
@@ -208,7 +199,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         _queryDeadlines.Clear();
     }
 
-    /// <summary>Ends the forwarded queries, so that they are asked of the next leader.</summary>
+    /// <summary>Completes the forwarded queries as redirected, so that they are sent to the next leader.</summary>
     public void RedirectQueries(RaftEffects effects)
     {
         while (_queryDeadlines.TryDequeue(out var next))
@@ -218,7 +209,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         }
     }
 
-    /// <summary>Ends the unacknowledged calls that were sent on a bond, in their order. They are known not to be in the log.</summary>
+    /// <summary>Redirects the unacknowledged calls of a bond, in send order. They must be known not to be in the log.</summary>
     public void RedirectCommands(BondView bond, RaftEffects effects)
     {
         foreach ((var id, _) in _commandDeadlines)
@@ -231,7 +222,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private static TimeSpan Head(Queue<(ulong Id, TimeSpan Deadline)> queue) =>
         queue.TryPeek(out var oldest) ? oldest.Deadline : TimeSpan.MaxValue;
 
-    // A call that was overtaken, or sent on another bond, is lost: nothing that moves is before it.
+    // If the oldest request was overtaken or sent on another bond, it is lost rather than delayed, and gets no extension.
     private void PutOff(Queue<(ulong Id, TimeSpan Deadline)> waiting, DeadlineExtension grace, BondView bond, long place, TimeSpan until)
     {
         for (; waiting.TryPeek(out var next); waiting.Dequeue())
@@ -272,9 +263,9 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
 /// <summary>What the caller of a command waits for.</summary>
 internal enum SubmitMode
 {
-    /// <summary>That it is committed and applied here.</summary>
+    /// <summary>The command is committed and applied on this node.</summary>
     Execute,
 
-    /// <summary>That the leader has appended it.</summary>
+    /// <summary>The leader has appended the command.</summary>
     Feed,
 }

@@ -2,12 +2,12 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The end of a query; every token is completed exactly once while the group runs.</summary>
-/// <param name="Token">The query.</param>
-/// <param name="Outcome">How it ended.</param>
+/// <summary>The result of a query. Every token is completed exactly once while the group runs.</summary>
+/// <param name="Token">Identifies the query.</param>
+/// <param name="Outcome">Whether the query was answered.</param>
 /// <param name="Result">The encoded result.</param>
-/// <param name="Position">The committed index of the node that answered, when it answered.</param>
-/// <param name="Error">What the machine threw.</param>
+/// <param name="Position">The commit index of the answering node at the time of the answer.</param>
+/// <param name="Error">The exception that the state machine threw.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct QueryCompletion(
     object Token, QueryOutcome Outcome, ReadOnlyMemory<byte> Result, LogIndex Position, Exception? Error)
@@ -15,21 +15,21 @@ internal readonly record struct QueryCompletion(
     public static QueryCompletion Redirected(object token) => new(token, QueryOutcome.Redirected, default, default, null);
 }
 
-/// <summary>How a query ended.</summary>
+/// <summary>The outcome of a query.</summary>
 internal enum QueryOutcome
 {
-    /// <summary>With a result.</summary>
+    /// <summary>The query has a result.</summary>
     Answered,
 
-    /// <summary>Nobody could answer it in time.</summary>
+    /// <summary>No leader answered in time.</summary>
     Offline,
 
-    /// <summary>The local state is not to be trusted any more.</summary>
+    /// <summary>The local state machine has diverged from the leader's log and cannot be trusted.</summary>
     Diverged,
 
-    /// <summary>The machine threw.</summary>
+    /// <summary>The state machine threw an exception.</summary>
     Failed,
 
-    /// <summary>The leader has handed over. The query can be asked again when <see cref="RaftCore.HoldsCalls"/> is false.</summary>
+    /// <summary>Leadership is being transferred. Resubmit the query when <see cref="RaftCore.HoldsCalls"/> is false.</summary>
     Redirected,
 }

@@ -2,11 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>Where in the log a batch of commands is.</summary>
-/// <param name="Committed">The cursor before the batch.</param>
-/// <param name="LogPosition">The last entry of this node's log; differs between nodes.</param>
+/// <summary>The log position of a batch of commands that is being applied.</summary>
+/// <param name="Committed">The last applied entry before the batch.</param>
+/// <param name="LogPosition">The last entry of this node's log, which differs between nodes.</param>
 /// <param name="Term">The term of the commands.</param>
-/// <param name="Awaited">Among them, from the first to the last one that a call of this node waits for; null =
-/// none.</param>
+/// <param name="Awaited">The range from the first to the last command that a local call waits for, or null.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct RaftApplyContext(LogCursor Committed, LogCursor LogPosition, Term Term, LogRange? Awaited);

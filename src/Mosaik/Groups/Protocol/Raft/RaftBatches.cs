@@ -1,18 +1,17 @@
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// The effects of turns, one batch for each: a turn fills one and hands it over, so that it can be held back while the next turn fills
-/// another.
+/// A pool of <see cref="RaftEffects"/>, one batch per step, so that the driver can hold a batch back while the next step fills another.
 /// </summary>
-/// <remarks>Batches come back and are filled again. Owned by the loop of the core.</remarks>
+/// <remarks>Only the core's loop uses the pool.</remarks>
 internal sealed class RaftBatches
 {
     private readonly Stack<RaftEffects> _free = new();
 
-    /// <summary>Where the core puts what it asks for.</summary>
+    /// <summary>The batch that collects the effects of the current step.</summary>
     public RaftEffects Filling { get; private set; } = new();
 
-    /// <summary>Ends a turn: what it asked for, and what was true when it ended.</summary>
+    /// <summary>Ends a step, and returns its effects together with the status at its end.</summary>
     public RaftEffects HandOver(in RaftStatus status)
     {
         var batch = Filling;
@@ -21,7 +20,7 @@ internal sealed class RaftBatches
         return batch;
     }
 
-    /// <summary>A batch that was handed over is carried out.</summary>
+    /// <summary>Returns a batch to the pool after its effects have been carried out.</summary>
     public void Return(RaftEffects batch)
     {
         batch.Clear();

@@ -4,15 +4,15 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Commands and queries: of this node, and forwarded ones (docs/protocol/groups.md#calls).
+// Local and forwarded commands and queries (docs/protocol/groups.md#calls).
 internal sealed partial class RaftCore
 {
-    /// <summary>When the leader that this node follows was heard last; <see cref="TimeSpan.MinValue"/> = there is none.</summary>
+    /// <summary>When this follower last heard from its leader; <see cref="TimeSpan.MinValue"/> if it has no leader.</summary>
     public TimeSpan LeaderHeardAt => _following?.HeardAt ?? TimeSpan.MinValue;
 
     /// <summary>
-    /// What has stayed of all that was appended up to a term: the entries of this log up to an index. Null while that is not known. In
-    /// Available it holds for the history that this node has now.
+    /// Returns a search over the log prefix that holds every surviving entry up to a term, or null while the survivors are unknown. In Available,
+    /// the result holds only for this node's current history.
     /// </summary>
     public EntrySearch? RemainsOf(Term term)
     {
@@ -23,22 +23,20 @@ internal sealed partial class RaftCore
         return new EntrySearch(_log.Store, _following is { } leader ? new LogIndex(leader.Told) : _log.Last.Index, hasKinds: false);
     }
 
-    /// <summary>Waits once more for commands that an earlier leader has appended, and that are not committed yet.</summary>
-    /// <param name="token">The call. No other one waits for later entries.</param>
-    /// <param name="assigned">Where they are.</param>
-    /// <param name="term">In which they were appended.</param>
+    /// <summary>Resumes waiting for uncommitted commands that an earlier leader appended.</summary>
+    /// <param name="token">Identifies the call. No other pending call may wait for later entries.</param>
+    /// <param name="assigned">The log indices of the commands.</param>
+    /// <param name="term">The term in which they were appended.</param>
     public void Await(object token, LogRange assigned, Term term) => _pending.AddExecute(token, assigned, term);
 
     /// <summary>
-    /// Submits commands that stay together and in order. Ends with exactly one <see cref="CommandCompletion"/>, at once
-    /// or later.
+    /// Proposes commands that stay together and in order. The call produces exactly one <see cref="CommandCompletion"/>, now or later.
     /// </summary>
-    /// <param name="token">The call; given back in its completion, and to the machine when the commands were applied.</param>
-    /// <param name="commands">The encoded commands, without kind bytes; at least one. Kept, not copied, in
-    /// Available.</param>
-    /// <param name="mode">What to wait for.</param>
-    /// <param name="now">The time.</param>
-    /// <param name="effects">What to do.</param>
+    /// <param name="token">Identifies the call in its completion and in <see cref="IRaftMachine.Answer"/>.</param>
+    /// <param name="commands">At least one encoded command, without kind bytes. In Available, they are kept without copying.</param>
+    /// <param name="mode">What the call waits for.</param>
+    /// <param name="now">The current time.</param>
+    /// <param name="effects">Receives the effects.</param>
     public void Submit(
         object token, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode, TimeSpan now, RaftEffects effects)
     {
@@ -69,13 +67,9 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Asks a query. Ends with exactly one <see cref="QueryCompletion"/>, at once or later.
+    /// Submits a query, which produces exactly one <see cref="QueryCompletion"/>, now or later. The leader answers a strong query, and the local
+    /// state machine answers any other.
     /// </summary>
-    /// <param name="token">The query; given back in its completion.</param>
-    /// <param name="query">The encoded query.</param>
-    /// <param name="isStrong">Whether the leader answers; otherwise the local state does.</param>
-    /// <param name="now">The time.</param>
-    /// <param name="effects">What to do.</param>
     public void Query(object token, ReadOnlyMemory<byte> query, bool isStrong, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -104,7 +98,7 @@ internal sealed partial class RaftCore
         if (_leading is { } leading)
             return OnForwarded(leading, bond, message);
 
-        // Only the current leader answers calls, and only it is believed.
+        // A follower accepts responses only from its current leader.
         return _following?.Member != bond.Member || OnAnswered(bond, message, _term);
     }
 
@@ -115,11 +109,11 @@ internal sealed partial class RaftCore
         if (message is not ForwardMessage.Command call)
             return true;
 
-        // Its caller may have seen that term end without it, and sent it again.
+        // The call is for another term. Its sender may have seen that term end without the call, and resent it.
         if (call.Term is { } meant && meant != _term)
             return true;
         if (call.Term is not null)
-            leading.ProgressTracker.OnSignOfLife(bond); // its answers wait behind its calls
+            leading.ProgressTracker.OnSignOfLife(bond); // the member's responses are queued after its calls
         foreach (var command in call.Commands)
         {
             if (!_log.IsCommand(command.Span))

@@ -3,16 +3,16 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// A member with a disk (docs/protocol/groups.md#members-with-a-disk).
+// Persistence: restart from the hard state, write requests and durable acknowledgements (docs/protocol/groups.md#members-with-a-disk).
 internal sealed partial class RaftCore
 {
-    /// <summary>The last entry that this node answers for.</summary>
+    /// <summary>The last index that this node may acknowledge.</summary>
     public LogIndex Stored => _log.Stored;
 
-    /// <summary>Majority: the roster entry that the committed state stands on, and where it is; null before the founding.</summary>
+    /// <summary>Majority: the last committed configuration entry and its index; null until the bootstrap entry is committed.</summary>
     public (LogIndex Index, ConfigEntry Entry)? CommittedConfigEntry => _log.Configs.LastCommitted(Committed.Index.Value);
 
-    /// <summary>Whether every member of the last committed roster is known to have a disk.</summary>
+    /// <summary>Whether every member of the last committed voter set is known to have a disk.</summary>
     private bool IsDurable
     {
         get
@@ -49,7 +49,7 @@ internal sealed partial class RaftCore
         if (!_term.IsZero)
             _earlyElection.NoteHistory();
         if (!_term.IsZero && (_settings.IsMajority || isMixed || knownPeers.Count > 0))
-            _earlyElection.End();   // it remembers others
+            _earlyElection.End();   // other members may have state
         Leave();
     }
 
@@ -70,7 +70,7 @@ internal sealed partial class RaftCore
         _step.Effects.Write = writes.Issue(state, _log.Last.Index, new SnapshotPoint(Committed, CommittedConfigEntry, State == RaftState.Running));
     }
 
-    /// <summary>What an answer may say: a leader counts on what is granted, so only what is on the disk.</summary>
+    /// <summary>Limits a granted response to the durable index, because the leader counts it toward the quorum.</summary>
     private LogIndex Vouch(AcceptedLeader leader, AcceptedLeader.Answer answer)
     {
         var isEarly = answer.Vote == Vote.Granted && answer.Index > _log.Stored.Value;

@@ -8,10 +8,10 @@ namespace Mosaik.Groups.Protocol.Raft;
 // Terms, votes and candidacy (docs/protocol/groups.md#elections).
 internal sealed partial class RaftCore
 {
-    /// <summary>What this node says in a handshake of how far it is.</summary>
+    /// <summary>The bootstrap traits (new, eager) that this node announces in a handshake.</summary>
     public BondTraits Traits => _earlyElection.Traits;
 
-    /// <summary>Whether it would ask for its first votes early if nobody else were expected.</summary>
+    /// <summary>Whether this node would start an early election if it expected no further members.</summary>
     public bool MayStartEarly => _earlyElection.IsPossible && MayCampaign;
 
     private bool MayLead => State == RaftState.Running && _authorized && _quorum.IsVoter;
@@ -21,7 +21,7 @@ internal sealed partial class RaftCore
     private bool HearsLeader => _following is { } leader && _bonds.Contains(leader.Member.PeerId)
         && _step.Now < leader.HeardAt + _settings.ElectionTimeout;
 
-    /// <summary>Whether all members that anything speaks for are bonded, as far as the owner can tell. To be said again after bonds have changed.</summary>
+    /// <summary>Reports whether every member that the driver knows of is bonded. Call it again after the bonds have changed.</summary>
     public void SetExpectsNobody(bool expectsNobody, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -29,10 +29,10 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>Majority: what this voter may do while its log has no roster.</summary>
+    /// <summary>Majority: sets what this voter may do while its log has no voter set.</summary>
     public void Permit(BootstrapPermit permit) => _quorum.Permit(permit);
 
-    /// <summary>Fails all calls in flight, because another core takes the place of this one.</summary>
+    /// <summary>Fails all calls in flight, because another core replaces this one.</summary>
     public void Retire(TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -62,8 +62,8 @@ internal sealed partial class RaftCore
             return;
         }
 
-        // A candidate that may not go on waits like everybody else. Whoever may not begin, an observer for instance,
-        // has lost its leader as the others have: it is not online, and calls are told at once.
+        // A candidate that may not campaign again becomes a follower. A follower that may not campaign, such as an observer, still drops its
+        // leader, so that it goes offline and calls fail immediately.
         if (_election is not null || _following is not null)
             BecomeFollower(_term);
         _timer.Restart();
@@ -83,7 +83,7 @@ internal sealed partial class RaftCore
         _timer.FireWhenOpen();
     }
 
-    // What the leader asks for needs no patience.
+    // Leadership transfer: the named successor campaigns without waiting for its election timer.
     private void TakeOver()
     {
         if (Online && MayCampaign && Departure != DeparturePhase.Final && _quorum.MayAsk(_log.Last))
@@ -122,7 +122,7 @@ internal sealed partial class RaftCore
         _leading.Begin();
     }
 
-    /// <summary>Follows nobody yet, in this term or a greater one.</summary>
+    /// <summary>Becomes a follower without a leader, in the current term or a higher one.</summary>
     private void BecomeFollower(Term term)
     {
         var wasFollower = Role == RaftRole.Follower;
@@ -133,7 +133,7 @@ internal sealed partial class RaftCore
             _timer.Restart();
     }
 
-    /// <summary>This node was elected from outside the roster: a member is to lead.</summary>
+    /// <summary>Steps down because this leader is not in the voter set, so that a voter can be elected.</summary>
     private void LeaveLeadToMembers()
     {
         _timer.OnVainLead();
@@ -147,7 +147,7 @@ internal sealed partial class RaftCore
         _earlyElection.End();
     }
 
-    // Everything that holds only under the leader of a term.
+    // Discards the state that is valid only under the current leader or candidacy.
     private void LeaveTerm()
     {
         EndQuiescence();
@@ -156,7 +156,7 @@ internal sealed partial class RaftCore
             _step.Raise(new RaftEvent.LeaderLost(lost, _term));
         _leading?.End();
         if (_log.Last.Index.IsZero)
-            _history.Forget();     // who has led without an entry has founded nothing
+            _history.Forget();     // a leader that wrote no entry has not bootstrapped the group
         _following?.End();
         (_leading, _election, _following) = (null, null, null);
         if (!_carried.TryCarry(_term))
@@ -179,7 +179,7 @@ internal sealed partial class RaftCore
         return true;
     }
 
-    // Who is outside and behind cannot win. Who hears a leader does not help to depose it.
+    // Ignores disruptive candidates: a non-member with an outdated log cannot win, and a live leader is not deposed (leader stickiness).
     private bool IsDisturbance(BondView bond, in RequestVote request)
     {
         if (_quorum.IsOutsider(bond.Member) && request.Last < _log.Last)
@@ -194,9 +194,8 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Where nobody leads, an outsider that cannot win still takes the votes of those that do not know better, in every
-    /// term in which it asks first. Who knows better asks soon, in a term above that: the faster of the two would be
-    /// first for ever.
+    /// Without a leader, a candidate outside the voter set that cannot win still collects the votes of outdated members in every term in which it
+    /// asks first. This node therefore campaigns soon, in a higher term. Otherwise the faster candidate could block it forever.
     /// </summary>
     private void Outrun(Term asked)
     {
@@ -222,7 +221,7 @@ internal sealed partial class RaftCore
             if (Role == RaftRole.Follower && MayCampaign)
                 _timer.Hurry();
 
-            // Who never leads must not keep the others from it: no member that may has come forward with more.
+            // A node that never leads must not block elections. It abstains once no eligible candidate with a longer log has appeared.
             return _quorum.LeavesItToOthers ? Record(candidate, Vote.Abstained) : Vote.Denied;
         }
 

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// What a member does with the leader's entries (docs/protocol/groups.md#following).
+// The follower's handling of AppendEntries (docs/protocol/groups.md#following).
 internal sealed partial class RaftCore
 {
     private bool OnAppendEntries(BondView bond, in AppendEntries message)
@@ -28,7 +28,7 @@ internal sealed partial class RaftCore
         leader.HeardAt = _step.Now;
         _timer.Restart();
         if (message.Entries.Count > 0)
-            _pending.PutOffCommands(bond, 0, _step.Now + _settings.ForwardTimeout); // acknowledgements wait behind entries
+            _pending.PutOffCommands(bond, 0, _step.Now + _settings.ForwardTimeout); // acks are queued after entries
         if (message.Tail.Round is { } round && round > leader.HighestRound)
             leader.HighestRound = round;
         if (State != RaftState.Running)
@@ -42,7 +42,7 @@ internal sealed partial class RaftCore
         return true;
     }
 
-    /// <summary>The sender, if it is the leader of this term from now on.</summary>
+    /// <summary>Accepts the sender as the leader of its term. Returns null if the sender is refused or the term has another leader.</summary>
     private AcceptedLeader? TryAccept(BondView bond, in AppendEntries message)
     {
         if (Refuses(bond, message))
@@ -62,7 +62,7 @@ internal sealed partial class RaftCore
             if (_leading is not null || (MayCampaign && _timer.IsOpen))
                 CampaignNow();
 
-            // Whoever cannot end the rivalry stays with the leader it has, as long as it has it.
+            // A node that cannot resolve the conflict by campaigning keeps its current leader.
             return null;
         }
 
@@ -74,14 +74,14 @@ internal sealed partial class RaftCore
         _earlyElection.End();
         _step.Raise(new RaftEvent.LeaderElected(bond.Peer, _term));
 
-        // The same leader may be missed and come back within its term.
+        // A follower may time out and then accept the same leader again in the same term.
         var isBehind = _lastFollowed is { } last && last.Term == _term && last.Member == bond.Member
             ? last.IsBehind
             : !_settings.IsMajority && message.EndIndex < _log.Committed.Index;
         return _following = _lastFollowed = new AcceptedLeader(bond.Member, _term) { IsBehind = isBehind };
     }
 
-    // A leader that lacks committed entries of this node and is not ahead of it would take them back. So would that of a smaller part.
+    // Following would roll back committed entries if the leader lacks them and is not ahead, or is on the smaller side of a partition.
     private bool Refuses(BondView bond, in AppendEntries message)
     {
         if (_tieBreak.Compare(bond.Part, message.Tail.Lineage) is var part and not PartOrder.None)
@@ -112,7 +112,7 @@ internal sealed partial class RaftCore
             leader.Tell(bond, _log.Committed.Index.Value, Vote.Denied);
         if (leader.CatchUp is { } running)
         {
-            // The leader keeps entries for this member as long as it hears of the progress.
+            // The leader retains entries for this member as long as it receives progress reports.
             if (!_settings.IsMajority && bond.IsExtended && message.Entries.Count > 0 && running.SnapshotBytes > 0)
                 leader.Tell(bond, _log.Committed.Index.Value, Vote.Abstained);
             running.Buffer(message);
@@ -124,8 +124,8 @@ internal sealed partial class RaftCore
         if (!leader.IsLagging)
             _step.Raise(new RaftEvent.CatchUpStarted(bond.Peer, message.Previous, _log.Last));
 
-        // Two logs that were founded apart can end alike: this member has granted its vote then, and is counted for what it lacks. The
-        // request for a snapshot has to be committed without it.
+        // Two separately bootstrapped logs can end at the same position. This member has then granted its vote, and counts as having entries that
+        // it lacks. It abstains so that its snapshot request can be committed without it.
         if (!_settings.IsMajority && !_sync.KeepsHistory)
             leader.Tell(bond, _log.Committed.Index.Value, Vote.Abstained);
         leader.CatchUp = _sync.CreateCatchUp(this, bond, message);
@@ -133,21 +133,21 @@ internal sealed partial class RaftCore
         return true;
     }
 
-    /// <summary>Whether everything before the message's entries is here.</summary>
+    /// <summary>The log consistency check: whether the local log matches the leader's up to the message's previous entry.</summary>
     private bool IsSameUpTo(in AppendEntries message, AcceptedLeader leader, BondView bond)
     {
-        // What is not kept cannot be taken back. The leader's state can be fetched instead, once it has an entry.
+        // A compacted log cannot be rolled back. The member fetches the leader's snapshot instead, once the leader has an entry.
         if (leader.IsBehind && !_sync.KeepsHistory && !message.EndIndex.IsZero)
             return false;
 
-        // Sent before the state was fetched that has it: every leader of a majority has what was committed, and this one's log has
-        // been found equal in this term.
+        // A message may predate the installed snapshot that covers its previous entry. It still matches, because a Majority leader has all
+        // committed entries, and a verified leader's log was found equal in this term.
         var previous = message.Previous.Index.Value;
         var isBeforeState = (_settings.IsMajority || leader.IsVerified) && previous < _log.Store.Available.Start.Value;
         return previous == 0 || isBeforeState || _log.IsSame(message.Previous, bond, message.Tail.Lineage);
     }
 
-    /// <summary>Takes in entries that follow what is verified; false when one of them may not be there.</summary>
+    /// <summary>Appends the entries of a consistent message, replacing conflicting ones. Returns false on a protocol violation.</summary>
     private bool Extend(AcceptedLeader leader, BondView bond, in AppendEntries message)
     {
         var previous = message.Previous.Index.Value;
@@ -175,7 +175,7 @@ internal sealed partial class RaftCore
             return true;
         }
 
-        // At once: the next entry may be long in coming. Only heartbeats say where the leader's log ends.
+        // Roll back now, because the next entry may not come soon. Only heartbeats show where the leader's log ends.
         if (leader.IsBehind && _sync.KeepsHistory && message.Entries.Count == 0 && message.LeaderCommit.Value <= index)
         {
             if (!TryTruncate(index + 1, bond.Peer))
@@ -190,7 +190,7 @@ internal sealed partial class RaftCore
         return true;
     }
 
-    /// <summary>The log up to an index is the leader's.</summary>
+    /// <summary>Acknowledges and commits a log prefix that matches the leader's, unless this member is still lagging.</summary>
     private void Verified(AcceptedLeader leader, BondView bond, ulong index, LogIndex leaderCommit)
     {
         // The leader has committed more than it has sent so far. The catch-up continues with its next message.
@@ -211,22 +211,20 @@ internal sealed partial class RaftCore
         _log.CommitUpTo(Math.Min(leaderCommit.Value, index));
     }
 
-    /// <summary>
-    /// Whose founding the own entries of term 1 belong to, after entries from the first index on were taken over or found equal.
-    /// </summary>
+    /// <summary>Adopts the leader's lineage after entries from index 1 were appended or found equal. Returns false if truncation fails.</summary>
     private bool SettleFounding(BondView leader, UniqueId? lineage, Term term, ulong verified, bool wasEmpty)
     {
         if ((_log.Store.TermAt(LogIndex.One) != Term.One && !_history.IsMixed) || _history.AgreesWith(leader, lineage))
             return true;
 
-        // What is left of another founding would pass for the leader's under its lineage.
+        // Entries left from another bootstrap would pass for the leader's once its lineage is adopted.
         if (!wasEmpty && _log.Last.Index.Value > verified && !TryTruncate(verified + 1, leader.Peer))
             return false;
         _history.Adopt(leader, lineage, term);
         return true;
     }
 
-    /// <summary>Removes own entries. False: the group cannot go on as before.</summary>
+    /// <summary>Truncates the log from an index. Returns false if the group has terminated, has diverged or needs a snapshot.</summary>
     private bool TryTruncate(ulong index, PeerId leader)
     {
         if (_log.TryTruncate(index, leader))
@@ -236,7 +234,7 @@ internal sealed partial class RaftCore
         return false;
     }
 
-    // What was promised to the leader at the end of the turn, or of its lead.
+    // Sends the queued AppendEntries response, at the end of the step or before this node stops following the leader.
     private void FlushAnswer()
     {
         if (_following is not { Pending: { } answer } leader)
@@ -249,12 +247,12 @@ internal sealed partial class RaftCore
         _step.Send(answer.To, RaftFrames.AppendEntriesResponse(_term, Vouch(leader, answer), answer.Vote, tail));
     }
 
-    /// <summary>The bond with the leader is gone. It is followed until it is missed, or has another bond.</summary>
+    /// <summary>Handles the loss of the leader's bond. This node keeps the leader until the election timeout, in case it reconnects.</summary>
     private void LoseLeader(AcceptedLeader leader, BondView bond)
     {
         leader.HeardAt = TimeSpan.MinValue;
         leader.QuiescentAsVoter = null;
-        leader.IsVerified = false;    // nothing reaches it: who waits to be online would call in vain until the next election
+        leader.IsVerified = false;    // go offline, because calls cannot reach the leader until it reconnects or is replaced
         if (leader.CatchUp is null)
             return;
         leader.CatchUp = null;
@@ -264,8 +262,8 @@ internal sealed partial class RaftCore
         _timer.Restart();
     }
 
-    // One that has stepped down without a word serves and pings on. A leader's heartbeats come between its answers, so
-    // none of them is later than an answer may take.
+    // A leader that has silently stepped down still serves catch-ups and pings, so traffic restarts the timer only for a limited time. A real
+    // leader sends heartbeats between its responses, so they are delayed by at most the fetch timeout.
     private void NoteSignOfLife(PeerId peer)
     {
         if (_following is { CatchUp: not null } leader && leader.Member.PeerId == peer

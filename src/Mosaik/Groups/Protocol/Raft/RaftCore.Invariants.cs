@@ -3,10 +3,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Both ends of every input.
+// The entry and exit of every input, with the invariant checks.
 internal sealed partial class RaftCore
 {
-    /// <summary>Begins an input. Whatever it does, <see cref="Leave"/> ends it.</summary>
+    /// <summary>Starts processing an input. Every path must finish with <see cref="Leave"/>.</summary>
     private void Enter(TimeSpan now, RaftEffects effects) => _step.Begin(now, effects);
 
     /// <summary>Stops the group before a corrupted state is persisted or sent. It also runs in release builds, once per step.</summary>
@@ -19,7 +19,7 @@ internal sealed partial class RaftCore
         Invariant.Always((_leading is null && _election is null) || _vote == _settings.Member, "a leader or candidate has voted for itself");
     }
 
-    /// <summary>What holds between two inputs, whoever sent them.</summary>
+    /// <summary>Checks the invariants that hold between any two inputs.</summary>
     [Conditional("CHECKED")]
     private void Leave()
     {

@@ -3,19 +3,19 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Graceful departure: first the vote is handed over, then the leadership (docs/protocol/groups.md#leaving).
+// Graceful departure: the node hands over its place in the voter set first, then leadership (docs/protocol/groups.md#leaving).
 internal sealed partial class RaftCore
 {
-    /// <summary>How far this node's departure has come.</summary>
+    /// <summary>The phase of this node's graceful departure.</summary>
     public DeparturePhase Departure => _departure.Phase;
 
-    /// <summary>Whether calls would be redirected now, because the leadership is being handed over. The owner keeps them until this is false.</summary>
+    /// <summary>Whether a leadership transfer would redirect new calls. The driver holds them back until this is false.</summary>
     public bool HoldsCalls => _carried.Term is not null || AwaitsSuccessor;
 
-    /// <summary>Whether the roster was ever resized, so that members of earlier versions cannot read the log.</summary>
+    /// <summary>Whether the voter set was ever resized, so that members of earlier versions cannot read the log.</summary>
     public bool IsResized => _log.Configs.Current?.TargetSize is not null;
 
-    /// <summary>What this node announces in a handshake.</summary>
+    /// <summary>The voter count and zone that this node announces in a handshake.</summary>
     public MemberProfile Profile => _settings.IsMajority ? new(_settings.DesiredVoters, _settings.Zone) : default;
 
     private bool AwaitsSuccessor => _carried.IsAnnounced && !Online;
@@ -23,7 +23,7 @@ internal sealed partial class RaftCore
     private BondView? LeaderBond => _following is { } leader ? _bonds.Find(leader.Member) : null;
 
     /// <summary>
-    /// Announces that this node is leaving. The owner waits, for a limited time, until <see cref="Departure"/> is final, and then calls
+    /// Announces that this node is leaving. The driver waits, for a limited time, until <see cref="Departure"/> is final, and then calls
     /// <see cref="FinishLeaving"/> and <see cref="HandOver"/>.
     /// </summary>
     public void BeginLeaving(TimeSpan now, RaftEffects effects)
@@ -35,7 +35,7 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>This node goes, whether or not it was released.</summary>
+    /// <summary>Makes the departure final, whether or not the leader has released this node.</summary>
     public void FinishLeaving(TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -44,10 +44,10 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Gives the lead away as soon as a member has everything: nothing more is appended here. Whoever calls it waits a
-    /// little until this node does not lead any more, and leaves.
+    /// Starts a leadership transfer. The leader stops appending, and names a successor once a member has the whole log. The caller waits briefly
+    /// for this node to step down.
     /// </summary>
-    /// <returns>Whether there is something to wait for.</returns>
+    /// <returns>Whether this node leads and has a possible successor.</returns>
     public bool HandOver(TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -59,7 +59,7 @@ internal sealed partial class RaftCore
         return isAnybodyThere;
     }
 
-    /// <summary>Ends a <see cref="HandOver"/> that has found no successor, for a node that stays.</summary>
+    /// <summary>Cancels a <see cref="HandOver"/> that found no successor, on a node that is not leaving.</summary>
     public void KeepLead() => _leading?.KeepLead();
 
     private void FlushHandovers()

@@ -3,22 +3,22 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// A group in which nothing happens sends nothing (docs/protocol/groups.md#idle-groups). A follower that stops resting tells its leader, and
-// a leader all its followers: so nobody waits for one that rests, and nobody rests on one that has gone.
+// Quiescence: an idle group sends no Raft messages (docs/protocol/groups.md#idle-groups). A follower that wakes notifies its leader, and a leader
+// notifies all followers, so no node waits for a quiescent peer or stays quiescent under a leader that has stepped down.
 internal sealed partial class RaftCore
 {
-    /// <summary>Whether pulses stand in for heartbeats. The owner tells of them before the other inputs of a turn: <see cref="OnPulse"/>.</summary>
+    /// <summary>Whether coalesced heartbeats (pulses) replace Raft heartbeats. The driver calls <see cref="OnPulse"/> first in each step.</summary>
     public bool IsQuiescent => _leading?.Quiescence.IsOn ?? _following is { QuiescentAsVoter: not null };
 
-    /// <summary>When <see cref="Advance"/> ends the rest unless pulses have come; no part of <see cref="NextDeadline"/>.</summary>
+    /// <summary>When <see cref="Advance"/> ends quiescence unless pulses arrive. <see cref="NextDeadline"/> does not include it.</summary>
     public TimeSpan QuiescenceDeadline => !IsQuiescent ? TimeSpan.MaxValue : _leading?.Quiescence.Deadline ?? LeaderHeardAt + _settings.ElectionTimeout;
 
-    /// <summary>What the connection of a bond has carried by now.</summary>
-    /// <param name="peer">Whose bond.</param>
-    /// <param name="heardAt">When its last pulse came.</param>
-    /// <param name="answeredAt">When the last one came that said that the peer hears this node.</param>
-    /// <param name="now">The time.</param>
-    /// <param name="effects">What to do.</param>
+    /// <summary>Reports the latest pulses on the connection of a bond.</summary>
+    /// <param name="peer">The peer of the bond.</param>
+    /// <param name="heardAt">When the last pulse arrived.</param>
+    /// <param name="answeredAt">When the last pulse arrived that confirmed that the peer hears this node.</param>
+    /// <param name="now">The current time.</param>
+    /// <param name="effects">Receives the effects.</param>
     public void OnPulse(PeerId peer, TimeSpan heardAt, TimeSpan answeredAt, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -50,14 +50,14 @@ internal sealed partial class RaftCore
             EndQuiescence();
     }
 
-    // Answers are judged by the rest itself, and marks concern the disk alone.
+    // Quiescence.OnAnswer evaluates responses itself, and watermarks concern only the disk.
     private void EndQuiescenceOfLeader(RaftMessageKind kind)
     {
         if (kind is not (RaftMessageKind.AppendEntriesResponse or RaftMessageKind.DurableWatermark))
             _leading?.Quiescence.End();
     }
 
-    /// <summary>After AppendEntries, whatever has come of it.</summary>
+    /// <summary>Enters or leaves quiescence after any AppendEntries, and sends Wake if this node declines the leader's offer.</summary>
     private void QuiesceOrWake(BondView bond, in AppendEntries message)
     {
         var leader = message.Term == _term && _following?.Member == bond.Member ? _following : null;

@@ -2,12 +2,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// What the bonds say besides their messages (docs/protocol/groups.md#slow-links, #no-room).
+// Transport signals other than messages (docs/protocol/groups.md#slow-links, #connection-limit).
 internal sealed partial class RaftCore
 {
     private bool _isShutOut;
 
-    /// <summary>A long message moves on a bond, in either direction: heartbeats and answers wait behind it.</summary>
+    /// <summary>Reports that a large message is making progress on a bond, in either direction, and delays heartbeats and responses.</summary>
     public void Moving(PeerId peer, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -16,7 +16,7 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>Whether this node is alone only because members have no room for it: it does not lead then.</summary>
+    /// <summary>Reports whether this node is isolated only because its peers are at their connection limit. It must not lead then.</summary>
     public void SetShutOut(bool isShutOut, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);

@@ -6,7 +6,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// What a state sync may ask of the group.
+// The operations that state sync (log replay or snapshot transfer) needs from the core.
 internal sealed partial class RaftCore : ISyncHost
 {
     RaftSettings ISyncHost.Settings => _settings;
@@ -81,7 +81,7 @@ internal sealed partial class RaftCore : ISyncHost
             return true;
         _step.Raise(new RaftEvent.CatchUpCompleted(leader.Peer, _log.Last));
 
-        // Taken in one by one and committed together: every commit is a state that readers get.
+        // Append the buffered messages one by one but commit them together, because every commit publishes a state to readers.
         var last = verified.Value;
         foreach (var message in buffered)
         {
@@ -96,7 +96,7 @@ internal sealed partial class RaftCore : ISyncHost
         return true;
     }
 
-    /// <summary>An answer of this term also shows which entries its sender still needs.</summary>
+    /// <summary>Handles a response of the current term, which also shows which entries the leader must retain for its sender.</summary>
     private void OnAnswer(BondView bond, in AppendEntriesResponse response)
     {
         if (_leading is not { } leading)
@@ -113,7 +113,7 @@ internal sealed partial class RaftCore : ISyncHost
         if (reception == SyncReception.NotMine && CatchUp is { } catchUp)
             reception = catchUp.Receive(bond, message);
 
-        // What answers a catch-up that has ended is late, not wrong.
+        // A response to a finished catch-up is late, not a protocol violation.
         return reception != SyncReception.Malformed;
     }
 }

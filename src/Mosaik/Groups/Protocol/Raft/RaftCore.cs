@@ -10,36 +10,32 @@ using Mosaik.Quic;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>
-/// Consensus of one group as a pure state machine: events and the time go in, <see cref="RaftEffects"/> come out.
-/// </summary>
+/// <summary>The Raft protocol of one group, without I/O: events and the time go in, and <see cref="RaftEffects"/> come out.</summary>
 /// <remarks>
-/// <para>A variant of Raft over reliable ordered bonds: leaders broadcast and never
-/// retransmit, a follower with a gap or another history repairs itself from the leader's log
-/// (<see cref="ISyncCatchUp"/>). Profile Available: the electorate is whoever is bonded, a lone node leads itself;
-/// histories that meet are told apart by striped terms and by lineage, the greater cursor wins, the others rewind and
-/// say so. Profile Majority(n): a roster of n processes founded together, fixed quorums, check-quorum, stickiness,
-/// reads confirmed by a round, lost voters replaced one by one through the log. Who counts is asked of the
-/// <see cref="QuorumPolicy"/>.</para>
-/// <para>What a role needs exists only while it lasts: <see cref="Leadership"/>, <see cref="Election"/>, <see cref="AcceptedLeader"/>. The
-/// entries and the machine are in <see cref="RaftLog"/>. The core takes messages apart, and goes from role to role.</para>
-/// <para>What its owner owes it. Safety rests on the order:</para>
+/// <para>This variant of Raft runs over reliable, ordered bonds. The leader broadcasts each entry once, and a follower with a gap or a
+/// conflicting history repairs its own log (<see cref="ISyncCatchUp"/>). <see cref="QuorumPolicy"/> defines the quorum. In the safety mode
+/// Available, it is a majority of the connected members, so an isolated node elects itself. Striped terms and the lineage distinguish
+/// conflicting histories, and the losing side rolls back and reports that. Majority(n) has a voter set of n members, check-quorum, leader
+/// stickiness, ReadIndex reads, and single-server membership changes that replace lost voters. There is no pre-vote.</para>
+/// <para>The state of a role exists only while the role lasts: <see cref="Leadership"/>, <see cref="Election"/> or <see cref="AcceptedLeader"/>.
+/// <see cref="RaftLog"/> holds the entries and the state machine. The core dispatches messages and switches roles.</para>
+/// <para>The driver, which owns the core, must do the following in each step. Safety depends on this order:</para>
 /// <list type="number">
-/// <item><b>Ask.</b> <see cref="Start(TimeSpan, RaftEffects)"/> once, then any inputs, one after the other, at times that never go back. After one or more of
-/// them <see cref="Flush"/> once: it appends and broadcasts what was submitted, answers the leader cumulatively and announces commits.
-/// All of them fill the same <see cref="RaftEffects"/>.</item>
+/// <item><b>Step.</b> After one initial <see cref="Start(TimeSpan, RaftEffects)"/>, pass inputs one at a time, with times that never
+/// decrease. Then call <see cref="Flush"/> once. It appends and broadcasts the submitted commands, sends one cumulative response to the
+/// leader, and announces commits. All calls of a step fill the same <see cref="RaftEffects"/>.</item>
 /// <item><b>Persist.</b> Pass <see cref="RaftEffects.Write"/> to the journal, if the member has a disk. With
-/// <see cref="RaftSettings.IsDurable"/>, hold back all other effects until the term and vote are durable. Entries may follow later, because
-/// the core acknowledges them only after <see cref="OnDurable"/>.</item>
-/// <item><b>Send.</b> The frames in their order on each bond, then the closes. A frame may be lost only together with all that
-/// follow it there, except for what <see cref="FrameKinds.MayBeSkipped"/> allows.</item>
-/// <item><b>Apply.</b> The machine has been called for all that was committed. What is left is to tell of it: first what was taken back,
-/// then what is true now, then whoever waited for it.</item>
-/// <item><b>Go on.</b> Give the effects back, end the group if they say so, and call <see cref="Advance"/> no later than
-/// <see cref="NextDeadline"/>.</item>
+/// <see cref="RaftSettings.IsDurable"/>, hold back all other effects until the term and vote are durable. Entries may follow later,
+/// because the core acknowledges them only after <see cref="OnDurable"/>.</item>
+/// <item><b>Send.</b> Send the frames in order on each bond, and then close the listed bonds. A frame may be lost only together with all
+/// later frames on its bond, unless <see cref="FrameKinds.MayBeSkipped"/> allows it.</item>
+/// <item><b>Publish.</b> The core has already applied the committed entries. Report rollbacks first, then the status, and then complete
+/// the calls and queries.</item>
+/// <item><b>Continue.</b> Return the effects to their pool, terminate the group if they require it, and call <see cref="Advance"/> no
+/// later than <see cref="NextDeadline"/>.</item>
 /// </list>
-/// <para>It opens and closes no bonds, checks no tickets and decodes no commands. An exception from the machine or the log store passes
-/// through and leaves the core unusable.</para>
+/// <para>The core does not open or close bonds, validate tickets or decode commands. An exception from the state machine or the log store
+/// propagates and leaves the core unusable.</para>
 /// </remarks>
 internal sealed partial class RaftCore
 {
@@ -66,20 +62,20 @@ internal sealed partial class RaftCore
     private GroupMember? _vote;
     private bool _authorized = true;
 
-    // At most one of them: what this node does in the current term.
+    // The state of the current role. At most one of these fields is set.
     private Leadership? _leading;
     private Election? _election;
     private AcceptedLeader? _following;
 
-    // The same, or the one before it.
+    // The leader that this node follows, or followed last.
     private AcceptedLeader? _lastFollowed;
 
-    /// <summary>A core that has not started.</summary>
+    /// <summary>Creates a core that has not started.</summary>
     /// <param name="settings">Validated settings.</param>
-    /// <param name="log">Cleared by a start without a memory: without term and vote old entries mean nothing.</param>
-    /// <param name="machine">In its initial state.</param>
-    /// <param name="random">For timers, stripe and request ids.</param>
-    /// <param name="sync">How members that are behind catch up; null = log replay.</param>
+    /// <param name="log">The log store. A start without hard state clears it, because entries are unsafe without their term and vote.</param>
+    /// <param name="machine">The state machine, in its initial state.</param>
+    /// <param name="random">The source for timeouts, the term stripe and request ids.</param>
+    /// <param name="sync">How lagging members catch up; null means log replay.</param>
     public RaftCore(RaftSettings settings, ILogStore log, IRaftMachine machine, RandomSource random, ISyncScheme? sync = null)
     {
         _settings = settings;
@@ -103,17 +99,15 @@ internal sealed partial class RaftCore
         _tieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _history, _provider);
     }
 
-    /// <summary>What this node does in the current term.</summary>
     public RaftRole Role =>
         _leading is not null ? RaftRole.Leader : _election is not null ? RaftRole.Candidate : RaftRole.Follower;
 
     /// <summary>Majority: whether this process has the role Voter.</summary>
     public bool IsVoter => _quorum.IsVoter;
 
-    /// <summary>The current term.</summary>
     public Term Term => _term;
 
-    /// <summary>The leader, as published: this node, or the sender of accepted entries.</summary>
+    /// <summary>The known leader: this node, or the accepted sender of AppendEntries.</summary>
     public PeerId? Leader => _leading is not null ? _settings.Self : _following?.Member.PeerId;
 
     /// <summary>Whether this node leads, or follows with a verified log.</summary>
@@ -125,13 +119,13 @@ internal sealed partial class RaftCore
     /// <summary>The last entry of the log.</summary>
     public LogCursor LogPosition => _log.Last;
 
-    /// <summary>Whether the core still works.</summary>
+    /// <summary>Whether the core is running, has diverged or has terminated.</summary>
     public RaftState State => _log.State;
 
-    /// <summary>The last entry in common with the leader, where the machine could not be rebuilt from there.</summary>
+    /// <summary>The last entry in common with the leader, if the state machine could not be rolled back to it.</summary>
     public LogCursor? DivergedAt => _log.DivergedAt;
 
-    /// <summary>What is published, all at once.</summary>
+    /// <summary>The values that the driver publishes, captured together.</summary>
     public RaftStatus Status => new()
     {
         State = State,
@@ -155,48 +149,42 @@ internal sealed partial class RaftCore
         DivergedAt = DivergedAt,
     };
 
-    /// <summary>Which founding the entries of term 1 belong to; null when there are none, or it is not known.</summary>
+    /// <summary>The id of the bootstrap that wrote the entries of term 1; null if there are none, or the id is unknown.</summary>
     public UniqueId? BootstrapLineage => _history.Lineage;
 
-    /// <summary>Whether a catch-up is under way.</summary>
     public bool IsCatchingUp => CatchUp is not null;
 
-    /// <summary>The catch-up that is under way; null = the log is the leader's, or nobody's.</summary>
+    /// <summary>The running catch-up, or null.</summary>
     public ISyncCatchUp? CatchUp => _following?.CatchUp;
 
     /// <summary>The candidate this node voted for in the current term.</summary>
     public GroupMember? VotedFor => _vote;
 
-    /// <summary>When the next candidacy is due; <see cref="TimeSpan.MaxValue"/> on a leader.</summary>
+    /// <summary>When the election timer fires; <see cref="TimeSpan.MaxValue"/> on a leader.</summary>
     public TimeSpan ElectionDeadline => _timer.Deadline;
 
-    /// <summary>Calls and queries that are not completed yet.</summary>
+    /// <summary>The number of calls and queries that have not completed.</summary>
     public int PendingCount => _pending.Count + (_leading?.Waiting ?? 0);
 
-    /// <summary>Members that count, this node included; 0 when it does not lead. In Majority: members of the roster.</summary>
+    /// <summary>On a leader, the number of members from which quorums are formed (in Majority, the voter set). Otherwise 0.</summary>
     public int CommitteeSize => _leading?.ProgressTracker.Count ?? 0;
 
-    /// <summary>Majority: processes that the leader keeps account of.</summary>
+    /// <summary>Majority: the number of members whose progress the leader tracks.</summary>
     public int TrackedCount => _leading?.ProgressTracker.TrackedCount ?? 0;
 
-    /// <summary>Majority: the members of the last committed roster, ascending; empty before the founding.</summary>
+    /// <summary>Majority: the last committed voter set, in ascending order; empty until the bootstrap entry is committed.</summary>
     public IReadOnlyList<GroupMember> Voters => _log.Configs.Committed?.List ?? [];
 
-    /// <summary>
-    /// Majority: the members of the roster in force in this log, committed or not; empty before the founding.
-    /// </summary>
+    /// <summary>Majority: the current voter set, committed or not; empty before the bootstrap entry.</summary>
     public IReadOnlyList<GroupMember> VotersInForce => _log.Configs.Current?.List ?? [];
 
-    /// <summary>Whether this process counts: a member of the last committed roster; in Available always.</summary>
+    /// <summary>Whether this node is in the last committed voter set; always true in Available.</summary>
     public bool IsEffectiveVoter => _quorum.IsEffective;
 
-    /// <summary>
-    /// Majority: online, and the last committed roster has its target size, each member being this process or bonded with that
-    /// incarnation. In Available: online.
-    /// </summary>
+    /// <summary>Whether this node is online and, in Majority, the committed voter set has its target size and all voters are present.</summary>
     public bool IsRosterComplete => Online && _quorum.IsComplete;
 
-    /// <summary>The time by which <see cref="Advance"/> has to be called; <see cref="TimeSpan.MaxValue"/> = never.</summary>
+    /// <summary>The time by which the driver must call <see cref="Advance"/>; <see cref="TimeSpan.MaxValue"/> means never.</summary>
     public TimeSpan NextDeadline
     {
         get
@@ -213,7 +201,7 @@ internal sealed partial class RaftCore
         }
     }
 
-    /// <summary>Starts the group on this node: the join.</summary>
+    /// <summary>Starts a member without a disk, with an empty log.</summary>
     public void Start(TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -222,32 +210,30 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>
-    /// Majority: a learner votes from now on. It has voted in no term before, and keeps its log. Peers have to be told by new bonds.
-    /// </summary>
+    /// <summary>Majority: promotes this learner, which has never voted, to a voter. It keeps its log. Peers learn of it on new bonds.</summary>
     public void BecomeVoter() => _quorum.BecomeVoter();
 
-    /// <summary>Whether the local node's own tickets are valid; true until told otherwise.</summary>
+    /// <summary>Reports whether this node's own tickets are valid. The default is true.</summary>
     public void SetAuthorized(bool isAuthorized, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
         if (isAuthorized && !_authorized && _term.IsZero)
-            _timer.Restart();   // it could have no bond until now
+            _timer.Restart();   // no peer could bond with this node until now
         _authorized = isAuthorized;
         if (!isAuthorized && Role != RaftRole.Follower)
             BecomeFollower(_term);
         Leave();
     }
 
-    /// <summary>A bond was made. One that exists with the same peer is replaced.</summary>
-    /// <param name="number">By which frames name the bond; greater than those of all before.</param>
-    /// <param name="member">The peer, with its incarnation; none when it sent none.</param>
+    /// <summary>Reports a new bond, which replaces any existing bond with the same peer.</summary>
+    /// <param name="number">The id by which frames address the bond. It must be higher than all earlier ones.</param>
+    /// <param name="member">The peer id, with the incarnation if the peer sent one.</param>
     /// <param name="isExtended">Whether both ends sent the extension block.</param>
     /// <param name="isVoter">Majority: whether the peer announced the role Voter.</param>
-    /// <param name="now">The time.</param>
-    /// <param name="effects">What to do.</param>
-    /// <param name="traits">What else it has said of itself.</param>
-    /// <param name="profile">Its voter count and zone.</param>
+    /// <param name="now">The current time.</param>
+    /// <param name="effects">Receives the effects.</param>
+    /// <param name="traits">The capabilities that the peer announced.</param>
+    /// <param name="profile">The peer's voter count and zone.</param>
     public void BondUp(
         long number, GroupMember member, bool isExtended, bool isVoter, TimeSpan now, RaftEffects effects, BondTraits traits = BondTraits.None,
         MemberProfile profile = default)
@@ -258,12 +244,12 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>A bond ended.</summary>
-    /// <param name="peer">The peer.</param>
-    /// <param name="departed">Whether the peer said good-bye.</param>
-    /// <param name="now">The time.</param>
-    /// <param name="effects">What to do.</param>
-    /// <param name="heardAt">When its last bytes came; null = just now.</param>
+    /// <summary>Reports that a bond has closed.</summary>
+    /// <param name="peer">The peer of the bond.</param>
+    /// <param name="departed">Whether the peer sent a leave notification.</param>
+    /// <param name="now">The current time.</param>
+    /// <param name="effects">Receives the effects.</param>
+    /// <param name="heardAt">When the peer's last bytes arrived; null means now.</param>
     public void BondDown(PeerId peer, bool departed, TimeSpan now, RaftEffects effects, TimeSpan? heardAt = null)
     {
         Enter(now, effects);
@@ -273,7 +259,7 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>Bytes arrived on a bond, though no whole message yet: a large answer is a sign of life.</summary>
+    /// <summary>Reports that part of a message has arrived on a bond. A large response in transit shows that the peer is alive.</summary>
     public void Heard(PeerId peer, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -281,14 +267,10 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>A Raft message arrived.</summary>
-    /// <param name="peer">Over whose bond.</param>
-    /// <param name="message">
-    /// The message without the bond's tag. If <see cref="RaftWire.IsKept"/>, slices of it are kept: its memory must not
-    /// change any more.
-    /// </param>
-    /// <param name="now">The time.</param>
-    /// <param name="effects">What to do.</param>
+    /// <summary>
+    /// Handles a Raft message, given without the bond's tag. If <see cref="RaftWire.IsKept"/> is true, the core keeps slices of
+    /// <paramref name="message"/>, and the caller must not reuse its buffer.
+    /// </summary>
     public void Receive(PeerId peer, ReadOnlyMemory<byte> message, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -297,7 +279,7 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>Does what is due.</summary>
+    /// <summary>Runs the timers that are due (the tick).</summary>
     public void Advance(TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -306,12 +288,11 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>Ends a turn: appends, broadcasts and answers what the inputs since the last one asked for.</summary>
-    /// <param name="now">The time.</param>
-    /// <param name="effects">What to do.</param>
+    /// <summary>Ends a step: appends, broadcasts and responds for all inputs since the previous flush.</summary>
+    /// <param name="now">The current time.</param>
+    /// <param name="effects">Receives the effects.</param>
     /// <param name="moreFollows">
-    /// Whether commands are about to be submitted: a commit is then announced by the entries that follow at once, not by a
-    /// message of its own.
+    /// Whether more commands are about to be submitted. Their entries then carry the commit index, which saves a heartbeat.
     /// </param>
     public void Flush(TimeSpan now, RaftEffects effects, bool moreFollows = false)
     {
@@ -352,7 +333,7 @@ internal sealed partial class RaftCore
         CatchUp?.Advance(_step.Now);
     }
 
-    /// <summary>Handles a message; false when it breaks the protocol.</summary>
+    /// <summary>Handles a message. Returns false on a protocol violation.</summary>
     private bool TryHandle(BondView bond, ReadOnlyMemory<byte> message)
     {
         if (message.IsEmpty)
@@ -424,7 +405,7 @@ internal sealed partial class RaftCore
         _restartBarrier.OnBondsChanged();
         _quorum.OnGone(bond.Member, departed);
         _leading?.Quiescence.End();
-        _provider.BondDown(bond); // while the leader still knows what it has acknowledged
+        _provider.BondDown(bond); // while the leader still has the peer's match index
         _leading?.OnGone(bond);
         _plainPace.Gone(peer);
         if (_following is { } leader && leader.Member.PeerId == peer)
@@ -432,7 +413,7 @@ internal sealed partial class RaftCore
         CatchUp?.BondDown(bond);
     }
 
-    // Members that catch up are served from what is committed; what they do not need any more may go.
+    // Catch-ups are served from committed entries, so the log is pruned only as far as they allow.
     private void OnCommitted()
     {
         _restartBarrier.OnCommitted();

@@ -2,13 +2,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>Committed entries were taken back: the committed index moved backwards.</summary>
-/// <param name="From">The committed cursor before.</param>
-/// <param name="To">The committed cursor after.</param>
-/// <param name="Leader">Whose log was followed.</param>
-/// <param name="Lost">The commands taken back, in order; the last 10,000, unless the machine needs all. Without kind bytes.</param>
-/// <param name="IsRebuilt">Whether the machine was rebuilt; if not, the state is
-/// <see cref="RaftState.Diverged"/>.</param>
-/// <param name="Lineage">The founding that they belong to.</param>
+/// <summary>A rollback of committed entries: the commit index has moved backwards.</summary>
+/// <param name="From">The last committed entry before the rollback.</param>
+/// <param name="To">The last committed entry after the rollback.</param>
+/// <param name="Leader">The leader whose log conflicts with the entries.</param>
+/// <param name="Lost">The rolled-back commands in order, without kind bytes: the last 10,000, unless the state machine needs all.</param>
+/// <param name="IsRebuilt">Whether the state machine was rebuilt. If not, the core is <see cref="RaftState.Diverged"/>.</param>
+/// <param name="Lineage">The id of the bootstrap that the lost entries belong to.</param>
 internal sealed record RaftDivergence(
     LogCursor From, LogCursor To, PeerId Leader, IReadOnlyList<LogEntry> Lost, bool IsRebuilt, UniqueId? Lineage = null);

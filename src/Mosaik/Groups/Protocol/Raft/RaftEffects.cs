@@ -6,49 +6,44 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// What the owner of a <see cref="RaftCore"/> has to do after its inputs. The order in which it is done is the owner's; that of each
-/// list is kept.
+/// The output of a <see cref="RaftCore"/> step, like <c>Ready</c> in etcd's Raft. The driver carries it out, and keeps the order within each list.
 /// </summary>
 internal sealed class RaftEffects
 {
-    /// <summary>What to persist, if the member has a disk. <see cref="RaftCore.Flush"/> sets it, and the owner must pass each one on.</summary>
+    /// <summary>What to persist, if the member has a disk. <see cref="RaftCore.Flush"/> sets it, and the driver must pass each one on.</summary>
     public WriteRequest? Write { get; set; }
 
-    /// <summary>Committed entries that were taken back.</summary>
+    /// <summary>Rollbacks of committed entries.</summary>
     public List<RaftDivergence> Divergences { get; } = [];
 
-    /// <summary>
-    /// Frames to send; the order per bond is kept. Whoever takes them owns one reference of each.
-    /// </summary>
+    /// <summary>The frames to send, in order per bond. The code that takes them owns one reference to each.</summary>
     public List<OutgoingFrame> Frames { get; } = [];
 
-    /// <summary>
-    /// Bonds to close, with the code. The core counts them as gone only after <see cref="RaftCore.BondDown"/>.
-    /// </summary>
+    /// <summary>The bonds to close, with their close codes. The core treats them as open until <see cref="RaftCore.BondDown"/>.</summary>
     public List<(long Bond, CloseCode Code)> Closes { get; } = [];
 
-    /// <summary>Submitted calls that ended.</summary>
+    /// <summary>The calls that completed.</summary>
     public List<CommandCompletion> Commands { get; } = [];
 
-    /// <summary>Queries that ended.</summary>
+    /// <summary>The queries that completed.</summary>
     public List<QueryCompletion> Queries { get; } = [];
 
-    /// <summary>What to log.</summary>
+    /// <summary>The events to log.</summary>
     public List<RaftEvent> Events { get; } = [];
 
-    /// <summary>Why the group has to end; null = it goes on.</summary>
+    /// <summary>Why the group must terminate; null if it continues.</summary>
     public string? Termination { get; set; }
 
-    /// <summary>Whether that is because the member's disk has less than it once had.</summary>
+    /// <summary>Whether the group terminates because the data directory was restored from a stale copy.</summary>
     public bool IsStaleRestore { get; set; }
 
-    /// <summary>If the group ends because it was bootstrapped again: the leader of the new history.</summary>
+    /// <summary>If the group terminates because it was bootstrapped again, the leader of the new history.</summary>
     public PeerId? OtherHistoryOf { get; set; }
 
-    /// <summary>What is true of the core after all this; set by <see cref="RaftBatches.HandOver"/>.</summary>
+    /// <summary>The status of the core at the end of the step. <see cref="RaftBatches.HandOver"/> sets it.</summary>
     public RaftStatus Status { get; set; }
 
-    /// <summary>Forgets everything; frames that nobody took are given back.</summary>
+    /// <summary>Empties the batch, and releases the frames that the driver did not take.</summary>
     public void Clear()
     {
         foreach (var outgoing in Frames)

@@ -2,74 +2,72 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>Something a person may want to read in the log. Nothing depends on it.</summary>
+/// <summary>A diagnostic event for the application's log. No protocol decision depends on it.</summary>
 internal abstract record RaftEvent
 {
     private RaftEvent()
     {
     }
 
-    /// <summary>This node asks for votes.</summary>
+    /// <summary>This node has become a candidate.</summary>
     public sealed record ElectionStarted(Term Term) : RaftEvent;
 
-    /// <summary>A leader is known that was not known before; also this node itself.</summary>
+    /// <summary>A new leader is known, which may be this node.</summary>
     public sealed record LeaderElected(PeerId Leader, Term Term) : RaftEvent;
 
-    /// <summary>The leader is not known any more.</summary>
+    /// <summary>This node no longer has a leader.</summary>
     public sealed record LeaderLost(PeerId Leader, Term Term) : RaftEvent;
 
-    /// <summary>Two leaders in one term.</summary>
+    /// <summary>A second leader has appeared in the same term.</summary>
     public sealed record RivalLeader(PeerId Rival, Term Term) : RaftEvent;
 
-    /// <summary>A leader with less than what is committed here is not followed.</summary>
+    /// <summary>This node refused a leader that lacks entries that are committed here.</summary>
     public sealed record RefusedLeader(PeerId Leader, Term Term, LogCursor End, LogCursor Committed) : RaftEvent;
 
-    /// <summary>The log is behind the leader's, or differs from it.</summary>
+    /// <summary>The local log lags the leader's or conflicts with it.</summary>
     public sealed record CatchUpStarted(PeerId Leader, LogCursor Target, LogCursor Last) : RaftEvent;
 
-    /// <summary>The log is that of the leader again.</summary>
+    /// <summary>The local log matches the leader's again.</summary>
     public sealed record CatchUpCompleted(PeerId Leader, LogCursor Last) : RaftEvent;
 
-    /// <summary>Majority: more processes with role Voter than may run.</summary>
+    /// <summary>Majority: more nodes with the role Voter are running than the bootstrap rules allow.</summary>
     public sealed record TooManyVoters(int Seen, int Limit) : RaftEvent;
 
-    /// <summary>Majority: too few members of the roster are bonded to elect a leader.</summary>
+    /// <summary>Majority: too few members of the voter set are present to elect a leader.</summary>
     public sealed record NoQuorum(int Present, int Needed) : RaftEvent;
 
-    /// <summary>Nobody leads, and this node has nothing and must not begin the group.</summary>
+    /// <summary>There is no leader, and this node has an empty log and may not bootstrap the group.</summary>
     public sealed record WaitsForData : RaftEvent;
 
-    /// <summary>Available: this node does not lead before some of those are there who may have more on their disks.</summary>
+    /// <summary>Available: this restarted node does not campaign until enough of the peers that may have newer data are back.</summary>
     public sealed record WaitsForKnownPeers(IReadOnlyList<PeerId> Missing) : RaftEvent;
 
-    /// <summary>Majority: a member was added to the committed roster. The reason is known on the leader only.</summary>
+    /// <summary>Majority: the addition of a voter was committed.</summary>
     public sealed record VoterAdded(GroupMember Member, LogIndex Index, int Members) : RaftEvent;
 
-    /// <summary>
-    /// Majority: a member was removed from the committed roster. The reason is known on the leader only.
-    /// </summary>
+    /// <summary>Majority: the removal of a voter was committed. Only the leader knows the reason.</summary>
     public sealed record VoterRemoved(GroupMember Member, VoterRemoval? Reason, LogIndex Index, int Members) : RaftEvent;
 
-    /// <summary>Majority: a new target size of the roster was committed.</summary>
+    /// <summary>Majority: a new target size of the voter set was committed.</summary>
     public sealed record Resized(int Voters, LogIndex Index) : RaftEvent;
 }
 
-/// <summary>Why the leader removes a member of the roster.</summary>
+/// <summary>Why the leader removes a member from the voter set.</summary>
 internal enum VoterRemoval
 {
-    /// <summary>Its peer is bonded with another incarnation.</summary>
+    /// <summary>The voter's node is back with another incarnation, or as a learner.</summary>
     Superseded,
 
-    /// <summary>It said good-bye.</summary>
+    /// <summary>The voter sent a leave notification.</summary>
     Departed,
 
-    /// <summary>It was without a bond for too long.</summary>
+    /// <summary>The voter has had no bond for too long.</summary>
     Absent,
 
-    /// <summary>All members are there, and there is one too many.</summary>
+    /// <summary>All voters are present, but the voter set is above its target size.</summary>
     Surplus,
 
-    /// <summary>It is stopping, and a standby has taken its place.</summary>
+    /// <summary>The voter is stopping, and a standby has taken its place.</summary>
     Leaving,
 
     /// <summary>A standby in a zone with fewer voters has taken its place.</summary>

@@ -2,20 +2,20 @@ using Mosaik.Groups.Protocol.Raft.Durability;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// What of the log is on a disk.
+// The durable index, write requests, and recovery from the disk.
 internal sealed partial class RaftLog
 {
     private LogIndex _stored;
 
-    /// <summary>The last entry that this node answers for: all, unless it promises to have them on its disk.</summary>
+    /// <summary>The last index that this node may acknowledge: the durable index if it promises durability, otherwise the last index.</summary>
     public LogIndex Stored => _settings.IsDurable ? _stored : Last.Index;
 
     /// <summary>The changes of the log for the next write request, or null if the member has no disk.</summary>
     public WriteRequest? Writes { get; private set; }
 
-    /// <summary>Starts with the entries that are in the store, and applies those that are known to be committed.</summary>
-    /// <param name="committed">The last of these.</param>
-    /// <param name="roster">Majority: that of the state which the machine has.</param>
+    /// <summary>Starts from the entries in the store, and replays those that are known to be committed.</summary>
+    /// <param name="committed">The persisted commit index.</param>
+    /// <param name="roster">In Majority, the configuration entry of the restored snapshot, and its index.</param>
     public void Restore(LogIndex committed, (LogIndex Index, ConfigEntry Entry)? roster)
     {
         Writes = new WriteRequest();
@@ -29,7 +29,7 @@ internal sealed partial class RaftLog
                     $"Entry {index} on disk is a membership change that does not match the preceding voter set.");
         }
 
-        // As if the state had been installed, and the entries had come after it.
+        // Proceed as if the snapshot had just been installed, and the entries had arrived after it.
         Configs.Commit(begin.Value);
         _committed();
         ApplyUpTo(Math.Min(committed.Value, Last.Index.Value), isReplay: true);
@@ -37,7 +37,7 @@ internal sealed partial class RaftLog
         _committed();
     }
 
-    /// <summary>The log is on the disk up to an index; whether that is news.</summary>
+    /// <summary>Records that the log is durable up to an index. Returns whether the durable index has advanced.</summary>
     public bool TryRaiseStored(LogIndex upTo)
     {
         upTo = Writes?.LimitToUnchanged(upTo) ?? upTo;
@@ -47,7 +47,7 @@ internal sealed partial class RaftLog
         return true;
     }
 
-    /// <summary>This member has promised more than its disk has.</summary>
+    /// <summary>Terminates the group, because the disk lacks a term or entries that this member had persisted.</summary>
     public void StopAsStaleRestore(string evidence)
     {
         Terminate(evidence);

@@ -4,16 +4,16 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// The machine: what is committed is applied at once, and queries are answered from the state as it is.
+// The state machine: committed entries are applied immediately, and queries read the current state.
 internal sealed partial class RaftLog
 {
     private const int MaxApplyRun = 4096;
 
     private readonly List<ReadOnlyMemory<byte>> _run = [];
 
-    /// <summary>Commits and applies entries up to an index, as far as there are any.</summary>
-    /// <param name="index">The last one.</param>
-    /// <param name="progress">On the leader, which knows why it removes a member: who counts for it.</param>
+    /// <summary>Commits and applies entries up to an index, or to the end of the log if that is lower.</summary>
+    /// <param name="index">The new commit index.</param>
+    /// <param name="progress">On the leader, the tracker that knows why a voter is removed.</param>
     public void CommitUpTo(ulong index, ProgressTracker? progress = null)
     {
         index = Math.Min(index, Last.Index.Value);
@@ -23,13 +23,13 @@ internal sealed partial class RaftLog
         _committed();
     }
 
-    /// <summary>Whether a command of another member may enter the log.</summary>
+    /// <summary>Whether a command from another member may be appended.</summary>
     public bool IsCommand(ReadOnlySpan<byte> command) => _machine.IsWellFormed(command);
 
     /// <inheritdoc cref="IRaftMachine.Stamp"/>
     public ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => _machine.Stamp(commands);
 
-    /// <summary>Answers a query of this node.</summary>
+    /// <summary>Answers a local query.</summary>
     public void Answer(object token, ReadOnlyMemory<byte> query)
     {
         var isAnswered = _machine.TryQuery(query, out var result, out var error);
@@ -40,7 +40,7 @@ internal sealed partial class RaftLog
     /// <summary>Answers a query that a member has forwarded.</summary>
     public void Answer(BondView from, ulong requestId, ReadOnlyMemory<byte> query)
     {
-        // A query the machine refuses is not answered; its caller gives up in time.
+        // A query that the state machine rejects gets no response, so its caller times out.
         if (_machine.TryQuery(query, out var result, out _)
             && result.Length <= RaftWire.MaxPayload - RaftWire.Overhead)
             _step.Send(from, RaftFrames.ForwardQueryResponse(requestId, result.Span, Committed.Index));
@@ -63,19 +63,19 @@ internal sealed partial class RaftLog
             }
             else
             {
-                // An entry of the protocol itself.
+                // A no-op or a configuration entry.
                 Committed = new LogCursor(term, new LogIndex(first));
                 if (!isReplay)
                     OnProtocolEntryCommitted(first, progress);
             }
 
-            // While the machine has its replies.
+            // Complete the calls now, while the state machine still has their replies.
             if (!isReplay)
                 _pending.Commit(_store, Committed.Index, _step.Effects);
         }
     }
 
-    /// <summary>Collects the commands of one run of equal terms; the result is the index behind it.</summary>
+    /// <summary>Collects consecutive commands of one term, and returns the index after the last one.</summary>
     private ulong Gather(ulong first, ulong last, Term term)
     {
         var index = first;

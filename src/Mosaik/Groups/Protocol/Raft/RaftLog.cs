@@ -5,8 +5,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// The log of a member, and the machine that stands on its committed part: append, commit, take back
-/// (docs/protocol/groups.md#rolling-back-entries). Nobody else changes the log store.
+/// A member's log and the state machine that its committed entries are applied to. It appends, commits and rolls back entries
+/// (docs/protocol/groups.md#rolling-back-entries). No other type changes the log store.
 /// </summary>
 internal sealed partial class RaftLog
 {
@@ -19,15 +19,10 @@ internal sealed partial class RaftLog
     private readonly bool _keepsHistory;
     private readonly Action _committed;
 
-    /// <summary>A log that has not started.</summary>
-    /// <param name="settings">The settings.</param>
-    /// <param name="store">Where the entries are.</param>
-    /// <param name="machine">In its initial state.</param>
-    /// <param name="pending">Calls that wait for entries.</param>
-    /// <param name="history">What entries of term 1 are.</param>
-    /// <param name="step">Where effects go.</param>
-    /// <param name="keepsHistory">Whether nothing is ever pruned, so that the machine can be rebuilt.</param>
-    /// <param name="committed">Called whenever more is committed.</param>
+    /// <summary>
+    /// Creates a log that has not started. <paramref name="keepsHistory"/> means that the log is never compacted, so the state machine can be
+    /// rebuilt by replay. <paramref name="committed"/> is called whenever the commit index advances.
+    /// </summary>
     public RaftLog(
         RaftSettings settings, ILogStore store, IRaftMachine machine, PendingCalls pending, BootstrapHistory history, StepContext step,
         bool keepsHistory, Action committed)
@@ -36,33 +31,32 @@ internal sealed partial class RaftLog
         (_history, _step, _keepsHistory, _committed) = (history, step, keepsHistory, committed);
     }
 
-    /// <summary>Whether the group can go on with this log.</summary>
+    /// <summary>Whether the log is usable, has diverged or has terminated the group.</summary>
     public RaftState State { get; private set; }
 
-    /// <summary>The last entry in common with the leader, where the machine could not be rebuilt from there.</summary>
+    /// <summary>The last entry in common with the leader, if the state machine could not be rolled back to it.</summary>
     public LogCursor? DivergedAt { get; private set; }
 
-    /// <summary>The entries, to be read.</summary>
+    /// <summary>The log store, for reading only.</summary>
     public ILogStore Store => _store;
 
-    /// <summary>The last entry.</summary>
     public LogCursor Last => _store.Last;
 
     /// <summary>The last committed and applied entry.</summary>
     public LogCursor Committed { get; private set; }
 
-    /// <summary>Majority: the rosters in the log.</summary>
+    /// <summary>Majority: the configuration entries in the log.</summary>
     public ConfigLog Configs { get; } = new();
 
-    /// <summary>The lineage that goes with entries of this log. Said only while there is something it is true of.</summary>
+    /// <summary>The lineage to send with entries of this log; null while the log is empty.</summary>
     public UniqueId? LineageToSend => Last.Index.IsZero ? null : _history.Lineage;
 
     private int MaxLostEntries => _machine.NeedsAllLost ? int.MaxValue : 10_000;
 
-    /// <summary>Empties the store: without term and vote old entries mean nothing.</summary>
+    /// <summary>Empties the store, because old entries are unsafe without their term and vote.</summary>
     public void Start() => _store.ResetTo(LogCursor.Zero);
 
-    /// <summary>Whether entries have a form that this profile allows.</summary>
+    /// <summary>Whether all entries are valid in this safety mode.</summary>
     public bool IsWellFormed(EntryBlock entries)
     {
         if (!_settings.IsMajority)
@@ -76,11 +70,11 @@ internal sealed partial class RaftLog
         return true;
     }
 
-    /// <summary>Whether the own entry at the cursor's index is the sender's.</summary>
+    /// <summary>Whether the local entry at the cursor's index is known to equal the sender's.</summary>
     public bool IsSame(LogCursor cursor, BondView sender, UniqueId? lineage) =>
         _store.TermAt(cursor.Index) == cursor.Term && (_history.IsUnique(cursor.Term) || _history.AgreesWith(sender, lineage));
 
-    /// <summary>Whether the own entry at an index is this one of the sender's.</summary>
+    /// <summary>Whether the log already has the sender's entry at an index. Compares the bytes if the term does not prove it.</summary>
     public bool Holds(ulong index, LogEntry entry, BondView sender, UniqueId? lineage)
     {
         if (_store.TermAt(new LogIndex(index)) != entry.Term)
@@ -89,7 +83,7 @@ internal sealed partial class RaftLog
             || (_store.TryGet(new LogIndex(index), out var own) && own.Bytes.Span.SequenceEqual(entry.Bytes.Span));
     }
 
-    /// <summary>Appends an entry; false when it is about the roster and may not follow the one in force.</summary>
+    /// <summary>Appends an entry. Returns false for a configuration entry that may not follow the current voter set.</summary>
     public bool TryAppend(LogEntry entry)
     {
         if (_settings.IsMajority && !TryTrackConfig(Last.Index.Value + 1, entry.Bytes.Span))
@@ -107,8 +101,8 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>
-    /// Removes the entries from an index on, because the leader has others; rewinds the machine if some were committed.
-    /// False when the group cannot go on as before: it ended, diverged, or has to fetch the state.
+    /// Removes the entries from an index onward because they conflict with the leader's, and rebuilds the state machine if some were committed.
+    /// Returns false if the group has terminated, has diverged or needs a snapshot instead.
     /// </summary>
     public bool TryTruncate(ulong index, PeerId leader)
     {
@@ -140,8 +134,7 @@ internal sealed partial class RaftLog
         return true;
     }
 
-    /// <summary>Forgets committed entries that nobody needs, but never the last one.</summary>
-    /// <param name="upTo">Up to where nobody needs them; 0 = all are needed.</param>
+    /// <summary>Compacts the log up to an index, but always keeps the last committed entry. Index 0 keeps all entries.</summary>
     public void Prune(LogIndex upTo)
     {
         var most = Committed.Index.Previous;
@@ -149,7 +142,7 @@ internal sealed partial class RaftLog
             _store.PrunePrefix(upTo < most ? upTo : most);
     }
 
-    /// <summary>The machine has a state of the leader's: the log begins behind it. See <see cref="ISyncHost.Install"/>.</summary>
+    /// <summary>Restarts the log after a snapshot that the state machine has loaded. See <see cref="ISyncHost.Install"/>.</summary>
     public void Install(
         PeerId leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? roster, LogCursor? shared)
     {
@@ -165,7 +158,7 @@ internal sealed partial class RaftLog
         Committed = anchor;
         if (_settings.IsMajority && _store.TermAt(anchor.Index) == anchor.Term)
         {
-            // What follows may have been acknowledged, and the leader counts on it.
+            // Keep the entries after the snapshot: this member may have acknowledged them, and the leader relies on that.
             _store.PrunePrefix(anchor.Index);
         }
         else
@@ -182,16 +175,16 @@ internal sealed partial class RaftLog
     private bool TryTrackConfig(ulong index, ReadOnlySpan<byte> entry) => !ConfigEntry.IsConfigEntry(entry)
         || (ConfigEntry.TryRead(entry, _settings.Voters, out var roster) && roster is not null && Configs.TryAppend(index, roster));
 
-    /// <summary>The last committed entry that a state from elsewhere keeps; null when none is lost, as far as is known.</summary>
+    /// <summary>The last committed entry that survives the installation of a snapshot; null if no entry is known to be lost.</summary>
     public LogCursor? KeptBefore(LogCursor anchor, UniqueId? lineage, LogCursor? shared)
     {
         var from = Committed;
 
-        // Nothing of what was founded apart is in the leader's log, however far that goes.
+        // The leader's log has no entry from another bootstrap, however long it is.
         if (_history.IsOther(lineage) && !from.Index.IsZero)
             return LogCursor.Zero;
 
-        // A log that does not go back so far cannot say better than the leader, but that none of it stays.
+        // If the log is compacted past the divergence point, the leader's bound is the best estimate, and no retained entry survives.
         if (shared is { } theirs)
         {
             var before = _store.Available.Start.Previous;
@@ -225,7 +218,7 @@ internal sealed partial class RaftLog
         return false;
     }
 
-    // Nothing of what an invariant protects may be used any more, least of all to answer others.
+    // After an invariant violation the state must not be used again, least of all to respond to other members.
     private void Terminate(string reason)
     {
         State = RaftState.Terminated;

@@ -1,6 +1,6 @@
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>What a node does in the current term.</summary>
+/// <summary>A node's Raft role in the current term.</summary>
 internal enum RaftRole
 {
     /// <summary>Follows a leader, or waits for one.</summary>
@@ -9,6 +9,6 @@ internal enum RaftRole
     /// <summary>Asks for votes.</summary>
     Candidate,
 
-    /// <summary>Makes the log.</summary>
+    /// <summary>Appends and replicates entries.</summary>
     Leader,
 }

@@ -3,14 +3,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>Everything a core is told once. Validated by whoever makes it.</summary>
-/// <remarks>What can be set is known only when a disk has been read: that is before the core starts, and never afterwards.</remarks>
+/// <summary>The fixed configuration of a <see cref="RaftCore"/>. The code that creates it must validate it.</summary>
+/// <remarks>The settable properties depend on the disk's contents. They are set before the core starts, and never afterwards.</remarks>
 internal sealed record RaftSettings
 {
     /// <summary>The local node.</summary>
     public required PeerId Self { get; init; }
 
-    /// <summary>The memory that this node has: drawn for this join, or kept on its disk.</summary>
+    /// <summary>The id of this member's hard state. It is generated at the join, or restored from the disk.</summary>
     public required Incarnation Incarnation { get; set; }
 
     /// <summary>The n of <c>Majority(n)</c> with which the group was bootstrapped, and which is part of its id; 0 = <c>Available</c>.</summary>
@@ -25,37 +25,37 @@ internal sealed record RaftSettings
     /// <summary>Majority: whether a leaving voter that cannot be replaced stays while members that are not leaving need it for their quorum.</summary>
     public bool HoldsQuorum { get; init; }
 
-    /// <summary>Majority: the most voters that run at the founding, if that was said; 0 = 2n − 1.</summary>
+    /// <summary>Majority: the maximum number of voters that run during the bootstrap; 0 means 2n − 1.</summary>
     public int Members { get; init; }
 
-    /// <summary>Majority: whether this node answers only for what is on its disk, and is told so by <see cref="RaftCore.OnDurable"/>.</summary>
+    /// <summary>Majority: whether this node acknowledges only entries that <see cref="RaftCore.OnDurable"/> has reported as durable.</summary>
     public bool IsDurable { get; init; }
 
-    /// <summary>Whether this node takes part in beginning a group that has no entry.</summary>
+    /// <summary>Whether this node may take part in bootstrapping an empty group.</summary>
     public bool MayFound { get; set; } = true;
 
-    /// <summary>Available: how long a member that starts from its disk waits for those that it remembers; infinite = for ever.</summary>
+    /// <summary>Available: how long a member that restarts from its disk waits for its last known peers. It may be infinite.</summary>
     public TimeSpan ReunionTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>Majority: whether this process has the role Voter; false = Learner. Without meaning in Available.</summary>
+    /// <summary>Majority: whether this node has the role Voter rather than Learner. Available ignores it.</summary>
     public bool IsVoter { get; init; } = true;
 
-    /// <summary>Period of the leader's empty AppendEntries.</summary>
+    /// <summary>The interval between the leader's heartbeats.</summary>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Whether a leader stops them while nothing happens; the owner has to tell the core of pulses then.</summary>
+    /// <summary>Whether an idle leader may become quiescent. The driver must then report pulses to the core.</summary>
     public bool MayRest { get; init; }
 
-    /// <summary>Least time without a leader before a candidacy.</summary>
+    /// <summary>The minimum time without a leader before a node campaigns.</summary>
     public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>Most that is added to it at random.</summary>
+    /// <summary>The maximum random time that is added to the election timeout.</summary>
     public TimeSpan ElectionTimeoutJitter { get; init; } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>What the first candidacy waits for in addition.</summary>
+    /// <summary>The additional delay before a node's first candidacy.</summary>
     public TimeSpan BootstrapDelay { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>Whether it comes sooner where nobody is left to wait for.</summary>
+    /// <summary>Whether the first election may start early when no further member is expected.</summary>
     public bool MayStartEarly { get; init; }
 
     /// <summary>How long a forwarded command waits for its acknowledgement.</summary>
@@ -64,42 +64,42 @@ internal sealed record RaftSettings
     /// <summary>How long a strong query waits for its answer.</summary>
     public TimeSpan QueryTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>Majority: how long a voter may be without a bond to the leader before it is lost; infinite = for ever.</summary>
+    /// <summary>Majority: how long a voter may have no bond with the leader before it is replaced. It may be infinite.</summary>
     public TimeSpan VoterReplacementDelay { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Whether verification compares bytes, not only terms.</summary>
     public bool VerifyEntryBytes { get; init; } = true;
 
-    /// <summary>Upper size of the commands of one AppendEntries, in bytes; one call is never split.</summary>
+    /// <summary>The maximum size of the commands in one batch, in bytes. This limit never splits a call.</summary>
     public int MaxBatchBytes { get; init; } = 256 * 1024;
 
-    /// <summary>Upper number of commands of one AppendEntries; one call is never split.</summary>
+    /// <summary>The maximum number of commands in one batch. This limit never splits a call.</summary>
     public int MaxBatchCommands { get; init; } = 4096;
 
-    /// <summary>Upper size of the entries of one message, in bytes; a call beyond it is split.</summary>
+    /// <summary>The maximum size of the entries in one message, in bytes. A larger call is split over several messages.</summary>
     public long MaxEntryBytes { get; init; } = RaftWire.MaxPayload - RaftWire.Overhead;
 
-    /// <summary>Upper size of a call that is forwarded, in bytes: the leader takes it as one message, so that it stays together.</summary>
+    /// <summary>The maximum size of a forwarded call, in bytes. It must fit in one message, so that its commands stay together.</summary>
     public long MaxForwardBytes { get; init; } = RaftWire.MaxPayload - RaftWire.Overhead;
 
-    /// <summary>Upper size of the entries kept while catching up, in bytes.</summary>
+    /// <summary>The maximum size of the entries that are buffered during a catch-up, in bytes.</summary>
     public long MaxBufferedBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>Log replay: entries per request.</summary>
     public int ReplayBatchSize { get; init; } = 2000;
 
-    /// <summary>Log replay: upper size of the entries of one answer, in bytes; one entry is always served.</summary>
+    /// <summary>Log replay: the maximum size of the entries in one response, in bytes. At least one entry is always served.</summary>
     public long ReplayAnswerBytes { get; init; } = 4 * 1024 * 1024;
 
     /// <summary>Log replay: how long a request waits for its answer.</summary>
     public TimeSpan ReplayFetchTimeout { get; init; } = TimeSpan.FromSeconds(25);
 
-    /// <summary>Whether this is a profile that changes the group's id: entries carry a kind, voters are counted by roster.</summary>
+    /// <summary>Whether the safety mode is Majority, in which entries have a kind byte and quorums come from a voter set.</summary>
     public bool IsMajority => Voters > 0;
 
-    /// <summary>The local process as a member.</summary>
+    /// <summary>This node's peer id and incarnation.</summary>
     public GroupMember Member => new(Self, Incarnation);
 
-    /// <summary>Majority: the voter count that a leader maintains under a roster.</summary>
+    /// <summary>Majority: the voter count that the leader maintains for a voter set.</summary>
     public int TargetSizeOf(VoterSet? roster) => roster?.TargetSize ?? Voters;
 }

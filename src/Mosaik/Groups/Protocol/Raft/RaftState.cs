@@ -1,16 +1,14 @@
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>Whether the core still works.</summary>
+/// <summary>Whether a core can still take part in its group.</summary>
 internal enum RaftState
 {
-    /// <summary>It does.</summary>
+    /// <summary>The core works normally.</summary>
     Running,
 
-    /// <summary>
-    /// The log had to be rewound and the machine could not be rebuilt: offline until the group is left.
-    /// </summary>
+    /// <summary>The state machine could not be rebuilt after a rollback. The node stays offline until it leaves the group.</summary>
     Diverged,
 
-    /// <summary>An invariant broke; the owner ends the group.</summary>
+    /// <summary>An invariant was violated, and the driver must stop the group.</summary>
     Terminated,
 }

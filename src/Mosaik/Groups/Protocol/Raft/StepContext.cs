@@ -5,13 +5,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The input that a core is working on: its time, and what follows from it.</summary>
+/// <summary>The context that a core's components share while they process an input: the current time, and the effects to add to.</summary>
 internal sealed class StepContext(BondTable bonds)
 {
-    /// <summary>The time of the input.</summary>
     public TimeSpan Now { get; private set; }
 
-    /// <summary>What the owner of the core will have to do.</summary>
     public RaftEffects Effects { get; private set; } = new();
 
     public void Begin(TimeSpan now, RaftEffects effects)
@@ -20,9 +18,7 @@ internal sealed class StepContext(BondTable bonds)
         (Now, Effects) = (now, effects);
     }
 
-    /// <summary>
-    /// An answer names the bond on which it was asked for. On the next one, to another process, it would count as an answer to that.
-    /// </summary>
+    /// <summary>Sends a frame on one specific bond. A later bond may lead to a restarted peer, which would misattribute a response.</summary>
     public void Send(BondView to, SharedFrame frame, FrameKind kind = FrameKind.Message) =>
         Effects.Frames.Add(new OutgoingFrame(to.Number, IsForAll: false, frame, kind));
 

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The processes that vote and are counted, ascending. Immutable.</summary>
+/// <summary>An immutable Raft configuration: the members that vote and count toward the quorum.</summary>
 internal sealed class VoterSet
 {
     public VoterSet(IEnumerable<GroupMember> members, int? targetSize = null)
@@ -12,19 +12,18 @@ internal sealed class VoterSet
         List = Members;
     }
 
-    /// <summary>The members, ascending.</summary>
+    /// <summary>The members, in ascending order.</summary>
     public ImmutableArray<GroupMember> Members { get; }
 
-    /// <summary>The same, for those who publish it: always the same object.</summary>
+    /// <summary><see cref="Members"/> boxed once, so that every published status has the same instance.</summary>
     public IReadOnlyList<GroupMember> List { get; }
 
     /// <summary>The voter count that the leader maintains; null in a group that was never resized, where it is the count of the bootstrap.</summary>
     public int? TargetSize { get; }
 
-    /// <summary>How many.</summary>
     public int Count => Members.Length;
 
-    /// <summary>How many of them decide: more than half.</summary>
+    /// <summary>The quorum size: more than half of the members.</summary>
     public int Quorum => (Count / 2) + 1;
 
     public bool Contains(GroupMember member) => Members.BinarySearch(member) >= 0;

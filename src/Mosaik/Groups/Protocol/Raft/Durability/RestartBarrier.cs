@@ -3,8 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Durability;
 
 /// <summary>
-/// Available: when a member may lead that has just started. The later term wins, so the one with the oldest disk would take back what the
-/// others have, if it were up first and accepted a write (docs/protocol/groups.md#restarting-in-available).
+/// Available: keeps a restarted member out of elections until enough of its last known peers are back. The higher term wins, so if the member with
+/// the oldest disk started first and accepted a write, it would roll back the others' entries (docs/protocol/groups.md#restarting-in-available).
 /// </summary>
 internal sealed class RestartBarrier(RaftSettings settings, StepContext step, BondTable bonds)
 {
@@ -13,13 +13,13 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
     private bool _isChanged;
     private bool _hasSaidWhy;
 
-    /// <summary>The other members with a disk at the last commit, ascending: the same object until it changes.</summary>
+    /// <summary>The other members with a disk at the last commit, in ascending order. The list is replaced when it changes.</summary>
     public IReadOnlyList<PeerId> KnownPeers { get; private set; } = [];
 
-    /// <summary>Whether it waits for more of those that it remembers, and helps nobody to lead.</summary>
+    /// <summary>Whether this node still waits for a majority of its last known members. It neither campaigns nor votes meanwhile.</summary>
     public bool IsWaiting => step.Now < _until && 1 + KnownPeers.Count(bonds.Contains) <= (1 + KnownPeers.Count) / 2;
 
-    /// <summary>Whether it may ask for votes with a log that ends there.</summary>
+    /// <summary>Whether this node may campaign with a log that ends at the given entry. The first refusal raises an event.</summary>
     public bool Allows(LogCursor last)
     {
         var isWaiting = IsWaiting;
@@ -37,17 +37,17 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
         _until = settings.ReunionTimeout < TimeSpan.Zero ? TimeSpan.MaxValue : step.Now + settings.ReunionTimeout;
     }
 
-    /// <summary>This node has the log of a leader.</summary>
+    /// <summary>Lifts the barrier, because this node's log matches a leader's.</summary>
     public void OnVerified() => (_until, _hasFollowed) = (TimeSpan.Zero, true);
 
-    /// <summary>This node leads.</summary>
+    /// <summary>Lifts the barrier, because this node leads.</summary>
     public void OnElected() => (_until, _isChanged) = (TimeSpan.Zero, true);
 
-    /// <summary>A bond was made or has ended.</summary>
     public void OnBondsChanged() => _isChanged = true;
 
     /// <summary>
-    /// Only now the company changes: who sees the others go, and then goes itself, has nothing that they lack, and they may have more.
+    /// Updates the known peers. Only a commit does so: a node that outlives its peers without committing has nothing that they lack, and they may
+    /// have more.
     /// </summary>
     public void OnCommitted()
     {
@@ -57,7 +57,7 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
         List<PeerId> present = [];
         foreach (var bond in bonds)
         {
-            // Who has no disk either runs, and is met soon, or has nothing any more.
+            // A peer without a disk is not worth waiting for: it is either running and will connect soon, or has lost its state.
             if (bond.IsDurable)
                 present.Add(bond.Peer);
         }

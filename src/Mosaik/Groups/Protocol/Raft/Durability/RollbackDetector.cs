@@ -5,8 +5,8 @@ using Mosaik.Postcard;
 namespace Mosaik.Groups.Protocol.Raft.Durability;
 
 /// <summary>
-/// Majority: voters with disks tell each other how far they have come, and remind each other of it on every new bond. One whose folder was
-/// put back from a copy has its old name without all that it promised under it; alone it cannot know
+/// Majority: detects a data directory that was restored from a stale copy. Such a member keeps its identity but has lost votes and
+/// acknowledgements, and cannot detect that alone. Voters with disks therefore exchange watermarks, and remind each other of them on every new bond
 /// (docs/protocol/groups.md#stale-copies).
 /// </summary>
 internal sealed class RollbackDetector(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log)
@@ -25,7 +25,7 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
         Reminder = 1,
     }
 
-    /// <summary>What the others have had, ascending by member: the same object until it changes.</summary>
+    /// <summary>The highest watermarks of the other voters, ordered by member. The list is replaced when it changes.</summary>
     public IReadOnlyList<DurableWatermark> Watermarks => _list ??= [.. _marks.Values];
 
     private bool IsOn => settings.IsDurable;
@@ -35,7 +35,7 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
         ? IsOn
         : bonds.Find(member) is { } bond ? bond.IsDurable : _marks.ContainsKey(member);
 
-    /// <summary>When <see cref="Advance"/> has something to tell.</summary>
+    /// <summary>When <see cref="Advance"/> must send a changed watermark.</summary>
     public TimeSpan NextDeadline(Term term) => IsOn && Own(term) != _told ? _nextAt : TimeSpan.MaxValue;
 
     public void Restore(IReadOnlyList<DurableWatermark> marks)
@@ -45,7 +45,7 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
         _list = marks;
     }
 
-    /// <summary>Before anything else is said on a bond: who has forgotten something ends before it answers.</summary>
+    /// <summary>Sends the watermarks first on a new bond, so that a stale member terminates before it responds to anything.</summary>
     public void OnCome(BondView bond, Term term)
     {
         if (!IsOn || !bond.IsDurable)
@@ -67,7 +67,7 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
         }
     }
 
-    /// <summary>A message of another witness; false when it is none.</summary>
+    /// <summary>Handles a watermark or a reminder. Returns false on a protocol violation.</summary>
     public bool TryReceive(BondView bond, ReadOnlySpan<byte> message, Term term)
     {
         var reader = new PostcardReader(message[1..]);
@@ -99,14 +99,14 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
         return RaftFrames.Seal(frame, ref writer);
     }
 
-    // The term is on the disk before any frame leaves. Entries that are not committed may still be replaced.
+    // The term is durable before any frame is sent. Uncommitted entries are excluded, because they may still be replaced.
     private DurableWatermark Own(Term term) => new(settings.Member, term, log.Stored < log.Committed.Index ? log.Stored : log.Committed.Index);
 
     private void Note(DurableWatermark mark)
     {
         if (_marks.TryGetValue(mark.Member, out var known))
         {
-            // After a start a member knows less of what is committed.
+            // A restarted member may report a lower commit index, so keep the maximum.
             mark = new(mark.Member, mark.Term > known.Term ? mark.Term : known.Term, mark.Index > known.Index ? mark.Index : known.Index);
             if (mark == known)
                 return;

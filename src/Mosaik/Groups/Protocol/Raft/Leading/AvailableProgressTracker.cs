@@ -3,11 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
-/// <summary>
-/// Available: whoever is bonded and has not abstained counts. The leader is a member with its own last index.
-/// </summary>
+/// <summary>Available: tracks the match index of every bonded member that has not abstained, including the leader itself.</summary>
 /// <param name="self">The leader.</param>
-/// <param name="elected">The last entry of its log at its election.</param>
+/// <param name="elected">The last entry of the leader's log at its election.</param>
 internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) : ProgressTracker
 {
     private readonly List<(PeerId Peer, ulong Index)> _members = [];
@@ -48,7 +46,7 @@ internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) :
 
     public override void OnGone(BondView bond) => Remove(bond.Peer);
 
-    /// <summary>Adds a member, or raises what it has acknowledged.</summary>
+    /// <summary>Adds a member, or raises its match index.</summary>
     public void Acknowledge(PeerId peer, ulong index)
     {
         var at = IndexOf(peer);
@@ -61,7 +59,7 @@ internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) :
         _isStale = true;
     }
 
-    /// <summary>Takes a member out: its bond is gone, or it abstains.</summary>
+    /// <summary>Stops counting a member that has disconnected or abstained.</summary>
     private void Remove(PeerId peer)
     {
         var at = IndexOf(peer);

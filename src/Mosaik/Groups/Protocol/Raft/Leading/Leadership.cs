@@ -4,9 +4,7 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
-/// <summary>
-/// What a node does and knows as long as it leads one term, and not a moment longer (docs/protocol/groups.md#leading).
-/// </summary>
+/// <summary>The leader's state and logic for one term. It is discarded when the node steps down (docs/protocol/groups.md#leading).</summary>
 internal sealed class Leadership
 {
     private readonly BondTable _bonds;
@@ -21,16 +19,7 @@ internal sealed class Leadership
     private bool _isLeaving;
     private GroupMember? _successor;
 
-    /// <summary>A node that was elected. <see cref="Begin"/> tells the others.</summary>
-    /// <param name="settings">The settings.</param>
-    /// <param name="step">Where effects go.</param>
-    /// <param name="bonds">The bonds.</param>
-    /// <param name="log">The log and the machine.</param>
-    /// <param name="pending">Calls of this node.</param>
-    /// <param name="progress">Who counts.</param>
-    /// <param name="parts">Describes this part of the network.</param>
-    /// <param name="departure">Who is leaving.</param>
-    /// <param name="term">The term.</param>
+    /// <summary>Creates the state of a newly elected leader. <see cref="Begin"/> announces it to the other members.</summary>
     public Leadership(
         RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PendingCalls pending, ProgressTracker progress, PartitionTieBreak parts, Departure departure,
         Term term)
@@ -43,19 +32,18 @@ internal sealed class Leadership
         Quiescence.ForgetAnswers();
     }
 
-    /// <summary>Whether heartbeats have stopped because nothing happens.</summary>
+    /// <summary>Suspends heartbeats while the group is idle.</summary>
     public Quiescence Quiescence { get; }
 
-    /// <summary>Who counts.</summary>
     public ProgressTracker ProgressTracker => _progress;
 
-    /// <summary>Calls and queries that wait here.</summary>
+    /// <summary>The number of queued calls and queries.</summary>
     public int Waiting => _calls.Count + _reads.Count;
 
-    /// <summary>Whether a quorum has answered lately, so that nobody else can be elected.</summary>
+    /// <summary>Whether a quorum has responded within the election timeout (check-quorum).</summary>
     public bool HasQuorum => _step.Now < _progress.Deadline;
 
-    /// <summary>When <see cref="TryAdvance"/> has something to do, apart from ending a rest.</summary>
+    /// <summary>When <see cref="TryAdvance"/> is next due, not counting the end of quiescence.</summary>
     public TimeSpan NextDeadline
     {
         get
@@ -67,10 +55,10 @@ internal sealed class Leadership
         }
     }
 
-    // One change at a time, and none before the leader knows that no change of an earlier term can still win.
+    // Membership changes go one at a time, and only after a commit in this term, so that no change of an earlier term can still win.
     private bool IsRosterSettled => _log.Committed.Term == _term && _log.Configs.LastIndex <= _log.Committed.Index.Value;
 
-    /// <summary>The first messages of the term.</summary>
+    /// <summary>Sends the first messages of the term.</summary>
     public void Begin()
     {
         if (_progress.Opening is { } opening)
@@ -83,12 +71,12 @@ internal sealed class Leadership
         _replicator.Heartbeat();
     }
 
-    /// <summary>Takes a call; it is appended at the end of the turn.</summary>
+    /// <summary>Queues a call, which is appended at the end of the step.</summary>
     public void Take(
         object? token, BondView? from, ulong? requestId, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode) =>
         _calls.Add(token, from, requestId, _log.Stamp(commands), mode);
 
-    /// <summary>Answers a strong query, at once or when a quorum has confirmed that this node leads still.</summary>
+    /// <summary>Answers a strong query immediately in Available, and after a ReadIndex round in Majority.</summary>
     public void Take(Read read)
     {
         if (_progress.ConfirmsReads)
@@ -97,7 +85,7 @@ internal sealed class Leadership
             _reads.Answer(read);
     }
 
-    /// <summary>An answer to entries or to a heartbeat of this term.</summary>
+    /// <summary>Handles an AppendEntries response of this term.</summary>
     public void OnAnswer(BondView bond, in AppendEntriesResponse answer)
     {
         Quiescence.OnAnswer(bond, answer);
@@ -105,27 +93,27 @@ internal sealed class Leadership
         _progress.OnAnswer(bond, answer.Vote, index, Math.Min(answer.Tail.Round ?? 0, _replicator.Round));
     }
 
-    /// <summary>A long message moves on a bond. Reads, whose round waits behind it, are not due before a time.</summary>
+    /// <summary>Extends the deadlines of reads, because their round is queued after a large message that is making progress.</summary>
     public void OnMoving(BondView bond, TimeSpan until)
     {
         _progress.OnSignOfLife(bond);
         _reads.DeadlineExtension.Extend(until);
     }
 
-    /// <summary>A bond was made.</summary>
+    /// <summary>Sends a heartbeat on a new bond.</summary>
     public void OnCome(BondView bond) => _replicator.Greet(bond);
 
-    /// <summary>A bond has ended.</summary>
+    /// <summary>Updates the progress and drops the forwarded reads of a closed bond.</summary>
     public void OnGone(BondView bond)
     {
         _progress.OnGone(bond);
         _reads.DropThoseOf(bond);
     }
 
-    /// <summary>Sends one member the entries behind a cursor once more.</summary>
+    /// <summary>Resends the entries after a cursor to one member.</summary>
     public void Repeat(BondView to, LogCursor cursor) => _replicator.Repeat(to, cursor);
 
-    /// <summary>Does what is due. False: no quorum answers any more, and this node has to give up.</summary>
+    /// <summary>Runs the timers that are due. Returns false if the leader must step down because no quorum responds.</summary>
     public bool TryAdvance()
     {
         if (Quiescence.IsOn && _step.Now < Quiescence.Deadline)
@@ -142,7 +130,7 @@ internal sealed class Leadership
         return true;
     }
 
-    /// <summary>Ends a turn. False: this node does not count any more, and leaves the lead to the others.</summary>
+    /// <summary>Ends a step. Returns false if the leader must step down because it is not in the voter set.</summary>
     public bool TryFlush(bool moreFollows)
     {
         AdvanceCommit();
@@ -161,9 +149,7 @@ internal sealed class Leadership
         return true;
     }
 
-    /// <summary>
-    /// Gives the lead away as soon as a member has everything: nothing more is appended here. False if no member could take over.
-    /// </summary>
+    /// <summary>Stops appending, and transfers leadership once a member has the whole log. Returns false if no member could take over.</summary>
     public bool HandOver()
     {
         foreach (var bond in _bonds)
@@ -171,10 +157,10 @@ internal sealed class Leadership
         return _isLeaving;
     }
 
-    /// <summary>Nobody has taken over, and this node stays: it appends again. A successor that campaigns late is a candidate like others.</summary>
+    /// <summary>Cancels the transfer and resumes appending. A successor that campaigns late is an ordinary candidate.</summary>
     public void KeepLead() => (_isLeaving, _successor) = (false, null);
 
-    /// <summary>The lead is over, and the calls that wait here end. After a handover their callers send them to the successor.</summary>
+    /// <summary>Fails the queued calls and queries when leadership ends, or redirects them to the successor after a transfer.</summary>
     public void End()
     {
         if (_isLeaving)
@@ -193,14 +179,14 @@ internal sealed class Leadership
         var quorum = _progress.QuorumIndex(_log.Stored.Value);
         if (quorum <= _log.Committed.Index.Value || _log.Store.TermAt(new LogIndex(quorum)) != _term)
         {
-            // What an earlier leader left open does not have to wait for a command if nobody who counts lacks it.
+            // Entries of earlier terms need not wait for a new command if every counted member has them.
             quorum = _progress.CommonIndex;
         }
 
         _log.CommitUpTo(quorum, _progress);
     }
 
-    /// <summary>Majority: appends the next change if one is due. False: this node was removed.</summary>
+    /// <summary>Majority: appends the next membership change if one is due. Returns false if this node is not in the voter set.</summary>
     private bool TryChangeConfig()
     {
         var committed = _log.Committed.Index.Value;
@@ -247,7 +233,7 @@ internal sealed class Leadership
         _replicator.Send(previous, [entry]);
     }
 
-    // So that the others need not miss this leader first (docs/protocol/groups.md#leadership-transfer).
+    // Naming a successor spares the followers an election timeout (docs/protocol/groups.md#leadership-transfer).
     private void NameSuccessor()
     {
         if (!_isLeaving || _successor is not null || _log.Committed.Index != _log.Last.Index)
@@ -268,8 +254,8 @@ internal sealed class Leadership
             if (!bond.IsExtended || _progress.AcknowledgedBy(bond) is not { } acknowledged || acknowledged < _log.Last.Index.Value)
                 continue;
 
-            // Once: who does not want to lead is not asked again, and the others find out by themselves. Everybody is told, because
-            // the calls of all members end well if they hear of the last commit before the lead is gone.
+            // The successor is named only once. If it declines, the others hold an ordinary election. All members get the heartbeat, because their
+            // calls succeed only if they learn of the last commit before the leader steps down.
             _successor = bond.Member;
             _replicator.Heartbeat(bond.Peer);
             return;

@@ -4,8 +4,8 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Majority: the members of the roster in force count, with what they have answered in this term. Who is outside is kept account
-/// of as well: it counts from the moment it is added.
+/// Majority: computes quorums over the current voter set from the responses of this term. Members outside the set are tracked too, so that they
+/// count as soon as they are added.
 /// </summary>
 internal sealed class MajorityProgressTracker : ProgressTracker
 {
@@ -48,7 +48,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
     public override ulong ConfirmedRound => OfQuorum(ulong.MaxValue, static (self, member) => self._progress.RoundOf(member));
 
     /// <inheritdoc/>
-    /// <remarks>ElectionTimeout after the latest time at which it had a quorum. At first the votes count as answers.</remarks>
+    /// <remarks>This is one election timeout after the leader last had a quorum. Initially, the votes count as responses.</remarks>
     public override TimeSpan Deadline
     {
         get
@@ -95,9 +95,9 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override VoterRemoval? Removed(GroupMember member) => _replacement.Removed(member);
 
-    /// <summary>The greatest value that a quorum of the roster reaches: the one place where quorums are counted.</summary>
-    /// <param name="own">That of the leader, if it is a member.</param>
-    /// <param name="valueOf">That of another member.</param>
+    /// <summary>The highest value that a quorum of the voter set has reached. All of the leader's quorums are computed here.</summary>
+    /// <param name="own">The leader's value, which counts only if the leader is in the set.</param>
+    /// <param name="valueOf">Returns the value of another member.</param>
     private T OfQuorum<T>(T own, Func<MajorityProgressTracker, GroupMember, T> valueOf)
         where T : unmanaged, IComparable<T>
     {
@@ -108,7 +108,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
         return founded.CompareTo(reached) < 0 ? founded : reached;
     }
 
-    /// <summary>The greatest value that as many voters reach as a founding needs, inside the roster or not.</summary>
+    /// <summary>The highest value that a bootstrap quorum of voters has reached, inside or outside the voter set.</summary>
     private T ReachedByFounders<T>(T own, Func<MajorityProgressTracker, GroupMember, T> valueOf)
         where T : unmanaged, IComparable<T>
     {
@@ -119,14 +119,14 @@ internal sealed class MajorityProgressTracker : ProgressTracker
                 values.Add(valueOf(this, bond.Member));
         }
 
-        // Those that are missing have what one has that never answered.
+        // A missing voter has the value of a member that never responded.
         while (values.Count < _quorum.Rule.Founders)
             values.Add(valueOf(this, default));
         values.Sort();
         return values[^_quorum.Rule.Founders];
     }
 
-    /// <summary>The greatest value that so many members of the roster reach.</summary>
+    /// <summary>The highest value that the given number of voters has reached.</summary>
     private T Reached<T>(VoterSet roster, int members, T own, Func<MajorityProgressTracker, GroupMember, T> valueOf)
         where T : unmanaged, IComparable<T>
     {

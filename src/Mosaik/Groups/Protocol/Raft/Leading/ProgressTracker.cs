@@ -4,83 +4,82 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// What a leader knows of the others: who counts for it, and up to where they have its log. Its quorums are those of the
-/// <see cref="Voting.QuorumPolicy"/> that made it.
+/// The leader's view of its followers: which members count toward the quorum, and their match indices. Its quorum rules are those of the
+/// <see cref="Voting.QuorumPolicy"/> that created it.
 /// </summary>
 internal abstract class ProgressTracker
 {
-    /// <summary>How many count, the leader included.</summary>
+    /// <summary>The number of members from which quorums are formed.</summary>
     public abstract int Count { get; }
 
-    /// <summary>Whether the leader itself counts still.</summary>
+    /// <summary>Whether the leader itself still counts toward the quorum.</summary>
     public virtual bool HasLeader => true;
 
-    /// <summary>How many processes it keeps account of.</summary>
+    /// <summary>The number of members whose progress is tracked in Majority, including those outside the voter set.</summary>
     public virtual int TrackedCount => 0;
 
-    /// <summary>The first entry of the leader's term; null = it needs none.</summary>
+    /// <summary>The entry that the leader appends first in its term, or null if it needs none.</summary>
     public virtual ReadOnlyMemory<byte>? Opening => null;
 
-    /// <summary>The greatest index that all have. What an earlier leader left open is committed by it; 0 = it proves nothing.</summary>
+    /// <summary>The highest index that all counted members have, which commits entries of earlier terms; 0 if that rule does not apply.</summary>
     public virtual ulong CommonIndex => 0;
 
-    /// <summary>Whether a quorum has to confirm that the leader leads still, before it answers a strong query.</summary>
+    /// <summary>Whether a quorum must confirm the leadership before a strong query is answered (ReadIndex).</summary>
     public virtual bool ConfirmsReads => false;
 
     /// <summary>
-    /// Whether commands are appended. Not before a founding is committed: so whoever has one knows that the roster alone elects.
+    /// Whether commands may be appended. They wait until the bootstrap is committed, so that any member with a command knows that the voter set
+    /// alone decides elections.
     /// </summary>
     public virtual bool TakesCommands => true;
 
-    /// <summary>Whether nobody is missed, so that time alone changes nothing.</summary>
+    /// <summary>Whether no voter is missing, so that no membership change can become due by time alone.</summary>
     public virtual bool IsComplete => true;
 
-    /// <summary>The greatest round that a quorum has answered.</summary>
+    /// <summary>The highest round that a quorum has responded to.</summary>
     public virtual ulong ConfirmedRound => 0;
 
-    /// <summary>When the leader gives up unless a quorum answers.</summary>
+    /// <summary>When the leader steps down unless a quorum responds (check-quorum).</summary>
     public virtual TimeSpan Deadline => TimeSpan.MaxValue;
 
-    /// <summary>The greatest index that a quorum has.</summary>
-    /// <param name="own">The last one that the leader answers for.</param>
+    /// <summary>The highest index that a quorum has acknowledged, given the leader's own durable index.</summary>
     public abstract ulong QuorumIndex(ulong own);
 
-    /// <summary>Up to where a member has everything; null = it does not count.</summary>
+    /// <summary>The match index of a member; null if the member does not count toward the quorum.</summary>
     public abstract ulong? AcknowledgedBy(BondView bond);
 
-    /// <summary>An answer to the leader's entries or heartbeats.</summary>
-    /// <param name="bond">Who answers.</param>
-    /// <param name="vote">Whether it has them, and counts.</param>
-    /// <param name="index">Up to where it has the log.</param>
-    /// <param name="round">The greatest round that it has seen.</param>
+    /// <summary>Records an AppendEntries response.</summary>
+    /// <param name="bond">The bond of the responding member.</param>
+    /// <param name="vote">Granted if the member has the entries and counts toward the quorum.</param>
+    /// <param name="index">The index that the member reports.</param>
+    /// <param name="round">The highest round that the member has seen.</param>
     public abstract void OnAnswer(BondView bond, Vote vote, ulong index, ulong round);
 
-    /// <summary>A vote that came after the election.</summary>
+    /// <summary>Records a vote that arrived after the election was won.</summary>
     public virtual void OnLateVote(BondView bond, Vote vote)
     {
-        // Those of a roster count by what they have.
+        // In a voter set, only acknowledged entries count.
     }
 
-    /// <summary>A member is there, though its answers cannot get through yet.</summary>
+    /// <summary>Records that a member is alive, although its responses are queued after other data.</summary>
     public virtual void OnSignOfLife(BondView bond)
     {
-        // Nobody is waited for.
+        // Without check-quorum, liveness is not tracked.
     }
 
-    /// <summary>A member has heard the leader at a time, later than was known.</summary>
+    /// <summary>Records a pulse which shows that a member heard the leader at the given time.</summary>
     public virtual void OnPulse(BondView bond, TimeSpan at)
     {
-        // Nobody is waited for.
+        // Without check-quorum, liveness is not tracked.
     }
 
-    /// <summary>A bond has ended.</summary>
+    /// <summary>Records that a bond has closed.</summary>
     public abstract void OnGone(BondView bond);
 
-    /// <summary>A heartbeat was sent.</summary>
-    /// <param name="committed">What is committed.</param>
+    /// <summary>Records that a periodic heartbeat was sent, with the commit index at that time.</summary>
     public virtual void OnHeartbeat(ulong committed)
     {
-        // Nobody is waited for.
+        // Only voter replacement needs this.
     }
 
     /// <summary>Whether a member could be the next leader, once it has the whole log.</summary>
@@ -92,10 +91,9 @@ internal abstract class ProgressTracker
     /// <inheritdoc cref="VoteHandover.MayRelease"/>
     public virtual bool MayRelease(GroupMember member, bool isRosterSettled) => true;
 
-    /// <summary>The change of the roster that is due; null = none.</summary>
-    /// <param name="committed">What is committed.</param>
+    /// <summary>The next membership change that is due at a commit index, or null.</summary>
     public virtual ConfigEntry? NextChange(ulong committed) => null;
 
-    /// <summary>The entry that removes a member is committed. Why it was removed, if this leader wanted it.</summary>
+    /// <summary>Records that a voter's removal is committed. Returns the reason if this leader proposed it.</summary>
     public virtual VoterRemoval? Removed(GroupMember member) => null;
 }

@@ -3,7 +3,7 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
-/// <summary>Calls that a leader has taken in this turn, and appends at its end (docs/protocol/groups.md#calls).</summary>
+/// <summary>The calls that a leader has accepted in this step, and appends as a batch at its end (docs/protocol/groups.md#calls).</summary>
 internal sealed class QueuedCalls(RaftSettings settings, StepContext step, PendingCalls pending)
 {
     private readonly List<QueuedCall> _calls = [];
@@ -12,12 +12,12 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
 
     public int Count => _calls.Count;
 
-    /// <summary>Takes a call.</summary>
-    /// <param name="token">The call, if it is one of this node.</param>
-    /// <param name="from">Who forwarded it.</param>
-    /// <param name="requestId">What its answer has to name; null = nobody waits for one.</param>
-    /// <param name="commands">Its commands. They stay together.</param>
-    /// <param name="mode">What its caller waits for.</param>
+    /// <summary>Queues a call.</summary>
+    /// <param name="token">Identifies a local call; null for any other.</param>
+    /// <param name="from">The bond on which the call was forwarded, if any.</param>
+    /// <param name="requestId">The id for the acknowledgement; null if none is wanted.</param>
+    /// <param name="commands">The commands, which stay together in the log.</param>
+    /// <param name="mode">What the caller waits for.</param>
     public void Add(
         object? token, BondView? from, ulong? requestId, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode)
     {
@@ -31,7 +31,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
         _calls.Add(new QueuedCall(token, from, requestId, commands.Length, bytes, mode));
     }
 
-    /// <summary>Appends all, in as few messages as their limits allow.</summary>
+    /// <summary>Appends all queued calls, and replicates them in as few messages as the batch limits allow.</summary>
     public void Append(RaftLog log, Replicator replicator, Term term)
     {
         var call = 0;
@@ -66,7 +66,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
         _commands.Clear();
     }
 
-    /// <summary>The lead is over.</summary>
+    /// <summary>Fails the local calls, because this node has lost leadership.</summary>
     public void Fail()
     {
         foreach (var call in _calls)
@@ -76,7 +76,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
         }
     }
 
-    /// <summary>The lead was handed over. The callers on other members conclude from the log that their calls were not appended.</summary>
+    /// <summary>Redirects the local calls after a leadership transfer. Remote callers infer from the log that theirs were not appended.</summary>
     public void Redirect()
     {
         foreach (var call in _calls)

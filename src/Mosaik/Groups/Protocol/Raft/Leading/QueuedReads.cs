@@ -3,23 +3,23 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Strong reads of Majority: answered once a quorum has answered a round that began after the read arrived, and the
-/// state contains what was committed then (docs/protocol/groups.md#strong-queries).
+/// Majority: the ReadIndex queue. A strong query is answered once a quorum has responded to a round that started after the query arrived, and
+/// everything committed by then is applied (docs/protocol/groups.md#strong-queries).
 /// </summary>
 internal sealed class QueuedReads(StepContext step, RaftLog log)
 {
     private const int MaxReadsPerPeer = 4096;
     private const int MaxReads = 65_536;
 
-    // In the order of arrival; those that have a round come first.
+    // In arrival order, so the reads that have a round come first.
     private readonly List<Read> _reads = [];
 
     public int Count => _reads.Count;
 
-    /// <summary>Puts all of them off.</summary>
+    /// <summary>Extends the deadlines of all queued reads.</summary>
     public DeadlineExtension DeadlineExtension { get; } = new();
 
-    /// <summary>When the oldest one is due.</summary>
+    /// <summary>When the oldest read times out.</summary>
     public TimeSpan Deadline => _reads.Count > 0 ? DeadlineExtension.Of(_reads[0].Deadline) : TimeSpan.MaxValue;
 
     public void Add(Read read)
@@ -32,7 +32,7 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
             _reads.Add(read);
     }
 
-    /// <summary>Gives the reads that have none a round that has not begun yet; whether there are any.</summary>
+    /// <summary>Assigns a round that has not started yet to the reads without one. Returns whether there were any.</summary>
     public bool Begin(ulong round)
     {
         var isAny = false;
@@ -45,7 +45,7 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
         return isAny;
     }
 
-    /// <summary>Answers those whose round is confirmed.</summary>
+    /// <summary>Answers the reads whose round a quorum has confirmed.</summary>
     public void Answer(ProgressTracker progress)
     {
         if (_reads.Count == 0 || _reads[0].Round == 0)
@@ -53,19 +53,19 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
         var confirmed = progress.ConfirmedRound;
         var done = 0;
 
-        // What is committed is applied at once here, so the state is at least as new as when the round began.
+        // Committed entries are applied immediately, so the state is at least as new as when the round started.
         while (done < _reads.Count && _reads[done].Round != 0 && _reads[done].Round <= confirmed)
             Answer(_reads[done++]);
         _reads.RemoveRange(0, done);
     }
 
-    /// <summary>Answers one from the state as it is.</summary>
+    /// <summary>Answers one read from the current state.</summary>
     public void Answer(Read read)
     {
         if (read.From is { } from)
             log.Answer(from, read.RequestId, read.Query);
         else
-            log.Answer(read.Token!, read.Query); // only forwarded ones have none
+            log.Answer(read.Token!, read.Query); // only forwarded reads have no token
     }
 
     public void Expire()
@@ -76,14 +76,14 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
         _reads.RemoveRange(0, due);
     }
 
-    /// <summary>The lead is over.</summary>
+    /// <summary>Fails all reads, because this node has lost leadership.</summary>
     public void Fail()
     {
         foreach (var read in _reads)
             Fail(read);
     }
 
-    /// <summary>The lead was handed over: the successor is to be asked.</summary>
+    /// <summary>Redirects the local reads to the successor after a leadership transfer.</summary>
     public void Redirect()
     {
         foreach (var read in _reads)
@@ -97,19 +97,19 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
 
     private void Fail(Read read)
     {
-        // A forwarded one is not answered: its caller gives up in time.
+        // A forwarded read gets no response, so its caller times out.
         if (read.Token is { } token)
             step.Effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
     }
 }
 
-/// <summary>A query for the leader.</summary>
-/// <param name="Token">The query, if it is one of this node.</param>
-/// <param name="From">Who forwarded it otherwise.</param>
-/// <param name="RequestId">What its answer has to name.</param>
+/// <summary>A strong query that the leader must answer.</summary>
+/// <param name="Token">Identifies a local query; null for a forwarded one.</param>
+/// <param name="From">The bond on which the query was forwarded, if any.</param>
+/// <param name="RequestId">The id for the response to a forwarded query.</param>
 /// <param name="Query">The encoded query.</param>
-/// <param name="Deadline">When its caller gives up.</param>
-/// <param name="Round">The round that has to be confirmed; 0 = it has none yet.</param>
+/// <param name="Deadline">When the query times out.</param>
+/// <param name="Round">The round that a quorum must confirm; 0 if none is assigned yet.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Read(
     object? Token, BondView? From, ulong RequestId, ReadOnlyMemory<byte> Query, TimeSpan Deadline, ulong Round = 0);

@@ -3,15 +3,15 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// A leader that has nothing to say, to members that have everything: the pulses of their connections stand in for heartbeats and answers
-/// (docs/protocol/groups.md#idle-groups).
+/// Suspends an idle leader's heartbeats while all members have the whole log. The coalesced heartbeats (pulses) of the connections replace the
+/// heartbeats and their responses (docs/protocol/groups.md#idle-groups).
 /// </summary>
 internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, ProgressTracker progress, Replicator replicator)
 {
-    /// <summary>Whether it rests.</summary>
+    /// <summary>Whether the leader is quiescent.</summary>
     public bool IsOn { get; private set; }
 
-    /// <summary>When it ends unless pulses come.</summary>
+    /// <summary>When quiescence ends unless pulses arrive.</summary>
     public TimeSpan Deadline
     {
         get
@@ -23,7 +23,7 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
         }
     }
 
-    /// <summary>An answer of the leader's term. A late one that has no complaint does not end the rest.</summary>
+    /// <summary>Records a response of the leader's term. Only a denial ends quiescence; any other response is merely late.</summary>
     public void OnAnswer(BondView bond, in AppendEntriesResponse answer)
     {
         if (answer.Vote == Vote.Denied)
@@ -31,7 +31,7 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
         (bond.Follows, bond.AnsweredAt) = (answer.Vote == Vote.Denied ? null : answer.LastIndex.Value, step.Now);
     }
 
-    /// <summary>A member's node has heard this one at a time.</summary>
+    /// <summary>Records that a member's node heard this node at the given time.</summary>
     public void OnPulse(BondView bond, TimeSpan at)
     {
         if (!IsOn || at <= bond.AnsweredAt)
@@ -40,7 +40,7 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
         progress.OnPulse(bond, at);
     }
 
-    /// <summary>Sends the heartbeat that is due as the last one, if it can be.</summary>
+    /// <summary>Becomes quiescent if possible, and marks the heartbeat that is due as the last one.</summary>
     public bool TryBegin()
     {
         if (!settings.MayRest || log.Committed != log.Last || !progress.IsComplete)
@@ -55,7 +55,7 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
         return IsOn = true;
     }
 
-    /// <summary>Tells all to expect heartbeats again, whatever comes next: the lead may end in this very turn.</summary>
+    /// <summary>Ends quiescence and wakes all followers immediately, because the leader may step down in this same step.</summary>
     public void End()
     {
         if (!IsOn)
@@ -65,7 +65,7 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
         replicator.Heartbeat();
     }
 
-    /// <summary>All have to answer before the next rest.</summary>
+    /// <summary>Requires every member to respond again before the next quiescence.</summary>
     public void ForgetAnswers()
     {
         foreach (var bond in bonds)

@@ -6,9 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
-/// <summary>
-/// What a leader says to its members: every entry once, and heartbeats (docs/protocol/groups.md#leading).
-/// </summary>
+/// <summary>Sends the leader's AppendEntries messages: each entry once to all members, and heartbeats (docs/protocol/groups.md#leading).</summary>
 internal sealed class Replicator(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PartitionTieBreak parts, Term term)
 {
     private const int PerEntry = 20;
@@ -16,36 +14,35 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     private ulong _announcedCommit = log.Committed.Index.Value;
     private bool _isWanted;
 
-    /// <summary>When all have to hear of the leader again.</summary>
+    /// <summary>When the next heartbeat is due.</summary>
     public TimeSpan Deadline { get; private set; }
 
-    /// <summary>The round of the last message: every one begins another.</summary>
+    /// <summary>The ReadIndex round of the last message. Every message starts a new round.</summary>
     public ulong Round { get; private set; }
 
-    /// <summary>Whether something is committed that nobody was told yet.</summary>
+    /// <summary>Whether the commit index has advanced since the last broadcast.</summary>
     public bool HasNews => log.Committed.Index.Value > _announcedCommit;
 
-    /// <summary>Whether somebody waits for a round that has not begun.</summary>
+    /// <summary>Whether a read or a voter handover waits for a round that has not started.</summary>
     public bool IsWanted => _isWanted;
 
-    /// <summary>Asks for a heartbeat at the end of the turn, unless entries are sent.</summary>
+    /// <summary>Requests a heartbeat at the end of the step, unless entries are broadcast first.</summary>
     public void Want() => _isWanted = true;
 
-    /// <summary>Tells all that this node leads, and what is committed.</summary>
-    /// <param name="successor">Who is to lead instead.</param>
+    /// <summary>Broadcasts a heartbeat with the commit index and, during a leadership transfer, the successor.</summary>
     public void Heartbeat(PeerId? successor = null) =>
         TellAll(Message(NextRound(), log.Last, [], 0, successor), FrameKind.Heartbeat);
 
-    /// <summary>The same, and that no heartbeat follows.</summary>
+    /// <summary>Broadcasts the last heartbeat before quiescence.</summary>
     public void BeginRest() => TellAll(Message(NextRound(), log.Last, [], 0, beginsQuiescence: true), FrameKind.Heartbeat);
 
-    /// <summary>Tells one member that has just come.</summary>
+    /// <summary>Sends a heartbeat to one member.</summary>
     public void Greet(BondView bond) => step.Send(bond, Message(NextRound(), log.Last, [], 0), FrameKind.Heartbeat);
 
     /// <summary>
-    /// Repeats the last entry for plain members, if it is not committed. They answer entries, not heartbeats: only so is it known that
-    /// they have what an earlier leader left open. It is the first message of the term, because one that catches up already would take
-    /// the entry in twice.
+    /// Resends an uncommitted last entry to legacy peers. They respond to entries but not to heartbeats, so this is the only way to learn that they
+    /// have an earlier leader's entries. It must be the first message of the term, because a peer that is already catching up would append the
+    /// entry twice.
     /// </summary>
     public void RepeatLastEntry()
     {
@@ -86,9 +83,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
             Send(cursor, [.. log.Store.GetRange(new LogRange(cursor.Index.Next, log.Last.Index))], to);
     }
 
-    /// <summary>
-    /// Sends entries behind a cursor to everybody, or to one: in one message, unless no frame would hold it.
-    /// </summary>
+    /// <summary>Sends the entries after a cursor to all members or to one, in a single message unless they exceed the frame size.</summary>
     public void Send(LogCursor previous, ReadOnlySpan<LogEntry> entries, BondView? onlyTo = null, FrameKind kind = FrameKind.Entries)
     {
         while (!entries.IsEmpty)
@@ -108,7 +103,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
         }
     }
 
-    // What only one member gets does not postpone what all the others wait for.
+    // Only a broadcast postpones the next heartbeat, because a message to one member does not reach the others.
     private void TellAll(SharedFrame frame, FrameKind kind)
     {
         step.Broadcast(frame, kind);

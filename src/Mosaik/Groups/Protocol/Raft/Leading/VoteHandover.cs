@@ -3,19 +3,19 @@ using Mosaik.Groups.Protocol.Raft.Leaving;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Majority: the leader's part in the departure of voters: which standby may take a vote over, and when a leaving member is released
+/// Majority: the leader's side of a graceful departure. It decides which standby may replace a leaving voter, and when a leaving member is released
 /// (docs/protocol/groups.md#leaving).
 /// </summary>
 internal sealed class VoteHandover(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, Departure departure, VoterProgress progress)
 {
-    // When the leader learned that voters want to leave, and what was committed then; null while none wants to.
+    // When the leader learned that voters want to leave, and the commit index at that time; null while no voter is leaving.
     private (TimeSpan At, ulong Committed)? _request;
 
-    /// <summary>Whether a member of the roster waits to be replaced.</summary>
+    /// <summary>Whether a leaving voter waits to be replaced.</summary>
     public bool IsRequested => _request is not null;
 
-    /// <summary>Notes whether voters want to leave. True if that is new: the standbys then have to show that they are alive.</summary>
+    /// <summary>Records whether voters want to leave. Returns true for a new request, after which standbys must show that they are alive.</summary>
     public bool TryNoteRequest(ulong committed)
     {
         var isNew = _request is null;
@@ -27,9 +27,9 @@ internal sealed class VoteHandover(
     public bool CanTakeOver(BondView bond, VoterSet roster) => _request is { } request && IsStandby(bond, roster)
         && progress.HeardAt(bond.Member) >= request.At && progress.IndexOf(bond.Member) >= request.Committed;
 
-    /// <summary>Whether a leaving member may go now.</summary>
-    /// <param name="member">The member.</param>
-    /// <param name="isRosterSettled">Whether the roster in force and an entry of the leader's term are committed.</param>
+    /// <summary>Whether a leaving member may stop now.</summary>
+    /// <param name="member">The leaving member.</param>
+    /// <param name="isRosterSettled">Whether the current voter set and an entry of the leader's term are committed.</param>
     public bool MayRelease(GroupMember member, bool isRosterSettled)
     {
         if (configs.Current is not { } roster || !departure.HasVote(member))
@@ -48,11 +48,11 @@ internal sealed class VoteHandover(
     /// <summary>Whether a member is known to keep its log on a disk.</summary>
     public bool HasDisk(GroupMember member) => member == settings.Member ? settings.IsDurable : bonds.Find(member) is { IsDurable: true };
 
-    // A bond is no proof: that of a crashed voter lasts for seconds.
+    // An open bond does not prove liveness, because the bond of a crashed voter stays open for seconds.
     private bool CanBeCountedOn(GroupMember member) => departure.PhaseOf(member) < DeparturePhase.Final
         && (member == settings.Member || progress.HeardAt(member) >= _request?.At);
 
-    // A vote on a disk is not moved into memory: if the standby is about to stop as well, the group could never start again.
+    // A standby without a disk does not replace a voter with one: if the standby stopped too, the group could never restart.
     private bool IsStandby(BondView bond, VoterSet roster)
     {
         if (!bond.IsStayingVoter || roster.Contains(bond.Member))

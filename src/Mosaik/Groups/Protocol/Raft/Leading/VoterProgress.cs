@@ -1,24 +1,22 @@
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
-/// <summary>
-/// Majority: what the leader knows of every process it hears from, member of the roster or not: how far it has
-/// acknowledged, when it was heard last and in which round.
-/// </summary>
-/// <param name="beganAt">When it was elected.</param>
-/// <remarks>Kept by (peer, incarnation). What outsiders acknowledged counts from the moment they are added.</remarks>
+/// <summary>Majority: the leader's progress table, with each member's match index, time of last contact and highest round.</summary>
+/// <param name="beganAt">When the leader was elected.</param>
+/// <remarks>
+/// The key is the peer id and incarnation. Members outside the voter set are included, so that they count as soon as they are added.
+/// </remarks>
 internal sealed class VoterProgress(TimeSpan beganAt)
 {
     private const int MaxTracked = 4096;
 
     private readonly Dictionary<GroupMember, Entry> _entries = [];
 
-    /// <summary>When the leader was elected: nobody was heard before, and nobody missed.</summary>
+    /// <summary>When the leader was elected. Contact and absence are both measured from this time.</summary>
     public TimeSpan BeganAt => beganAt;
 
-    /// <summary>How many processes it knows.</summary>
     public int Count => _entries.Count;
 
-    /// <summary>An answer of the leader's term.</summary>
+    /// <summary>Records contact with a member in the leader's term.</summary>
     public void Heard(GroupMember member, TimeSpan now, ulong round)
     {
         if (Track(member) is not { } entry)
@@ -39,7 +37,7 @@ internal sealed class VoterProgress(TimeSpan beganAt)
 
     public TimeSpan? HeardAt(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.HeardAt : null;
 
-    /// <summary>Forgets one that is neither a member of the roster nor bonded.</summary>
+    /// <summary>Drops a member that is neither in the voter set nor bonded.</summary>
     public void Forget(GroupMember member) => _entries.Remove(member);
 
     private Entry? Track(GroupMember member)

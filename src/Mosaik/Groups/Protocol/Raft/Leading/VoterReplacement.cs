@@ -4,8 +4,8 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Majority: chooses the next roster change. Voters that are lost, leaving or in a crowded zone are replaced one by one through the log: first
-/// one is added, then one removed (docs/protocol/groups.md#replacing-voters).
+/// Majority: chooses the next membership change. Voters that are lost, leaving or in a crowded zone are replaced one at a time through the log: the
+/// leader first adds a standby, and then removes a voter (docs/protocol/groups.md#replacing-voters).
 /// </summary>
 internal sealed class VoterReplacement(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, LostVoters absences, VoterProgress progress, Departure departure,
@@ -14,21 +14,21 @@ internal sealed class VoterReplacement(
     private readonly Zones _zones = new(settings, bonds);
     private readonly SizeAgreement _agreement = new(settings, bonds);
 
-    // What was proposed last.
+    // The removal that was proposed last.
     private (GroupMember Member, VoterRemoval Reason)? _removal;
 
-    // What was committed at the last two heartbeats; nothing counts as old enough before the second one.
+    // The commit index at the last two heartbeats. Before the second heartbeat, a standby must reach the current commit index.
     private ulong _commitAtTick = ulong.MaxValue;
     private ulong _commitAtPreviousTick = ulong.MaxValue;
 
-    /// <summary>A heartbeat was sent.</summary>
+    /// <summary>Records the commit index at a periodic heartbeat.</summary>
     public void OnHeartbeat(ulong committed)
     {
         _commitAtPreviousTick = _commitAtTick;
         _commitAtTick = committed;
     }
 
-    /// <summary>The change that is due and can be committed.</summary>
+    /// <summary>The membership change that is due and can be committed, or null.</summary>
     public ConfigEntry? Next(ulong committed)
     {
         if (configs.Current is not { } roster)
@@ -42,7 +42,7 @@ internal sealed class VoterReplacement(
         return change is not null && CanCommit(change.VoterSet) ? change : null;
     }
 
-    /// <summary>The entry that removes a member is committed. Why it was removed, if that was proposed here.</summary>
+    /// <summary>Records that a voter's removal is committed. Returns the reason if this leader proposed it.</summary>
     public VoterRemoval? Removed(GroupMember member)
     {
         if (!IsPresent(member))
@@ -52,7 +52,7 @@ internal sealed class VoterReplacement(
 
     private bool IsPresent(GroupMember member) => member == settings.Member || bonds.HasVoter(member);
 
-    // The entry changes only the target, so the quorum of the current roster commits it. The steps that follow change one member each.
+    // The entry changes only the target, so the current voter set commits it. The entries that follow change one member each.
     private ConfigEntry? ProposeResize(VoterSet roster, int size, ulong committed)
     {
         var wanted = _agreement.Of(size);
@@ -66,7 +66,7 @@ internal sealed class VoterReplacement(
         return wanted < size || available >= wanted ? new ConfigEntry(ConfigChangeKind.Resize, settings.Member, new VoterSet(roster.Members, wanted)) : null;
     }
 
-    /// <summary>A roster below its target size, after a recovery or a resize, grows by whoever has caught up.</summary>
+    /// <summary>Adds a caught-up standby to a voter set that is below its target size after a recovery or a resize.</summary>
     private ConfigEntry? ProposeRebuild(VoterSet roster, ulong committed)
     {
         BondView? chosen = null;
@@ -94,7 +94,7 @@ internal sealed class VoterReplacement(
                 continue;
             isAnyLost = true;
 
-            // The one that comes back under the same name, if it is there.
+            // Prefer the restarted node with the lost voter's peer id.
             if (bonds.Find(member.PeerId) is { } restarted && IsCandidate(restarted, roster, committed))
                 return restarted;
         }
@@ -125,7 +125,7 @@ internal sealed class VoterReplacement(
         return chosen;
     }
 
-    /// <summary>A standby whose zone has at least two voters fewer than another zone. Each such swap evens the zones out, so they end.</summary>
+    /// <summary>Finds a standby whose zone has at least two voters fewer than another. Each swap evens out the zones, so swaps terminate.</summary>
     private BondView? Rebalance(VoterSet roster, ulong committed)
     {
         if (!_zones.AreSeveral)
@@ -201,7 +201,7 @@ internal sealed class VoterReplacement(
             : (leaving.MinBy(m => (departure.PhaseOf(m) != DeparturePhase.Final, handover.HasDisk(m), m == settings.Member)), VoterRemoval.Leaving);
     }
 
-    /// <summary>All members are present after an addition: it is undone, unless it has evened out the zones.</summary>
+    /// <summary>Chooses the voter to remove if all are present after an addition. The addition is undone unless it evened out the zones.</summary>
     private (GroupMember, VoterRemoval) Displaced(VoterSet roster)
     {
         var added = configs.Last?.Subject ?? default;
@@ -213,7 +213,7 @@ internal sealed class VoterReplacement(
     private GroupMember MostCrowded(VoterSet roster) =>
         roster.Members.Where(member => member != settings.Member).MaxBy(member => (Crowding(member, roster), !handover.HasDisk(member), member));
 
-    // Superseded ones first, then departed ones, then the one longest without a bond; members come in ascending order.
+    // Superseded voters go first, then departed ones, then the one absent longest. Ties keep the ascending order of the members.
     private bool IsBefore(GroupMember one, VoterRemoval oneReason, GroupMember other, VoterRemoval otherReason)
     {
         if (oneReason != otherReason)
@@ -221,7 +221,7 @@ internal sealed class VoterReplacement(
         return oneReason == VoterRemoval.Absent && AbsentSince(one) < AbsentSince(other);
     }
 
-    /// <summary>Why a member of the roster is lost; null when it is present, or only absent.</summary>
+    /// <summary>Why a voter counts as lost; null if it is present, or has not been absent for long enough.</summary>
     private VoterRemoval? ReasonOf(GroupMember member)
     {
         if (IsPresent(member))
@@ -236,7 +236,7 @@ internal sealed class VoterReplacement(
 
     private TimeSpan AbsentSince(GroupMember member) => absences.Since(member, progress.BeganAt);
 
-    // A change that cannot be committed would block the group for good.
+    // A change that cannot be committed would block the group permanently.
     private bool CanCommit(VoterSet proposed)
     {
         var answering = 0;

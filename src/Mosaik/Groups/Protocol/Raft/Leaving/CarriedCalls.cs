@@ -1,12 +1,12 @@
 namespace Mosaik.Groups.Protocol.Raft.Leaving;
 
 /// <summary>
-/// Carries this node's pending calls across a leadership handover, where any other change of term fails them with an unknown outcome
+/// Keeps this node's pending calls alive across a leadership transfer. Any other change of term fails them with an unknown outcome
 /// (docs/protocol/groups.md#calls-during-a-handover).
 /// </summary>
 /// <remarks>
-/// The heartbeat that names the successor follows, on the same bond, the acknowledgements of all calls up to the end of the leader's log. If
-/// the successor's log has nothing more of that term, no unacknowledged call is in the log.
+/// The heartbeat that names the successor follows, on the same bond, the acknowledgements of all calls up to the end of the leader's log. If the
+/// successor's log has no later entry of that term, no unacknowledged call is in the log.
 /// </remarks>
 internal sealed class CarriedCalls(RaftSettings settings, StepContext step, PendingCalls pending)
 {
@@ -23,10 +23,10 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// <summary>The term whose calls are carried; null if there are none.</summary>
     public Term? Term => _carried?.Term;
 
-    /// <summary>The leader of the current term is handing over.</summary>
+    /// <summary>Records that the leader of the current term is transferring leadership.</summary>
     /// <param name="term">The current term.</param>
     /// <param name="leader">The bond with the leader; null if this node leads, or has no such bond.</param>
-    /// <param name="end">The end of the leader's log, if the leader itself has said so.</param>
+    /// <param name="end">The last index of the leader's log, if the leader itself has reported it.</param>
     public void Announce(Term term, BondView? leader, LogIndex? end)
     {
         if (_latest?.Term != term || _latest.Leader != leader)
@@ -35,17 +35,17 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
         Deadline = step.Now + settings.ForwardTimeout;
     }
 
-    /// <summary>The heartbeat that names the successor was overtaken by the successor's request for votes.</summary>
+    /// <summary>Handles the heartbeat that names the successor when it arrives after the successor's RequestVote.</summary>
     public void OnLateHeartbeat(Term term, BondView bond, LogIndex end)
     {
         if (_carried is { } carried && carried.Term == term && carried.Leader == bond)
             carried.End = end;
     }
 
-    /// <summary>The term to which an acknowledgement on a bond belongs, if carried calls wait for one there.</summary>
+    /// <summary>The term of the acknowledgements on a bond, if carried calls wait for them there; otherwise null.</summary>
     public Term? TermOfAnswersOn(BondView bond) => _carried?.Leader == bond ? _carried.Term : null;
 
-    /// <summary>This node leaves the leader of a term. False if that is no handover, so that the pending calls have to fail.</summary>
+    /// <summary>Carries the pending calls when the leader changes. Returns false if no transfer was announced, so that they must fail.</summary>
     public bool TryCarry(Term term)
     {
         if (_carried is null && _latest?.Term != term)
@@ -62,7 +62,7 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
             carried.LastKept ??= remains?.EndOf(carried.Term);
     }
 
-    /// <summary>Ends a turn: redirects the calls that are known not to be in the log, and gives up at the deadline.</summary>
+    /// <summary>Ends a step: redirects the calls that are known not to be in the log, and fails the rest at the deadline.</summary>
     public void Settle()
     {
         if (_carried is { Leader: { } bond } carried && carried.LastKept <= carried.End)

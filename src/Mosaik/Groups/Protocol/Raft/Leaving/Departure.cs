@@ -2,22 +2,20 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Raft.Leaving;
 
-/// <summary>
-/// Graceful departures: which members are leaving, and when this node may go (docs/protocol/groups.md#leaving).
-/// </summary>
+/// <summary>Tracks graceful departures: which members are leaving, and when this node may stop (docs/protocol/groups.md#leaving).</summary>
 /// <remarks>
-/// The leader releases each leaving member, because only the leader knows whether a roster change is about to depend on that member. The
-/// rules here decide when there is no leader, when the leader is of an earlier version, and when it does not answer.
+/// The leader releases each leaving member, because only the leader knows whether a membership change is about to depend on that member. The rules
+/// here decide when there is no leader, when the leader is of an earlier version, and when it does not respond.
 /// </remarks>
 internal sealed class Departure(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs)
 {
-    // The end of a grace period that is running.
+    // When the running grace period expires.
     private TimeSpan? _due;
 
-    /// <summary>How far this node's own departure has come.</summary>
+    /// <summary>The phase of this node's own departure.</summary>
     public DeparturePhase Phase { get; private set; }
 
-    /// <summary>When <see cref="Review"/> may decide otherwise without any input.</summary>
+    /// <summary>When the grace period expires, so that <see cref="Review"/> must run even without an input.</summary>
     public TimeSpan Deadline => Phase == DeparturePhase.Announced && _due is { } due && due > step.Now ? due : TimeSpan.MaxValue;
 
     /// <summary>Whether this node or a bonded member waits to be released.</summary>
@@ -45,23 +43,23 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     /// <summary>Whether <see cref="RaftSettings.HoldsQuorum"/> applies, because a voter or standby is not leaving.</summary>
     public bool HoldsQuorum => settings.HoldsQuorum && (Phase == DeparturePhase.None || HasBond(static (_, bond) => bond.IsStayingVoter));
 
-    // Long enough for an answer, and for announcements that cross each other.
+    // Long enough for a response, and for simultaneous announcements to arrive.
     private TimeSpan GracePeriod => settings.HeartbeatInterval / 2;
 
     /// <summary>The phase of this node or of a member that is bonded as a voter; null if the member is absent.</summary>
     public DeparturePhase? PhaseOf(GroupMember member) =>
         member == settings.Member ? Phase : bonds.Find(member) is { IsVoter: true } bond ? bond.Departure : null;
 
-    /// <summary>Whether a member is in the roster in force or in the last committed one.</summary>
+    /// <summary>Whether a member is in the current voter set or in the last committed one.</summary>
     public bool HasVote(GroupMember member) => configs.Current?.Contains(member) == true || configs.Committed?.Contains(member) == true;
 
-    /// <summary>This node begins to leave.</summary>
+    /// <summary>Announces that this node is leaving.</summary>
     public void Announce() => Reach(DeparturePhase.Announced);
 
-    /// <summary>This node waits no longer.</summary>
+    /// <summary>Makes this node's departure final.</summary>
     public void Finish() => Reach(DeparturePhase.Final);
 
-    /// <summary>On the leader: lets a waiting member go.</summary>
+    /// <summary>On the leader, releases a waiting member, which may be the leader itself.</summary>
     public void Release(GroupMember member)
     {
         if (bonds.Find(member) is not { } bond)
@@ -74,7 +72,7 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
         step.Send(bond, RaftFrames.Leaving(LeavingStep.Released));
     }
 
-    /// <summary>Tells a bond how far this node is. On a new bond that precedes every answer, so no leader takes this node for a standby.</summary>
+    /// <summary>Sends this node's phase on a bond. On a new bond it precedes every response, so no leader mistakes this node for a standby.</summary>
     public void Tell(BondView bond)
     {
         if (Phase != DeparturePhase.None && bond.AnnouncesDeparture)
@@ -95,7 +93,7 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
         return true;
     }
 
-    /// <summary>Decides at the end of a turn whether this node goes without having been released.</summary>
+    /// <summary>Decides at the end of a step whether this node stops without having been released.</summary>
     /// <param name="leader">The leader: this node, or a bonded member; null if there is none.</param>
     /// <param name="awaitsSuccessor">Whether the successor of a leader is being elected, which may need this node's vote.</param>
     public void Review(GroupMember? leader, bool awaitsSuccessor)
@@ -105,7 +103,7 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
         var roster = configs.Current;
         if (settings.IsMajority && (roster is null || Remaining(roster) < roster.Quorum))
         {
-            Finish();   // no roster change can be committed, with or without this node
+            Finish();   // no membership change can be committed, with or without this node
             return;
         }
 
@@ -115,7 +113,7 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
             _due = null;
         else if (!isNeeded && !isReleasing)
             Finish();
-        else if (!isNeeded || (leader is not null && !isReleasing && IsOwnTurn(roster!))) // only a member of a roster is needed
+        else if (!isNeeded || (leader is not null && !isReleasing && IsOwnTurn(roster!))) // isNeeded implies a voter set
             FinishAfterGrace();
         else
             _due = null;
@@ -137,7 +135,7 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
             Finish();
     }
 
-    /// <summary>How many members of a roster can still be counted on.</summary>
+    /// <summary>The number of voters that are present and whose departure is not final.</summary>
     private int Remaining(VoterSet roster) => roster.Members.Count(member => PhaseOf(member) < DeparturePhase.Final);
 
     private bool IsChanging(VoterSet roster) => roster != configs.Committed || roster.Count > settings.TargetSizeOf(roster);
@@ -147,8 +145,8 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
 
     private bool IsStandby(BondView bond) => bond.IsStayingVoter && !HasVote(bond.Member) && (bond.IsDurable || !settings.IsDurable);
 
-    // A leader of an earlier version replaces a voter only after it has departed. Leaving voters therefore depart one at a time, by id, each
-    // when the others and one standby are a quorum of the enlarged roster.
+    // A leader of an earlier version replaces a voter only after it has departed. Leaving voters therefore depart one at a time, by id, each when
+    // the others and one standby are a quorum of the enlarged voter set.
     private bool IsOwnTurn(VoterSet roster) => !IsChanging(roster) && Remaining(roster) > (roster.Count + 1) / 2
         && !roster.Members.Any(member => member < settings.Member && PhaseOf(member) == DeparturePhase.Announced);
 

@@ -4,12 +4,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>The leader's entries, or none: a heartbeat.</summary>
+/// <summary>The leader's replication message. Without entries, it is a heartbeat.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct AppendEntries(
     Term Term, PeerId Leader, LogCursor Previous, EntryBlock Entries, LogIndex LeaderCommit, MessageTail Tail)
 {
-    /// <summary>The index of the last entry.</summary>
+    /// <summary>The index of the last entry, or the previous index in a heartbeat.</summary>
     public LogIndex EndIndex => new(Previous.Index.Value + (ulong)Entries.Count);
 
     public static bool TryRead(ReadOnlyMemory<byte> message, bool isExtended, out AppendEntries value)

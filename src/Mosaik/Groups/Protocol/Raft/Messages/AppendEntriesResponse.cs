@@ -3,7 +3,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>How far the sender's log is verified against the leader's.</summary>
+/// <summary>A follower's response to AppendEntries. If granted, it reports how far the follower's log matches the leader's.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct AppendEntriesResponse(Term Term, LogIndex LastIndex, Vote Vote, MessageTail Tail)
 {

@@ -2,14 +2,14 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>A call on its way to the leader, or its answer.</summary>
+/// <summary>A command or query that a follower forwards to the leader, or the leader's response.</summary>
 internal abstract record ForwardMessage
 {
     private ForwardMessage()
     {
     }
 
-    /// <summary>The variants.</summary>
+    /// <summary>The wire tags of the variants.</summary>
     internal enum Kind : uint
     {
         /// <summary><see cref="ForwardMessage.Command"/>.</summary>
@@ -25,7 +25,7 @@ internal abstract record ForwardMessage
         QueryResponse = 3,
     }
 
-    /// <summary>Reads one; bytes are slices of the message.</summary>
+    /// <summary>Decodes a message, or returns null if it is malformed. Payloads are slices of the message.</summary>
     public static ForwardMessage? Read(ReadOnlyMemory<byte> message, bool isExtended)
     {
         var reader = new PostcardReader(message.Span);
@@ -85,19 +85,19 @@ internal abstract record ForwardMessage
             : null;
     }
 
-    /// <summary>Commands to append, without kind bytes; an id when an acknowledgement is wanted.</summary>
+    /// <summary>Commands to append, without kind bytes. A request id asks for an acknowledgement.</summary>
     internal sealed record Command(List<ReadOnlyMemory<byte>> Commands, ulong? RequestId) : ForwardMessage
     {
-        /// <summary>The only term in which they may be appended; null = any.</summary>
+        /// <summary>The only term in which the commands may be appended; null means any term.</summary>
         public Term? Term { get; set; }
     }
 
-    /// <summary>Where they were appended.</summary>
+    /// <summary>The indices at which the leader appended the commands.</summary>
     internal sealed record CommandAck(ulong RequestId, LogRange Assigned) : ForwardMessage;
 
     /// <summary>A strong query.</summary>
     internal sealed record Query(ReadOnlyMemory<byte> Bytes, ulong RequestId) : ForwardMessage;
 
-    /// <summary>Its result.</summary>
+    /// <summary>The result of a strong query, with the leader's commit index.</summary>
     internal sealed record QueryResponse(ulong RequestId, ReadOnlyMemory<byte> Result, LogIndex Position) : ForwardMessage;
 }

@@ -5,11 +5,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
 /// <summary>
-/// The TLVs behind a message: type, length, value. Read on extended bonds only; unknown types are skipped; a truncated
-/// block, a type twice or a value of the wrong form makes the message undecodable.
+/// The type-length-value fields (TLVs) after a Raft message. They are read only on extended bonds, and unknown types are skipped. A truncated
+/// block, a repeated type or a malformed value makes the message undecodable.
 /// </summary>
-/// <param name="Lineage">Which founding the entries of term 1 belong to.</param>
-/// <param name="Round">The leader's round.</param>
+/// <param name="Lineage">The id of the bootstrap that wrote the entries of term 1.</param>
+/// <param name="Round">The leader's ReadIndex round.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
 {
@@ -21,22 +21,22 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     private const ulong RestType = 0x1a;
     private const ulong SnapshotBytesType = 0x24;
 
-    /// <summary>The most bytes <see cref="Write"/> takes.</summary>
+    /// <summary>The maximum number of bytes that <see cref="Write"/> writes.</summary>
     public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartInfo.MaxLength + 2 + 10 + 2 + 2 + 10;
 
-    /// <summary>Who is to lead instead of a leader that leaves.</summary>
+    /// <summary>The target of a leadership transfer.</summary>
     public PeerId? Successor { get; init; }
 
-    /// <summary>The sender's part of the network. Never behind entries.</summary>
+    /// <summary>The sender's side of a partition. It is never sent with entries.</summary>
     public PartInfo? Part { get; init; }
 
     /// <summary>The term whose leader a forwarded call is meant for.</summary>
     public Term? Term { get; init; }
 
-    /// <summary>Whether no heartbeat follows this one until something happens.</summary>
+    /// <summary>Whether this heartbeat is the last one before quiescence.</summary>
     public bool BeginsQuiescence { get; init; }
 
-    /// <summary>In the answer of a member that catches up: the bytes of a snapshot that it has received.</summary>
+    /// <summary>In the response of a member that is catching up, the number of snapshot bytes that it has received.</summary>
     public ulong? SnapshotBytes { get; init; }
 
     public void Write(ref PostcardWriter writer)
@@ -75,7 +75,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
             WriteNumber(ref writer, SnapshotBytesType, snapshotBytes);
     }
 
-    /// <summary>Reads what is left of a message.</summary>
+    /// <summary>Reads the TLVs from the remaining bytes of a message.</summary>
     public static bool TryRead(scoped ref PostcardReader reader, bool isExtended, out MessageTail tail)
     {
         tail = default;

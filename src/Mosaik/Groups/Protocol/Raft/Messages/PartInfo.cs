@@ -2,15 +2,15 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>What a leader or a candidate says of its part of the network while parts may be meeting.</summary>
-/// <param name="Size">How many members the part has.</param>
-/// <param name="TermHistory">The last committed entry of each of its latest terms, the newest first; at least one.</param>
+/// <summary>A leader's or candidate's description of its side of a network partition, sent while the partition may be healing.</summary>
+/// <param name="Size">The number of members on that side.</param>
+/// <param name="TermHistory">The last committed entry of each of the latest terms, newest first. It is never empty.</param>
 internal sealed record PartInfo(ulong Size, IReadOnlyList<LogCursor> TermHistory)
 {
-    /// <summary>How many terms are named at most.</summary>
+    /// <summary>The maximum number of terms in the history.</summary>
     public const int MaxTerms = 8;
 
-    /// <summary>The most bytes <see cref="Write"/> takes.</summary>
+    /// <summary>The maximum number of bytes that <see cref="Write"/> writes.</summary>
     public const int MaxLength = 2 + 10 + (MaxTerms * 20);
 
     /// <summary>Reads the value of the TLV; null when it is malformed.</summary>
@@ -30,7 +30,7 @@ internal sealed record PartInfo(ulong Size, IReadOnlyList<LogCursor> TermHistory
         return ends.Count > 0 ? new PartInfo(size, ends) : null;
     }
 
-    /// <summary>Writes length and value.</summary>
+    /// <summary>Writes the length and the value of the TLV.</summary>
     public void Write(ref PostcardWriter writer)
     {
         Span<byte> room = stackalloc byte[MaxLength];

@@ -6,15 +6,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>Serializes Raft messages: once, into a frame that all bonds share.</summary>
+/// <summary>Serializes each Raft message once, into a frame that all bonds can share.</summary>
 internal static class RaftFrames
 {
     private const int MaxVarint = 10;
     private const int MaxSmall = 128 + MessageTail.MaxLength;
 
     /// <summary>
-    /// AppendEntries with the entries behind <paramref name="previous"/>, whose lengths add up to
-    /// <paramref name="entryBytes"/>; without entries a heartbeat.
+    /// Serializes the entries after <paramref name="previous"/>, whose lengths add up to <paramref name="entryBytes"/>. Without entries, the
+    /// message is a heartbeat.
     /// </summary>
     public static SharedFrame AppendEntries(
         Term term, PeerId leader, LogCursor previous, ReadOnlySpan<LogEntry> entries, long entryBytes, LogIndex commit,
@@ -87,7 +87,7 @@ internal static class RaftFrames
         return Seal(frame, ref writer);
     }
 
-    /// <summary>Bytes of commands in a message, with their lengths.</summary>
+    /// <summary>The encoded size of commands in a message, including their length prefixes.</summary>
     public static long SizeOf(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
         const int BitsPerByte = 7;
@@ -152,10 +152,10 @@ internal static class RaftFrames
         return writer;
     }
 
-    /// <summary>Ends the message.</summary>
+    /// <summary>Finishes the message and seals its frame.</summary>
     public static SharedFrame Seal(SharedFrame frame, ref PostcardWriter writer)
     {
-        // A writer that outgrew the frame would have moved away from it: the size computed above was wrong.
+        // A writer that outgrows the frame switches to another buffer, which means that the computed size was wrong.
         if (!writer.Written.Overlaps(frame.Room, out var offset) || offset != 0)
             throw new UnreachableException("A message is larger than the buffer that was allocated for it.");
         frame.Seal(writer.Position);

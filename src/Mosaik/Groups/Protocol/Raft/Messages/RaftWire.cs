@@ -3,10 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>
-/// Numbers of the Raft messages (docs/protocol/groups.md#raft-messages), and what a receiver refuses whatever the
-/// message.
-/// </summary>
+/// <summary>The constants of the Raft wire format, and the checks common to all messages (docs/protocol/groups.md#raft-messages).</summary>
 internal static class RaftWire
 {
     /// <summary>The tag of a Raft message among the messages of a bond.</summary>
@@ -15,23 +12,18 @@ internal static class RaftWire
     /// <summary>The largest payload of a frame on a bond.</summary>
     public const int MaxPayload = 64 * 1024 * 1024;
 
-    /// <summary>Room that is kept free of entries in a frame: header fields and trailing TLVs.</summary>
+    /// <summary>The bytes of a frame that are reserved for header fields and trailing TLVs.</summary>
     public const int Overhead = 256;
 
-    /// <summary>The largest command: alone in any message it has room, with what goes before it.</summary>
+    /// <summary>The largest command. It fits alone in any message, together with its prefixes.</summary>
     public const int MaxCommand = MaxPayload - (2 * Overhead);
 
-    /// <summary>
-    /// Terms and indices at or above this are refused: nobody gets there honestly, and below it no sum overflows.
-    /// </summary>
+    /// <summary>Terms and indices at or above this limit are rejected. No honest member reaches it, and sums below it cannot overflow.</summary>
     public const ulong NumberLimit = 1UL << 62;
 
-    /// <summary>
-    /// Whether the core keeps slices of a message after <see cref="RaftCore.Receive"/> has returned; the memory of
-    /// others may be used again.
-    /// </summary>
+    /// <summary>Whether the core keeps slices of a message after <see cref="RaftCore.Receive"/> returns. If not, the buffer may be reused.</summary>
     /// <param name="message">A Raft message, without the bond tag.</param>
-    /// <param name="keepsStateSync">What <see cref="Sync.ISyncScheme.KeepsMessages"/> says.</param>
+    /// <param name="keepsStateSync">The value of <see cref="Sync.ISyncScheme.KeepsMessages"/>.</param>
     public static bool IsKept(ReadOnlySpan<byte> message, bool keepsStateSync) => message.Length > 0 && (RaftMessageKind)message[0] switch
     {
         RaftMessageKind.AppendEntries => HasEntries(message),
@@ -57,7 +49,7 @@ internal static class RaftWire
         return variant <= (uint)Vote.Abstained || reader.Fail(PostcardError.InvalidVariant);
     }
 
-    // What cannot be read is refused and not kept.
+    // An undecodable message is rejected, so it is not kept.
     private static bool HasEntries(ReadOnlySpan<byte> message)
     {
         var reader = new PostcardReader(message);
@@ -65,7 +57,7 @@ internal static class RaftWire
             && LogCursor.TryRead(ref reader, out _) && reader.TryReadUInt64(out var count) && count > 0;
     }
 
-    /// <summary>An option of a u64.</summary>
+    /// <summary>Reads an optional 64-bit integer.</summary>
     public static bool TryReadOptional(scoped ref PostcardReader reader, out ulong? value)
     {
         value = null;
@@ -79,31 +71,31 @@ internal static class RaftWire
     }
 }
 
-/// <summary>The messages.</summary>
+/// <summary>The wire tags of the Raft messages.</summary>
 internal enum RaftMessageKind : byte
 {
     /// <summary>The leader's entries and heartbeats.</summary>
     AppendEntries = 0,
 
-    /// <summary>How far a follower's log is verified.</summary>
+    /// <summary>A follower's response, with its match index.</summary>
     AppendEntriesResponse = 1,
 
-    /// <summary>A candidate asks.</summary>
+    /// <summary>A candidate's request for a vote.</summary>
     RequestVote = 2,
 
-    /// <summary>The answer.</summary>
+    /// <summary>The response to a vote request.</summary>
     RequestVoteResponse = 3,
 
-    /// <summary>A call on its way to the leader, or its answer.</summary>
+    /// <summary>A forwarded command or query, or the leader's response.</summary>
     Forward = 4,
 
-    /// <summary>A message of the machine's state sync.</summary>
+    /// <summary>A message of log replay or snapshot transfer.</summary>
     StateSync = 5,
 
-    /// <summary>What a member has had on its disk; only between those that have one. Far from the numbers that Rust may come to use.</summary>
+    /// <summary>A durable watermark, sent only between members with disks. The tag is far from those that Rust may add.</summary>
     DurableWatermark = 64,
 
-    /// <summary>A follower does not rest, and needs heartbeats; only on bonds with a pulse.</summary>
+    /// <summary>A follower is not quiescent and needs heartbeats. It is sent only on bonds with a pulse.</summary>
     Wake = 65,
 
     /// <summary>A step of a graceful departure; only between members that announce departures.</summary>

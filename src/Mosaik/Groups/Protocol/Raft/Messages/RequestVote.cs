@@ -4,18 +4,18 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>A candidate asks for a vote.</summary>
-/// <param name="Term">The term it would lead.</param>
-/// <param name="Candidate">Itself.</param>
-/// <param name="Last">The end of its log.</param>
-/// <param name="IsSuccessor">Whether the leader has asked it to.</param>
+/// <summary>A candidate's request for a vote.</summary>
+/// <param name="Term">The candidate's term.</param>
+/// <param name="Candidate">The sender.</param>
+/// <param name="Last">The last entry of the candidate's log.</param>
+/// <param name="IsSuccessor">Whether the leader has named the candidate in a leadership transfer.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct RequestVote(Term Term, PeerId Candidate, LogCursor Last, bool IsSuccessor = false)
 {
-    /// <summary>Its part of the network, while parts may be meeting.</summary>
+    /// <summary>The candidate's side of a partition, while the partition may be healing.</summary>
     public PartInfo? Part { get; init; }
 
-    /// <summary>Its founding; said together with its part.</summary>
+    /// <summary>The id of the candidate's bootstrap. It is sent only with <see cref="Part"/>.</summary>
     public UniqueId? Lineage { get; init; }
 
     public static bool TryRead(ReadOnlySpan<byte> message, bool isExtended, out RequestVote value)

@@ -3,7 +3,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>The answer to a candidate.</summary>
+/// <summary>A member's response to <see cref="RequestVote"/>.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct RequestVoteResponse(Term Term, Vote Vote)
 {

@@ -1,14 +1,14 @@
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>The answer to a request.</summary>
+/// <summary>The verdict in a response to RequestVote or AppendEntries.</summary>
 internal enum Vote : byte
 {
-    /// <summary>Yes.</summary>
+    /// <summary>The sender votes for the candidate, or acknowledges the entries.</summary>
     Granted = 0,
 
-    /// <summary>No.</summary>
+    /// <summary>The sender rejects the request.</summary>
     Denied = 1,
 
-    /// <summary>Neither: do not count me.</summary>
+    /// <summary>The sender asks to be left out of the quorum.</summary>
     Abstained = 2,
 }

@@ -6,8 +6,7 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Available: whoever is bonded votes and counts, so that every part of a divided group goes on
-/// (docs/protocol/groups.md#elections).
+/// Available: the quorum is a majority of the connected members, so every side of a partition stays available (docs/protocol/groups.md#elections).
 /// </summary>
 internal sealed class AvailableQuorumPolicy(
     RaftSettings settings, BondTable bonds, IRaftMachine machine, RandomSource random, RestartBarrier restartBarrier)
@@ -22,7 +21,7 @@ internal sealed class AvailableQuorumPolicy(
     public override bool IsCounted => !Preference.IsObserver;
 
     /// <inheritdoc/>
-    /// <remarks>Two candidates practically never share a term above 1.</remarks>
+    /// <remarks>Each node uses its own random stripe of terms, so two candidates practically never share a term above 1.</remarks>
     public override Term NextTerm(Term current)
     {
         if (current.IsZero)

@@ -1,6 +1,6 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>What a voter may do while its log has no roster. The driver derives it from what it knows of other nodes.</summary>
+/// <summary>What a voter may do while its log has no voter set. The driver derives it from what it knows of other nodes.</summary>
 internal enum BootstrapPermit
 {
     /// <summary>The voter may bootstrap the group among as many voters as <see cref="BootstrapQuorum"/> allows.</summary>

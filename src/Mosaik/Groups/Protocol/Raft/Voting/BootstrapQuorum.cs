@@ -1,38 +1,39 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Majority: how any number of equal voters found one group, and never two (docs/protocol/groups.md#bootstrapping). Of at most 2F − 1 voters any
-/// two sets of F share one: so F of them elect and commit, until the founding is known to be committed and its roster takes over.
+/// Majority: the quorum rule that lets identically configured voters bootstrap exactly one group (docs/protocol/groups.md#bootstrapping). Among at
+/// most 2F − 1 voters, any two sets of F intersect. Elections and commits therefore need F voters until the bootstrap entry is known to be
+/// committed. Afterwards only the voter set counts.
 /// </summary>
 internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
 {
     private bool _knowsOnlyRosters;
 
-    /// <summary>F.</summary>
+    /// <summary>F, the size of the bootstrap quorum.</summary>
     public int Founders => FoundersOf(settings.Voters, settings.Members);
 
-    /// <summary>What the driver allows while the log has no roster.</summary>
+    /// <summary>What the driver allows while the log has no voter set.</summary>
     public BootstrapPermit Permit { get; set; }
 
-    /// <summary>Whether more than 2F − 1 voters bootstrap, which needs the vote of each.</summary>
+    /// <summary>Whether the bootstrap needs a unanimous vote, which allows more than 2F − 1 voters.</summary>
     public bool NeedsEveryVote => Permit == BootstrapPermit.Unanimous && !_knowsOnlyRosters;
 
-    /// <summary>How many voters may run at the founding.</summary>
+    /// <summary>The maximum number of voters that may run during the bootstrap.</summary>
     public int MostFounding => _knowsOnlyRosters ? settings.Voters : NeedsEveryVote ? int.MaxValue : (2 * Founders) - 1;
 
-    /// <summary>How many afterwards.</summary>
+    /// <summary>The maximum number of voters that may run after the bootstrap.</summary>
     public int MostLater => _knowsOnlyRosters ? settings.Voters + (settings.Voters / 2) : int.MaxValue;
 
-    /// <summary>Whether F voters are needed besides a quorum of the roster.</summary>
+    /// <summary>Whether F voters are needed in addition to a quorum of the voter set.</summary>
     public bool IsInForce => configs.Committed is null && !_knowsOnlyRosters;
 
     /// <summary>F for a voter count and the configured number of members, if any.</summary>
     public static int FoundersOf(int voters, int members) => Math.Max(voters, (members / 2) + 1);
 
-    /// <summary>A voter of an earlier version counts by the roster alone: with it there must be exactly n, and that is enough.</summary>
+    /// <summary>Uses the old rule once a voter of an earlier version connects: exactly n voters bootstrap, and only the voter set counts.</summary>
     public void OnCome(BondView bond) => _knowsOnlyRosters |= bond is { IsVoter: true, FoundsAmongMany: false };
 
-    /// <summary>The first roster: the founder, then those with a disk, then those in the zone with the fewest voters, then by id.</summary>
+    /// <summary>Chooses the first voter set: the leader, then voters with a disk, then those in the least crowded zone, then by id.</summary>
     public VoterSet Choose(Election election, BondTable bonds)
     {
         var zones = new Zones(settings, bonds);

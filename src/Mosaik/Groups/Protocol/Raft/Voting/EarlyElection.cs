@@ -1,27 +1,27 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// The first candidacy of a member that has nobody left to wait for (docs/protocol/groups.md#a-new-group). It only chooses a moment: who
-/// may ask, and what it takes to be elected, is as always.
+/// Starts a member's first election before the bootstrap delay when no further member is expected (docs/protocol/groups.md#a-new-group). It changes
+/// only the timing, not who may campaign or what wins an election.
 /// </summary>
 internal sealed class EarlyElection(RaftSettings settings, StepContext step, BondTable bonds, IRaftMachine machine, QuorumPolicy quorumPolicy)
 {
-    /// <summary>For what is on its way: an announcement, a hint, the program's next call.</summary>
+    /// <summary>A short delay for anything in flight: an announcement, a hint about a peer, or the application's next call.</summary>
     private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(100);
 
     private bool _isOver;
     private bool _hasHistory;
 
-    // Whether its moment has come with the bonds that there are, in vain.
+    // Whether the early election has already been tried with the current bonds.
     private bool _hasTried;
 
-    /// <summary>When it asks for votes; <see cref="TimeSpan.MaxValue"/> = not before its election timer says so.</summary>
+    /// <summary>When the early election starts; <see cref="TimeSpan.MaxValue"/> leaves it to the election timer.</summary>
     public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
 
-    /// <summary>What it says of itself in a handshake.</summary>
+    /// <summary>The traits that this node announces in a handshake.</summary>
     public BondTraits Traits => _isOver || _hasHistory ? BondTraits.None : IsEager ? BondTraits.New | BondTraits.Eager : BondTraits.New;
 
-    /// <summary>Whether only those that are not bonded could be in its way.</summary>
+    /// <summary>Whether neither this node nor any bonded peer rules out an early election.</summary>
     public bool IsPossible
     {
         get
@@ -41,10 +41,10 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     private bool IsEager => settings.MayStartEarly && quorumPolicy.IsVoter && machine.Preference == LeadershipPreference.Normal
         && (settings.MayFound || _hasHistory);
 
-    /// <summary>It has seen a term in an earlier run: others may have gone on since, so it starts early only where it is all alone.</summary>
+    /// <summary>Records that this node saw a term in an earlier run. Others may have advanced since, so it starts early only if alone.</summary>
     public void NoteHistory() => _hasHistory = true;
 
-    /// <summary>Whether nobody is expected beside those that are bonded.</summary>
+    /// <summary>Schedules the early election if no further member is expected, and cancels it otherwise.</summary>
     public void Plan(bool expectsNobody)
     {
         if (!expectsNobody || !IsPossible)
@@ -53,7 +53,7 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
             Deadline = step.Now + Moment + (Rank() * settings.HeartbeatInterval);
     }
 
-    /// <summary>Whether its moment is now; once.</summary>
+    /// <summary>Whether the early election is due now. Returns true at most once until the bonds change.</summary>
     public bool TryTake()
     {
         if (step.Now < Deadline)
@@ -63,13 +63,13 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
         return isPossible;
     }
 
-    /// <summary>A bond was made or has ended: it has to be planned anew.</summary>
+    /// <summary>Cancels the schedule, which must be planned again for the new set of bonds.</summary>
     public void OnBondsChanged() => (Deadline, _hasTried) = (TimeSpan.MaxValue, false);
 
-    /// <summary>The group has begun.</summary>
+    /// <summary>Disables early elections, because the group has started.</summary>
     public void End() => (Deadline, _isOver) = (TimeSpan.MaxValue, true);
 
-    // Two that ask at once deny each other, and wait for a whole election timeout.
+    // Eager members are staggered by id, because two simultaneous candidates deny each other and wait a whole election timeout.
     private int Rank()
     {
         var rank = 0;

@@ -2,7 +2,7 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>The answers to one candidacy. Who was asked is fixed at its start.</summary>
+/// <summary>The vote tally of one candidacy. The set of members that were asked is fixed at its start.</summary>
 internal sealed class Election
 {
     private readonly SortedSet<GroupMember> _requested = [];
@@ -17,20 +17,20 @@ internal sealed class Election
             _requested.Add(bond.Member);
     }
 
-    /// <summary>Everybody who was asked, the candidate included, ascending.</summary>
+    /// <summary>The members that were asked, including the candidate, in ascending order.</summary>
     public IReadOnlyCollection<GroupMember> Requested => _requested;
 
-    /// <summary>Who said yes, the candidate included, ascending.</summary>
+    /// <summary>The members that granted their vote, including the candidate, in ascending order.</summary>
     public IReadOnlyCollection<GroupMember> Granted => _granted;
 
-    /// <summary>Available: more than half of those who did not abstain.</summary>
+    /// <summary>Available: whether more than half of the members that did not abstain have granted their vote.</summary>
     public bool HasMajorityOfPresent => _granted.Count >= ((_requested.Count - _abstained.Count) / 2) + 1;
 
     public bool IsGranted(GroupMember member) => _granted.Contains(member);
 
     public bool IsAbstained(GroupMember member) => _abstained.Contains(member);
 
-    /// <summary>Notes an answer; the first of a member counts, and only if it was asked.</summary>
+    /// <summary>Records a response from a member that was asked. Its first grant or abstention is final.</summary>
     public void Answer(GroupMember member, Vote vote)
     {
         if (!_requested.Contains(member) || _granted.Contains(member) || _abstained.Contains(member))

@@ -2,7 +2,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>When a node that hears no leader asks for votes (docs/protocol/groups.md#elections).</summary>
+/// <summary>The randomized election timeout, with the bootstrap delay and backoff (docs/protocol/groups.md#elections).</summary>
 internal sealed class ElectionTimer(
     RaftSettings settings, StepContext step, IRaftMachine machine, QuorumPolicy quorumPolicy, RandomSource random)
 {
@@ -15,22 +15,22 @@ internal sealed class ElectionTimer(
     private TimeSpan _firstTimeout;
     private bool _hasCampaigned;
 
-    // How often this node was elected as an outsider since a member of the roster led.
+    // How often this node was elected from outside the voter set since a voter last led.
     private int _vainLeads;
 
-    // How often in a row the bond with a plain leader ended before this node had caught up.
+    // How many catch-ups in a row were aborted because the bond with a legacy leader closed.
     private int _vainCatchUps;
 
-    /// <summary>When it fires; <see cref="TimeSpan.MaxValue"/> = not at all.</summary>
+    /// <summary>When the timer fires; <see cref="TimeSpan.MaxValue"/> if it is stopped.</summary>
     public TimeSpan Deadline { get; private set; }
 
     /// <summary>Whether this node is leaving, and lets the timers of the other voters fire first.</summary>
     public bool Yields { get; set; }
 
-    /// <summary>Whether this node has just joined: others may know more.</summary>
+    /// <summary>Whether this node joined less than the bootstrap delay ago, so that it may not have met all members.</summary>
     public bool IsYoung => step.Now < _joinedAt + settings.BootstrapDelay;
 
-    /// <summary>Whether a candidacy is allowed by now; the first one waits for the bootstrap delay.</summary>
+    /// <summary>Whether a candidacy is allowed yet. The first one waits for the bootstrap delay.</summary>
     public bool IsOpen => step.Now >= Earliest;
 
     private TimeSpan Earliest => _hasCampaigned ? TimeSpan.MinValue : _joinedAt + (_firstTimeout * Factor);
@@ -39,8 +39,7 @@ internal sealed class ElectionTimer(
 
     private double Factor => (double)machine.Preference.Factor * (IsOutsider ? OutsiderFactor : 1);
 
-    /// <summary>This node joins.</summary>
-    /// <param name="knowsRoster">Whether it knows who counts, and has no need to wait for whoever else may be there.</param>
+    /// <summary>Starts the timer at the join. A node that already knows the voter set skips the bootstrap delay.</summary>
     public void Start(bool knowsRoster = false)
     {
         _joinedAt = step.Now;
@@ -50,10 +49,10 @@ internal sealed class ElectionTimer(
         Restart();
     }
 
-    /// <summary>Somebody is there whom it is worth to wait for.</summary>
+    /// <summary>Restarts the timer with a new random timeout.</summary>
     public void Restart()
     {
-        // An outsider leaves the lead at once: if the members are reluctant, it has to wait ever longer until one is first.
+        // A leader outside the voter set steps down immediately, so it backs off exponentially until even a reluctant voter campaigns first.
         var patience = IsOutsider ? 1 << _vainLeads : _vainCatchUps == 0 ? 1 : 2 << _vainCatchUps;
         Deadline = step.Now + (DrawTimeout() * Factor * patience);
         if (Yields)
@@ -62,7 +61,7 @@ internal sealed class ElectionTimer(
             Deadline = Earliest;
     }
 
-    /// <summary>The same, some time ago.</summary>
+    /// <summary>Restarts the timer as of an earlier time.</summary>
     public void RestartAt(TimeSpan at)
     {
         Restart();
@@ -70,7 +69,7 @@ internal sealed class ElectionTimer(
         Deadline = due > Earliest ? due : Earliest;
     }
 
-    /// <summary>The candidate should not win: the search for the greatest log is shortened.</summary>
+    /// <summary>Shortens the timeout after a request from a candidate that should not win, so that the best log is elected sooner.</summary>
     public void Hurry()
     {
         var most = settings.ElectionTimeoutJitter > LeastCorrection ? settings.ElectionTimeoutJitter : LeastCorrection;
@@ -81,34 +80,34 @@ internal sealed class ElectionTimer(
             Deadline = soon;
     }
 
-    /// <summary>Fires as soon as the first candidacy is allowed, at the latest.</summary>
+    /// <summary>Makes the timer fire no later than when the first candidacy is allowed.</summary>
     public void FireWhenOpen()
     {
-        // What asks for a candidacy may repeat itself before the first one is allowed, and must not postpone it.
+        // The trigger may repeat before the first candidacy is allowed, and must not postpone it.
         var earliest = Earliest;
         if (earliest > step.Now && earliest < Deadline)
             Deadline = earliest;
     }
 
-    /// <summary>It has fired too early: the preference may have changed since it was started.</summary>
+    /// <summary>Rearms a timer that fired too early, which can happen if the leadership preference changed after it was started.</summary>
     public void WaitUntilOpen() => Deadline = Earliest;
 
-    /// <summary>This node leads.</summary>
+    /// <summary>Stops the timer while this node leads.</summary>
     public void Stop() => Deadline = TimeSpan.MaxValue;
 
-    /// <summary>This node asks for votes.</summary>
+    /// <summary>Records a candidacy. The bootstrap delay no longer applies afterwards.</summary>
     public void OnCandidacy() => _hasCampaigned = true;
 
-    /// <summary>This node led as an outsider, and left the lead to the members.</summary>
+    /// <summary>Increases the backoff after this node was elected from outside the voter set and stepped down.</summary>
     public void OnVainLead() => _vainLeads = Math.Min(_vainLeads + 1, MostVainLeads);
 
-    /// <summary>A member of the roster leads.</summary>
+    /// <summary>Resets that backoff, because a member of the voter set leads.</summary>
     public void OnMemberLeads() => _vainLeads = 0;
 
-    /// <summary>Whoever lacks what is committed would only depose a leader that the others still have.</summary>
+    /// <summary>Increases the backoff after an aborted catch-up. A lagging node would only depose the leader that the others still follow.</summary>
     public void OnVainCatchUp() => _vainCatchUps = Math.Min(_vainCatchUps + 1, MostVainCatchUps);
 
-    /// <summary>This node has been found: unless a delay was asked for, its first candidacy waits no longer than any other.</summary>
+    /// <summary>Drops the bootstrap delay once this node has a leader's log, unless the delay was configured explicitly.</summary>
     public void OnFound()
     {
         if (!settings.MayStartEarly || _firstTimeout == TimeSpan.Zero)
@@ -117,7 +116,7 @@ internal sealed class ElectionTimer(
         Restart();
     }
 
-    /// <summary>This node has what its leader has.</summary>
+    /// <summary>Resets the catch-up backoff, because the log matches the leader's.</summary>
     public void OnCaughtUp() => _vainCatchUps = 0;
 
     private TimeSpan DrawUpTo(TimeSpan most) => TimeSpan.FromTicks((long)random.NextBelow((ulong)most.Ticks + 1));

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>Majority: members of the roster whose bonds are gone. Every node notes them: it may lead one day.</summary>
+/// <summary>Majority: records when and how voters lost their bonds. Every node keeps this record, because it may become the leader.</summary>
 internal sealed class LostVoters(RaftSettings settings, StepContext step, ConfigLog configs)
 {
     private readonly Dictionary<GroupMember, Loss> _losses = [];
@@ -17,10 +17,10 @@ internal sealed class LostVoters(RaftSettings settings, StepContext step, Config
 
     public void Forget(GroupMember member) => _losses.Remove(member);
 
-    /// <summary>Whether it said good-bye.</summary>
+    /// <summary>Whether the voter sent a leave notification.</summary>
     public bool HasDeparted(GroupMember member) => _losses.TryGetValue(member, out var loss) && loss.HasDeparted;
 
-    /// <summary>Since when it is missed by a leader, who began to miss everybody when it was elected.</summary>
+    /// <summary>When the voter's absence started, but no earlier than the leader's election.</summary>
     public TimeSpan Since(GroupMember member, TimeSpan elected) =>
         _losses.TryGetValue(member, out var loss) && loss.At > elected ? loss.At : elected;
 

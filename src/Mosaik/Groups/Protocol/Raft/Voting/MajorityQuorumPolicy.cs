@@ -5,7 +5,7 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Majority: the members of the last roster in the log vote and count, whoever is there (docs/protocol/groups.md#quorums-and-votes).
+/// Majority: the quorum is a majority of the last voter set in the log, connected or not (docs/protocol/groups.md#quorums-and-votes).
 /// </summary>
 internal sealed class MajorityQuorumPolicy(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, IRaftMachine machine, Departure departure)
@@ -27,7 +27,7 @@ internal sealed class MajorityQuorumPolicy(
     public override bool IsEffective => configs.Committed?.Contains(settings.Member) == true;
 
     /// <inheritdoc/>
-    /// <remarks>The last committed roster has its target size, and each member is this process or bonded with that incarnation.</remarks>
+    /// <remarks>The last committed voter set has its target size, and each member is this node or is bonded with that incarnation.</remarks>
     public override bool IsComplete
     {
         get
@@ -45,7 +45,7 @@ internal sealed class MajorityQuorumPolicy(
     }
 
     /// <inheritdoc/>
-    /// <remarks>Between adding a voter and removing the one it replaces the roster has one more, and the loss of another ends its majority.</remarks>
+    /// <remarks>During a replacement the voter set has an extra member, so one more failure can cost it the quorum.</remarks>
     public override bool IsSettled => !_rule.IsInForce
         && (!_isVoter || configs.Committed is not { } roster || IsComplete || (IsEffective && roster.Count <= settings.TargetSizeOf(roster)));
 
@@ -68,10 +68,10 @@ internal sealed class MajorityQuorumPolicy(
         }
     }
 
-    /// <summary>How many voters are needed besides a quorum of the roster.</summary>
+    /// <summary>The rule for the additional quorum that applies during the bootstrap.</summary>
     public BootstrapQuorum Rule => _rule;
 
-    /// <summary>Who is leaving.</summary>
+    /// <summary>The graceful departures of this node and its peers.</summary>
     public Departure Departure => departure;
 
     public override bool KeepsLeader => true;
@@ -94,7 +94,7 @@ internal sealed class MajorityQuorumPolicy(
     public override Term NextTerm(Term current) => _outrun > current ? _outrun.Next : current.Next;
 
     /// <inheritdoc/>
-    /// <remarks>A log without entries may only begin among as many as <see cref="BootstrapQuorum"/> allows. Everybody else with a log may ask.</remarks>
+    /// <remarks>A node with an empty log may campaign only as <see cref="BootstrapQuorum"/> allows. Any node with a voter set may campaign.</remarks>
     public override bool MayAsk(LogCursor last)
     {
         if (!last.Index.IsZero)
@@ -111,8 +111,6 @@ internal sealed class MajorityQuorumPolicy(
 
     public override void Permit(BootstrapPermit permit) => _rule.Permit = permit;
 
-    /// <inheritdoc/>
-    /// <remarks>A process that the roster in force here does not name.</remarks>
     public override bool IsOutsider(GroupMember member) => configs.Current is { } roster && !roster.Contains(member);
 
     public override void Outrun(Term asked)
@@ -135,9 +133,7 @@ internal sealed class MajorityQuorumPolicy(
     }
 
     /// <inheritdoc/>
-    /// <remarks>
-    /// The leader begins with the roster itself, or with an entry without effect: only entries of the own term are committed by counting.
-    /// </remarks>
+    /// <remarks>The leader first appends the bootstrap entry or a no-op, because only entries of its own term are committed by counting.</remarks>
     public override ProgressTracker Elect(Election election, LogCursor last)
     {
         var opening = configs.Current is null
@@ -163,7 +159,7 @@ internal sealed class MajorityQuorumPolicy(
         step.Raise(new RaftEvent.NoQuorum(present, roster.Quorum));
     }
 
-    /// <summary>Says so if more voters are there than may run, once the group is founded.</summary>
+    /// <summary>Raises an event if more voters are running than are allowed after the bootstrap.</summary>
     public void ReportSurplus()
     {
         var voters = BondedVoters + (_isVoter ? 1 : 0);
@@ -193,9 +189,8 @@ internal sealed class MajorityQuorumPolicy(
         return true;
     }
 
-    // A voter that has a log denies every founding. Asking all the same would only make terms grow, and a leader to
-    // whom such a term is answered steps down: with a patient candidate among the others nobody would ever lead for
-    // long.
+    // A voter with a log denies every bootstrap. Campaigning anyway would only raise the term, and a leader that sees the higher term in a response
+    // steps down. One persistent candidate could then keep deposing every leader.
     private bool IsFoundedAround()
     {
         foreach (var bond in bonds)

@@ -5,21 +5,21 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Available: where parts of a divided network meet that have both committed something, the history of the larger one goes on
+/// Available: when a partition heals and both sides have committed entries, the history of the larger side wins
 /// (docs/protocol/groups.md#when-a-partition-heals).
 /// </summary>
 /// <remarks>
-/// Left to the terms, the part that had to elect a leader would win, which is that of the flaky node. Both sides judge by the same two
-/// descriptions, so they agree; and once all bonds are old nothing is said, so no refusal lasts.
+/// By terms alone, the side that had to elect a leader would win, which is the side of the flaky node. Both sides compare the same two
+/// descriptions, so they agree. No description is sent once all bonds are old, so no refusal is permanent.
 /// </remarks>
 internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, BootstrapHistory history, ISyncProvider provider)
 {
-    /// <summary>How long a member is new. Longer than parts need to agree on a leader.</summary>
+    /// <summary>How long a bond counts as new. This exceeds the time that the sides need to agree on a leader.</summary>
     private static readonly TimeSpan MeetingTime = TimeSpan.FromSeconds(10);
 
     private bool Applies => !settings.IsMajority && !history.IsMixed && !log.Committed.Index.IsZero;
 
-    /// <summary>This node and the members that are not new: it does not jump when parts meet.</summary>
+    /// <summary>The size of this node's side. It excludes new bonds, so it does not jump when the partition heals.</summary>
     private int Size
     {
         get
@@ -31,12 +31,10 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
         }
     }
 
-    /// <summary>What goes with a heartbeat or a request for votes; null while nobody is new.</summary>
+    /// <summary>Describes this node's side for a heartbeat or a vote request; null if no bond is new, or the tie-break does not apply.</summary>
     public PartInfo? Describe() => Applies && Size is var size && size <= bonds.Count ? new PartInfo((ulong)size, TermHistory()) : null;
 
-    /// <summary>What the part of a member is beside the own one.</summary>
-    /// <param name="other">What the member has said of it.</param>
-    /// <param name="lineage">Its founding.</param>
+    /// <summary>Compares another member's side, given its description and lineage, with this node's side.</summary>
     public PartOrder Compare(PartInfo? other, UniqueId? lineage)
     {
         if (other is null || !Applies || other.Size == (ulong)Size || !HasDiverged(other.TermHistory, lineage))
@@ -44,17 +42,17 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
         return other.Size > (ulong)Size ? PartOrder.Larger : PartOrder.Smaller;
     }
 
-    /// <summary>Whether each has committed what the other lacks, as far as is known. Otherwise the longer history loses nothing.</summary>
+    /// <summary>Whether each side is known to have committed entries that the other lacks. Otherwise the longer history loses nothing.</summary>
     private bool HasDiverged(IReadOnlyList<LogCursor> others, UniqueId? lineage) =>
         history.IsOther(lineage) || (TermHistory() is var own && Lacks(own, others[0]) && Lacks(others, own[0]));
 
-    /// <summary>Whether a history is known not to have an entry. Of terms before those that it names only its length tells.</summary>
+    /// <summary>Whether a history is known to lack an entry. For terms older than those that it lists, only its length can tell.</summary>
     private static bool Lacks(IReadOnlyList<LogCursor> ends, LogCursor entry) => entry.Index > ends[0].Index
         || (entry.Term >= ends[^1].Term && !ends.Any(end => end.Term == entry.Term && end.Index >= entry.Index));
 
     private List<LogCursor> TermHistory()
     {
-        // A split can be longer than the log that is kept.
+        // A partition can outlast the retained log, so prefer the term history of the state sync.
         if (provider.Terms is { } terms && terms.Last == log.Committed)
             return [.. terms.All.TakeLast(PartInfo.MaxTerms).Reverse()];
         List<LogCursor> ends = [log.Committed];
@@ -65,15 +63,15 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     }
 }
 
-/// <summary>What another part is beside the own one.</summary>
+/// <summary>How another side of a partition compares with this node's side.</summary>
 internal enum PartOrder
 {
-    /// <summary>The same part, one of the same size, or one whose history goes together with the own one: the logs decide.</summary>
+    /// <summary>The sides are the same or equal in size, or their histories do not conflict. The logs decide.</summary>
     None,
 
-    /// <summary>It gives way.</summary>
+    /// <summary>The other side is smaller, and loses.</summary>
     Smaller,
 
-    /// <summary>The own one gives way.</summary>
+    /// <summary>The other side is larger, and wins.</summary>
     Larger,
 }

@@ -4,119 +4,113 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Who votes, who may ask for votes, and who counts: the question in which the profiles differ. <see cref="AvailableQuorumPolicy"/> answers
-/// whoever is bonded, <see cref="MajorityQuorumPolicy"/> the members of a roster.
+/// Decides who votes, who may campaign and what a quorum is, which is where the safety modes differ. <see cref="AvailableQuorumPolicy"/> counts the
+/// connected members, and <see cref="MajorityQuorumPolicy"/> counts a voter set.
 /// </summary>
-/// <remarks>What a leader knows of those who count is its <see cref="ProgressTracker"/>, which <see cref="Elect"/> makes.</remarks>
+/// <remarks><see cref="Elect"/> creates the <see cref="ProgressTracker"/> with which a leader applies the same rules.</remarks>
 internal abstract class QuorumPolicy(IRaftMachine machine)
 {
-    // Of those that wanted to lead since another one did, and lack what this node has.
+    // The number of candidates and leaders rejected for an outdated log since this node last accepted a leader.
     private int _shorterLogs;
     private bool _standsIn;
 
-    /// <summary>Whether this process votes, and may lead.</summary>
+    /// <summary>Whether this node votes and may lead.</summary>
     public abstract bool IsVoter { get; }
 
-    /// <summary>Whether what this node has of a leader's log counts for that leader.</summary>
+    /// <summary>Whether this node's acknowledgements count toward the leader's quorum.</summary>
     public abstract bool IsCounted { get; }
 
-    /// <summary>Whether this process is among those that count, by what is committed.</summary>
+    /// <summary>Whether this node is a voter in the last committed configuration.</summary>
     public virtual bool IsEffective => true;
 
-    /// <summary>Whether all are there that ought to count.</summary>
+    /// <summary>Whether the voter set has its target size and all voters are present.</summary>
     public virtual bool IsComplete => true;
 
-    /// <summary>Whether this process has its place among those that count, or none is waiting for it.</summary>
+    /// <summary>Whether this node's membership is stable: it has its place in the voter set, or no place is waiting for it.</summary>
     public virtual bool IsSettled => true;
 
-    /// <summary>Who is there of those that a leader needs.</summary>
+    /// <summary>How many voters are present, and how many a quorum needs.</summary>
     public virtual QuorumStatus QuorumStatus => default;
 
-    /// <summary>Whether who hears a leader does not help to depose it.</summary>
+    /// <summary>Whether leader stickiness applies: a node that hears its leader ignores vote requests.</summary>
     public virtual bool KeepsLeader => false;
 
-    /// <summary>Whether this node never leads, whatever the others lack.</summary>
+    /// <summary>Whether this node never leads, even if it has the most complete log.</summary>
     public bool NeverLeads => Preference.IsObserver && !StandsInAtNeed;
 
-    /// <summary>Whether it is left to others to lead, though they may lack what this node has: there are none with more.</summary>
+    /// <summary>Whether this node, which never leads, stops denying candidates with shorter logs because no better one has appeared.</summary>
     public bool LeavesItToOthers => NeverLeads && _shorterLogs > 1;
 
-    /// <summary>Whether this node wants to lead, or has to.</summary>
+    /// <summary>Whether this node wants to lead, or must stand in as the leader.</summary>
     public bool IsCandidate => _standsIn || !Preference.IsObserver;
 
     protected LeadershipPreference Preference => machine.Preference;
 
-    /// <summary>Whether one that does not want to lead does it when nobody else can. In Majority what is committed may be here alone.</summary>
+    /// <summary>Whether an observer leads when no other member can. In Majority it must, because it may hold the last copy of a commit.</summary>
     protected virtual bool StandsInAtNeed => Preference.StandsIn;
 
-    /// <summary>Majority: a learner votes from now on. It has voted in no term before.</summary>
+    /// <summary>Majority: promotes this learner, which has never voted, to a voter.</summary>
     public virtual void BecomeVoter()
     {
-        // Who votes already goes on.
+        // Without learners, every member is a voter already.
     }
 
-    /// <summary>Another node leads.</summary>
+    /// <summary>Records that this node has accepted a leader.</summary>
     public void NoteLeader() => (_standsIn, _shorterLogs) = (false, 0);
 
-    /// <summary>Nobody leads, and one that wants to lacks what this node has. The first time it is left to others that know as much.</summary>
+    /// <summary>Records a would-be leader with an outdated log. An observer stands in only the second time, so that others can win first.</summary>
     public void NoteShorterLog() => _standsIn |= ++_shorterLogs > 1 && StandsInAtNeed;
 
     /// <summary>The term of the next candidacy.</summary>
     public abstract Term NextTerm(Term current);
 
-    /// <summary>Whether those that are bonded are enough, and not too many, to ask for their votes.</summary>
-    /// <param name="last">The last entry of the own log.</param>
+    /// <summary>Whether this node may campaign now, given the bonded members and the last entry of its own log.</summary>
     public abstract bool MayAsk(LogCursor last);
 
-    /// <summary>Whether a candidate gets no vote though its log is not shorter: nobody should lead with it yet.</summary>
-    /// <param name="last">The last entry of the candidate's log.</param>
+    /// <summary>Whether to deny a candidate whose log, ending at <paramref name="last"/>, is up to date, because it must not lead yet.</summary>
     public abstract bool HoldsBack(LogCursor last);
 
     /// <inheritdoc cref="RaftCore.Permit"/>
     public virtual void Permit(BootstrapPermit permit)
     {
-        // Without a quorum every member may bootstrap the group.
+        // Without a fixed quorum, every member may bootstrap the group.
     }
 
-    /// <summary>Whether a process is known not to count.</summary>
+    /// <summary>Whether a member is known to be outside the current voter set.</summary>
     public virtual bool IsOutsider(GroupMember member) => false;
 
-    /// <summary>One that cannot win asks for votes in a term: the own candidacy will be above it.</summary>
+    /// <summary>Records the term of a candidate that cannot win, so that this node's next candidacy uses a higher term.</summary>
     public virtual void Outrun(Term asked)
     {
-        // Terms are not shared here.
+        // With striped terms, candidates do not compete for the same term.
     }
 
-    /// <summary>The answer to a candidate whose log is not shorter than the own one, and that has no rival.</summary>
-    /// <param name="isEqual">Whether it ends with the same entry.</param>
-    /// <param name="isYoung">Whether this node has just joined.</param>
+    /// <summary>Decides the vote for a candidate whose log is up to date, if this node has voted for no other candidate in the term.</summary>
+    /// <param name="isEqual">Whether both logs end with the same entry.</param>
+    /// <param name="isYoung">Whether this node joined less than the bootstrap delay ago.</param>
     public abstract Vote Judge(bool isEqual, bool isYoung);
 
-    /// <summary>Whether the votes are enough.</summary>
+    /// <summary>Whether the granted votes form a quorum.</summary>
     public abstract bool IsElected(Election election);
 
-    /// <summary>What this node needs to know of the others now that it leads.</summary>
-    /// <param name="election">Its election.</param>
-    /// <param name="last">The last entry of its log.</param>
+    /// <summary>Creates the progress tracker for this node as the new leader, from its election and the last entry of its log.</summary>
     public abstract ProgressTracker Elect(Election election, LogCursor last);
 
-    /// <summary>Says so if too few are there to elect anybody.</summary>
+    /// <summary>Raises an event if too few voters are present to elect a leader.</summary>
     public virtual void ReportMissingQuorum()
     {
-        // Whoever is there is enough.
+        // The connected members always form a quorum.
     }
 
-    /// <summary>A process is bonded.</summary>
+    /// <summary>Records a new bond.</summary>
     public virtual void OnCome(BondView bond)
     {
-        // Nobody is missed here.
+        // Only a fixed voter set tracks absences.
     }
 
-    /// <summary>The bond with a process has ended.</summary>
-    /// <param name="member">The process.</param>
-    /// <param name="departed">Whether it said good-bye.</param>
+    /// <summary>Records that a member's bond has closed, and whether the member sent a leave notification.</summary>
     public virtual void OnGone(GroupMember member, bool departed)
     {
-        // Nobody is missed here.
+        // Only a fixed voter set tracks absences.
     }
 }

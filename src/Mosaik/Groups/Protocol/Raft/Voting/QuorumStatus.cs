@@ -2,16 +2,16 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>Majority: who is there of those that a leader needs. All zero in Available.</summary>
-/// <param name="Members">Of the roster in force; 0 = no founding is known to be committed, and the others are about one.</param>
-/// <param name="Needed">For an election.</param>
-/// <param name="Present">This process, and those that are bonded.</param>
-/// <param name="Forgetful">Members whose peer is there with another memory.</param>
-/// <param name="MayFound">Whether this process would take part in a founding.</param>
+/// <summary>Majority: how many voters are present, and how many a quorum needs. All counts are zero in Available.</summary>
+/// <param name="Members">The size of the current voter set; 0 until the bootstrap is known to be committed.</param>
+/// <param name="Needed">The quorum size, or the size of the bootstrap quorum while Members is 0.</param>
+/// <param name="Present">The number of voters that are present, including this node if it is one.</param>
+/// <param name="Forgetful">The number of voters whose node has restarted without its state.</param>
+/// <param name="MayFound">Whether this node would take part in a bootstrap.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct QuorumStatus(int Members, int Needed, int Present, int Forgetful, bool MayFound = true)
 {
-    /// <summary>Whether the founders count, not a roster.</summary>
+    /// <summary>Whether the group is bootstrapping, so that the counts refer to the bootstrap quorum.</summary>
     public bool IsFounding => Members == 0 && Needed > 0;
 
     /// <summary>Whether too few voters are present to elect a leader or to commit.</summary>

@@ -1,8 +1,6 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>
-/// Majority: how the voters are spread over failure domains (docs/protocol/groups.md#zones). Members without a zone share one.
-/// </summary>
+/// <summary>Majority: counts the voters per failure domain (docs/protocol/groups.md#zones). Members without a zone share one.</summary>
 internal sealed class Zones(RaftSettings settings, BondTable bonds)
 {
     /// <summary>Whether the bonded voters and this node are in more than one zone.</summary>
@@ -20,9 +18,9 @@ internal sealed class Zones(RaftSettings settings, BondTable bonds)
         }
     }
 
-    /// <summary>How many other members of a roster are present in the zone of a member, and are not leaving.</summary>
+    /// <summary>The number of other voters in a member's zone that are present and not leaving.</summary>
     /// <param name="member">This node or a bonded member.</param>
-    /// <param name="roster">The roster, which need not contain the member.</param>
+    /// <param name="roster">The voter set, which need not contain the member.</param>
     /// <param name="countsSelf">False if this node is leaving.</param>
     public int VotersBeside(GroupMember member, VoterSet roster, bool countsSelf = true)
     {
@@ -39,7 +37,7 @@ internal sealed class Zones(RaftSettings settings, BondTable bonds)
         return count;
     }
 
-    /// <summary>The greatest <see cref="VotersBeside"/> among the members of a roster.</summary>
+    /// <summary>The highest <see cref="VotersBeside"/> among the members of a voter set.</summary>
     public int MostBeside(VoterSet roster)
     {
         var most = 0;
