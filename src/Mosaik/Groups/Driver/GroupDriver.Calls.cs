@@ -3,10 +3,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// What calls do when their turn has come.
+// The members that a call uses when the loop starts it.
 internal sealed partial class GroupDriver
 {
-    /// <summary>The committed cursor.</summary>
+    /// <summary>The last committed entry.</summary>
     public LogCursor Committed
     {
         get
@@ -16,7 +16,7 @@ internal sealed partial class GroupDriver
         }
     }
 
-    /// <summary>The last entry in common with the leader, if the machine could not be rebuilt.</summary>
+    /// <summary>The last entry in common with the leader, if this node has diverged and its state machine could not be rebuilt.</summary>
     public LogCursor? DivergedAt
     {
         get
@@ -26,17 +26,16 @@ internal sealed partial class GroupDriver
         }
     }
 
-    /// <summary>Submits commands.</summary>
     public void Submit(CommandCall call) => _calls.Submit(call, _batches.Filling);
 
-    /// <summary>Asks a strong query.</summary>
+    /// <summary>Starts a strong query.</summary>
     public void Ask(StrongQueryCall call)
     {
         _calls.Open(call);
         _core.Query(call, call.Query, isStrong: true, _context.Now, _batches.Filling);
     }
 
-    /// <summary>Whether a query has to wait; it begins again when the node is online.</summary>
+    /// <summary>Holds back a weak query if the node has never been online, and returns whether it did.</summary>
     public bool MustWait(GroupCall query)
     {
         if (_context.Options.AnswersBeforeOnline || Status.Current.Arrivals > 0)

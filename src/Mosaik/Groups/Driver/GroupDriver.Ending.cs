@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// Leaving and failing.
+// Shutdown: leaving the group, and stopping after a failure.
 internal sealed partial class GroupDriver
 {
     private static readonly TimeSpan DepartureTime = TimeSpan.FromMilliseconds(500);
@@ -16,12 +16,12 @@ internal sealed partial class GroupDriver
 
     private static readonly TimeSpan StepDownTime = TimeSpan.FromSeconds(1);
 
-    /// <summary>Leaves; the group's id has been withdrawn before. Waits again if it is called again.</summary>
-    /// <param name="isGraceful">Whether to say goodbye.</param>
+    /// <summary>Leaves the group, whose id must already be withdrawn. A second call waits for the first.</summary>
+    /// <param name="isGraceful">Whether to hand over the vote and leadership, and to send a leave notification.</param>
     public Task StopAsync(bool isGraceful)
     {
         var leaving = _ending.Begin(() => LeaveAsync(isGraceful));
-        _loop.Wake(); // it may be waiting for a disk that hangs
+        _loop.Wake(); // the loop may be waiting for a hung disk
         return leaving;
     }
 
@@ -32,7 +32,7 @@ internal sealed partial class GroupDriver
     /// <param name="patience">The longest wait for a standby.</param>
     public Task HandOverVoteAsync(TimeSpan patience) => _ending.BeginVoteHandover(() => DrainAndWaitAsync(patience));
 
-    /// <summary>Gives the lead away, and stays. Whether this node is without it afterwards.</summary>
+    /// <summary>Transfers leadership and stays in the group. Returns whether this node is not the leader afterwards.</summary>
     public async Task<bool> StepDownAsync()
     {
         await HandOverAsync(StepDownTime).ConfigureAwait(false);
@@ -54,10 +54,10 @@ internal sealed partial class GroupDriver
             using var deadline = new Deadline(_context.TimeProvider, DepartureTime, "Leaving a group");
             Task? departed = null;
             if (await _loop.AskAsync(() => (departed = _bonds.DepartAsync(deadline.Token)) is not null).ConfigureAwait(false))
-                await departed!.ConfigureAwait(false); // set by what was asked
+                await departed!.ConfigureAwait(false); // the function above has set it
         }
 
-        // The loop goes on until the last bond has reported its end.
+        // The loop keeps running until the last bond has reported that it is closed.
         await _loop.PostAsync(_bonds.Close).ConfigureAwait(false);
         await _bonds.WhenEndedAsync().ConfigureAwait(false);
         _ending.StopLoop();
@@ -108,7 +108,7 @@ internal sealed partial class GroupDriver
         return drained is not null;
     }
 
-    /// <summary>Waits until another member leads, if this one does: the successor may need its vote, and in Majority has to store it.</summary>
+    /// <summary>Transfers leadership, if any, and waits: the successor may need this node's vote, which takes an fsync in Majority.</summary>
     private Task HandOverAsync() => HandOverAsync(_context.CountsVoters ? StepDownTime : HandOverTime);
 
     private async Task HandOverAsync(TimeSpan patience)
@@ -123,11 +123,11 @@ internal sealed partial class GroupDriver
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
-            // Nobody took over in time, or the group has ended: the others elect a leader when they miss this one.
+            // No member took over in time, or the group has stopped. The others elect a leader when they detect that this one is gone.
         }
     }
 
-    /// <summary>The loop's last act.</summary>
+    /// <summary>Closes the queues and the bonds after the loop's last step.</summary>
     private void End(Exception? cause)
     {
         _loop.Enter();
@@ -137,7 +137,7 @@ internal sealed partial class GroupDriver
             _loop.Close();
             _bonds.Close();
 
-            // A machine may fail while it is built up again: what was taken back before is told all the same.
+            // The state machine may have failed during a rebuild. The rollbacks before that failure are still published.
             _teller.Tell(_batches.Filling.Divergences);
         }
         finally
@@ -146,7 +146,7 @@ internal sealed partial class GroupDriver
         }
     }
 
-    /// <summary>Nobody goes on waiting for a group that has ended.</summary>
+    /// <summary>Completes everything that still waits for the stopped group.</summary>
     private void EndWaits(Exception? cause)
     {
         var error = Terminated(cause);

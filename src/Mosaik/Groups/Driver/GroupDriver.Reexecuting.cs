@@ -5,16 +5,15 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// What is asked before a command that was taken back is executed again.
+// The members that the re-executor uses before it re-executes a rolled-back command.
 internal sealed partial class GroupDriver
 {
-    /// <summary>What the parts of the group share.</summary>
     public GroupContext Context => _context;
 
-    /// <summary>Whether the machine has the leader's state, in this turn.</summary>
+    /// <summary>Whether the state machine has the leader's state in the current step.</summary>
     public bool IsOnline => _core.Online;
 
-    /// <summary>Whether the log has the very entry for which an id was made.</summary>
+    /// <summary>Whether the log contains the original entry from which a re-execution id was derived.</summary>
     public bool HasOriginalOf(UniqueId id)
     {
         Invariant.Holds(_loop.IsCurrent);

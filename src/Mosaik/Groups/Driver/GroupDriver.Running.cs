@@ -4,15 +4,15 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Driver;
 
-// The life of the loop: it starts a member, runs its turns, and writes the rest to the disk. Usually there is one member; see GroupMembership.
+// The loop's lifecycle: it starts a member, runs its steps, and persists what is pending. Usually there is one member; see GroupMembership.
 internal sealed partial class GroupDriver
 {
-    /// <summary>What the member has done with its directory; null if it has none.</summary>
+    /// <summary>The member's disk statistics, or null if it has no directory.</summary>
     public DiskTotals? Disk => Journal?.Totals;
 
     private JournalDriver? Journal => _membership.Journal;
 
-    /// <summary>Whether the group takes nothing in until the disk has caught up.</summary>
+    /// <summary>Whether the group accepts no input until the disk has caught up.</summary>
     private bool IsStalled => Journal is { Outage: null } journal && (_isHeld || journal.IsBacklogged);
 
     private async Task RunAsync()
@@ -33,11 +33,11 @@ internal sealed partial class GroupDriver
         }
         catch (DiskHangsException) when (_ending.HasBegun)
         {
-            // Closing the directory reports it.
+            // Closing the directory logs the hung disk.
         }
         catch (Exception error)
         {
-            // Whatever it is, the state can no longer be trusted: this group ends, and only this one.
+            // After any exception, the group's state can no longer be trusted. This group stops, and the node's other groups continue.
             cause = error;
             GroupsLog.GroupFailed(_context.Logger, error, GroupId);
         }
@@ -74,7 +74,7 @@ internal sealed partial class GroupDriver
             else
                 _core.Start(opened.HardState, opened.VoterSet, _context.Now, _batches.Filling);
 
-            // Until its own tickets have been looked at a node takes no part.
+            // A node does not participate until its own tickets have been validated.
             if (_context.Options.Tickets.Count > 0)
                 _core.SetAuthorized(isAuthorized: false, _context.Now, _batches.Filling);
             _bonds.Start();
@@ -86,10 +86,10 @@ internal sealed partial class GroupDriver
         }
     }
 
-    /// <summary>Before the effects of a turn leave: a member that is suspended or replaced must send none of them.</summary>
+    /// <summary>Runs before a step's effects are carried out, because a suspended or replaced member must not send any of them.</summary>
     private void EndTurnOfMember()
     {
-        // A learner in memory has promised nothing and is nobody's only copy, so it can start over.
+        // A learner without a disk has cast no votes and is never the only copy of any data, so it can start over.
         var effects = _batches.Filling;
         if (!_core.IsVoter && Journal is null && (effects.OtherHistoryOf ?? _membership.FindSecondLeader(_core, _bonds)) is { } leader
             && _parts.Machine.TryReset())

@@ -17,14 +17,12 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>
-/// Owns the <see cref="RaftCore"/> and the bonds of one group: one loop for all of its state.
-/// </summary>
+/// <summary>The event loop of one group. It owns the <see cref="RaftCore"/>, the bonds and all other state of the group.</summary>
 /// <remarks>
-/// <para>A turn gives every kind of input a bounded share: events, changes of the catalog, messages of each bond,
-/// calls. Then timers, then the core is flushed once, and hands over what it asks for (<see cref="CarryOut"/>). Nothing in the loop
-/// waits for a peer; only apply and query are user code.</para>
-/// <para>A failure ends this group only. The loop goes on until all bonds are closed, because they report to it.</para>
+/// <para>Each step handles a bounded amount of every kind of input: posted work, catalog changes, the messages of each bond, and calls. It then runs
+/// the timers, flushes the core once, passes the write request to the journal, and carries out the effects (<see cref="CarryOut"/>). The loop never
+/// waits for a peer, and runs user code only to apply commands and answer queries.</para>
+/// <para>A failure stops only this group. The loop keeps running until all bonds are closed, because they report to it.</para>
 /// </remarks>
 internal sealed partial class GroupDriver : IBondObserver
 {
@@ -47,14 +45,14 @@ internal sealed partial class GroupDriver : IBondObserver
     private Task _running = Task.CompletedTask;
     private long _heardAt;
 
-    // Whether the effects of the last turn wait for the disk.
+    // Whether the effects of the last step are held back until the term and the vote are durable.
     private bool _isHeld;
 
-    /// <param name="context">Of the group.</param>
-    /// <param name="parts">Of its core.</param>
-    /// <param name="listing">Its place in the node's registry.</param>
-    /// <param name="data">Where it is kept; null = in memory.</param>
-    /// <param name="failed">Is told when it has ended by itself.</param>
+    /// <param name="context">The group's context.</param>
+    /// <param name="parts">The settings, log, state machine and catch-up scheme for the Raft core.</param>
+    /// <param name="listing">The group's place in the node's registry.</param>
+    /// <param name="data">The node's data directory, or null if the group is in memory.</param>
+    /// <param name="failed">Is called when the group has stopped because of a failure.</param>
     public GroupDriver(GroupContext context, CoreParts parts, GroupListing listing, DataFolder? data, Action<GroupDriver> failed)
     {
         var (settings, log, machine, sync) = _parts = parts;
@@ -63,7 +61,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _membership = new GroupMembership(context, listing, data, () => _ending.HasBegun);
         _loop = context.Loop;
         _failed = failed;
-        _core = new RaftCore(settings, log, machine, context.Random, sync); // it answers for the group until the first member has started
+        _core = new RaftCore(settings, log, machine, context.Random, sync); // a placeholder until the first member has started
         _bonds = new BondManager(context, this);
         _calls = new GroupCalls(context, _core);
         _teller = new StatusPublisher(context, log is InMemoryLogStore memory
@@ -78,34 +76,34 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>The options that this node was configured with.</summary>
     public GroupOptions Options => _context.Options;
 
-    /// <summary>The loop: what is said to belong to it is used in its turns.</summary>
+    /// <summary>The loop. State that belongs to it may be used only during its steps.</summary>
     public GroupLoop Loop => _loop;
 
-    /// <summary>Where handles put their calls.</summary>
+    /// <summary>The queue to which handles add their calls.</summary>
     public CallQueue Calls => _calls.Queue;
 
-    /// <summary>What is published about the group.</summary>
+    /// <summary>The published status of the group.</summary>
     public ObservedValue<GroupStatus> Status => _teller.Status;
 
-    /// <summary>Entries that were taken back.</summary>
+    /// <summary>Publishes the entries that were rolled back.</summary>
     public DivergenceHub<RaftDivergence> Divergences => _teller.Divergences;
 
     /// <summary>The bonds as the application sees them.</summary>
     public GroupBonds Bonds => _bonds.Published;
 
-    /// <summary>Cancelled when this node's leadership ends; of a node that does not lead, cancelled already.</summary>
+    /// <summary>Canceled when this node loses leadership. It is already canceled if the node is not the leader.</summary>
     public CancellationToken LeadershipToken => _teller.LeadershipToken;
 
-    /// <summary>Completes when the group has ended on this node; faults with the cause if it failed.</summary>
+    /// <summary>Completes when the group has stopped on this node, and faults with the cause if the group failed.</summary>
     public Task Completion => _ending.Completion;
 
     /// <inheritdoc cref="GroupEnding.Failure"/>
     public Exception? Failure => _ending.Failure;
 
-    /// <summary>The type of the user's machine.</summary>
+    /// <summary>The type of the user's state machine.</summary>
     public Type? MachineType => _context.ApplyWatch.Machine;
 
-    /// <summary>The spans of what is applied. They belong to the loop.</summary>
+    /// <summary>The tracing spans of applied commands. Only the loop uses them.</summary>
     public GroupTraces Traces { get; }
 
     /// <inheritdoc/>
@@ -131,14 +129,14 @@ internal sealed partial class GroupDriver : IBondObserver
         _running = _context.Scheduler.Start(RunAsync);
     }
 
-    /// <summary>The catalog has changed, or the own entry was published. From any thread; coalesces.</summary>
+    /// <summary>Reports a change of the catalog or of this node's own peer entry. Any thread may call it, and updates are coalesced.</summary>
     public void OnCatalogUpdate(CatalogUpdate update)
     {
         _catalog.Add(update);
         _loop.Wake();
     }
 
-    /// <summary>This node is a voter from now on; without effect if it is one. From any thread.</summary>
+    /// <summary>Promotes this node to a voter, unless it is one. Any thread may call it.</summary>
     public void BecomeVoter()
     {
         if (_context.Options.Safety.Admits(_context.LocalId))
@@ -146,7 +144,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _loop.Wake();
     }
 
-    /// <summary>Judges a handshake that has arrived. From a task.</summary>
+    /// <summary>Accepts or rejects an incoming handshake. It is called from outside the loop.</summary>
     public ValueTask<CloseCode?> AdmitAsync(Link link, BondHandshake.Start start, SignedPeerEntry caller) =>
         _bonds.AdmitAsync(link, start, caller);
 
@@ -164,7 +162,7 @@ internal sealed partial class GroupDriver : IBondObserver
     {
         Invariant.Holds(_loop.IsCurrent);
 
-        // What came before the end counts.
+        // Messages that arrived before the bond closed are still processed.
         while (bond.TryTake(out var message))
             Receive(bond, message);
         _core.BondDown(bond.PeerId, bond.HasDeparted, _context.Now, _batches.Filling, bond.HeardAt);
@@ -180,7 +178,7 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <inheritdoc/>
     void IBondObserver.OnShutOut(bool isShutOut) => _core.SetShutOut(isShutOut, _context.Now, _batches.Filling);
 
-    /// <summary>One share for everybody, and what the core asks for because of it; null while that must not leave.</summary>
+    /// <summary>Runs one step and returns its effects, or null while they are held back until the term and the vote are durable.</summary>
     private RaftEffects? Turn()
     {
         _loop.Enter();
@@ -201,7 +199,7 @@ internal sealed partial class GroupDriver : IBondObserver
             if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > before)
                 _calls.OnBatch(_core.LogPosition.Index);
 
-            // Whatever has to be on the disk before something leaves is waited for here, and nowhere else.
+            // This is the only place where effects are made to wait for the disk.
             Journal?.Persist(_batches.Filling.Write);
             EndTurnOfMember();
             _isHeld = Journal?.MustSync == true;
@@ -230,7 +228,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _core.Advance(_context.Now, _batches.Filling);
     }
 
-    /// <summary>Carries a turn out; whether something is left to do at once.</summary>
+    /// <summary>Carries out the effects of a step. Returns whether more work is ready.</summary>
     private bool Finish(RaftEffects batch)
     {
         _loop.Enter();
@@ -250,24 +248,24 @@ internal sealed partial class GroupDriver : IBondObserver
     }
 
     /// <summary>
-    /// The only place where something leaves the group: what a turn has asked for, and what was true when it ended. The order matters.
+    /// Carries out the effects of a step, and publishes the status at its end. This is the group's only output, and the order matters.
     /// </summary>
     private void CarryOut(RaftEffects batch)
     {
-        // 1. What others wait for.
+        // 1. Send the messages, because peers are waiting for them.
         foreach (var frame in batch.Frames)
             _bonds.Send(frame);
         batch.Frames.Clear();
         foreach (var (bond, code) in batch.Closes)
             _bonds.Close(bond, code);
 
-        // 2. What is true now, the way back before what was committed since. Whoever misses a bond in the list finds a status that
-        // does not count on it.
+        // 2. Publish rollbacks before the commits that followed them. Publish the status before the closed bonds, so that a reader who no longer
+        // finds a bond sees a status that does not count on it.
         _teller.Tell(batch.Divergences);
         _teller.Tell(batch.Status, _bonds.All.Length);
         _bonds.TellEnded();
 
-        // 3. Whoever waited for it.
+        // 3. Complete the calls, whose callers now see the new status.
         _calls.Complete(batch, this);
         foreach (var item in batch.Events)
             _log.Write(item);
@@ -275,7 +273,7 @@ internal sealed partial class GroupDriver : IBondObserver
             throw batch.IsStaleRestore && Journal is not null ? Journal.OldCopy(reason) : new InvalidOperationException(reason);
     }
 
-    /// <summary>Pulses do not wake the loop: it learns of them when something else does, their absence for instance.</summary>
+    /// <summary>Polls the heartbeats of an idle group. They do not wake the loop, so it reads them when something else does.</summary>
     private void TakePulses()
     {
         if (!_core.IsQuiescent)
@@ -308,12 +306,12 @@ internal sealed partial class GroupDriver : IBondObserver
 
     private void Receive(BondConnection bond, in InboundMessage message)
     {
-        if (!_membership.MustRestart) // the next member needs the machine in its initial state
+        if (!_membership.MustRestart) // the next member needs the state machine in its initial state
             _core.Receive(bond.PeerId, message.Bytes, _context.Now, _batches.Filling);
         message.Release();
     }
 
-    /// <summary>A large answer of the leader is a sign of life before it is complete.</summary>
+    /// <summary>Treats the partial arrival of a large response from the leader as a heartbeat.</summary>
     private void NoteSignsOfLife()
     {
         if (!_core.IsCatchingUp || _core.Leader is not { } leader || !_bonds.TryGet(leader, out var bond))
@@ -339,7 +337,7 @@ internal sealed partial class GroupDriver : IBondObserver
         if (Traces.NextDeadline is var unclaimed && unclaimed < next)
             next = unclaimed;
 
-        // Of one that is further away the next beat of the pulse tells, if it still stands.
+        // A more distant deadline needs no timer: the next heartbeat wakes the loop if that deadline still applies.
         if (_core.QuiescenceDeadline is var rest && rest < next && rest <= _context.Now + _parts.Settings.HeartbeatInterval)
             next = rest;
         if (_calls.NextDeadline(_promotion) is var waiting && waiting < next)

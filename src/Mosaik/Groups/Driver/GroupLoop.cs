@@ -2,13 +2,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>
-/// The loop that owns the state of a group: what others leave for it, what wakes it, and whether a caller is on it.
-/// </summary>
+/// <summary>The mailbox and wake-up signal of a group's event loop. It also knows whether the current thread is running the loop.</summary>
 /// <remarks>
-/// The loop works in turns. Whatever belongs to it is used inside one, which checked builds make sure of:
-/// <c>Invariant.Holds(loop.IsCurrent)</c> stands where a comment would say "on the loop". All members that are not for the loop itself
-/// are thread-safe.
+/// The loop runs in steps, and its state may be used only during a step. Checked builds verify that with <c>Invariant.Holds(loop.IsCurrent)</c>. All
+/// members are thread-safe, except those that are marked as for the loop.
 /// </remarks>
 internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvider)
 {
@@ -21,26 +18,26 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     private int _thread = Nobody;
     private bool _hasEnded;
 
-    /// <summary>Whether the caller is in a turn of this loop.</summary>
+    /// <summary>Whether the current thread is running a step of this loop.</summary>
     public bool IsCurrent => Volatile.Read(ref _thread) == Environment.CurrentManagedThreadId;
 
-    /// <summary>Whether it runs no more.</summary>
+    /// <summary>Whether the loop has stopped.</summary>
     public bool HasEnded => Volatile.Read(ref _hasEnded);
 
-    /// <summary>Whether something is left for it.</summary>
+    /// <summary>Whether posted work is waiting.</summary>
     public bool HasItems => _items.Count > 0;
 
     /// <summary>
-    /// Runs something on the loop, waiting for room only. False when the loop has ended: it will not run.
+    /// Posts an action to the loop, and waits only for space in the mailbox. Returns false if the loop has stopped and will not run it.
     /// </summary>
     public async ValueTask<bool> PostAsync(Action body)
     {
         var posting = _items.PostAsync(new LoopItem(body, null));
-        Wake(); // the loop makes room
+        Wake(); // the loop frees up space in the mailbox
         return await posting.ConfigureAwait(false);
     }
 
-    /// <summary>Asks something on the loop; false also when the loop has ended.</summary>
+    /// <summary>Runs a function on the loop and returns its result, or false if the loop has stopped.</summary>
     public async ValueTask<bool> AskAsync(Func<bool> question)
     {
         var answer = new Completion<bool>(scheduler);
@@ -49,23 +46,23 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
         return await posting.ConfigureAwait(false) && await answer.WaitAsync().ConfigureAwait(false);
     }
 
-    /// <summary>There is something to look at.</summary>
+    /// <summary>Makes the loop run a step.</summary>
     public void Wake() => _wake.Set();
 
-    /// <summary>For the loop: waits until it is woken, or for a time.</summary>
+    /// <summary>For the loop: waits until it is woken, or until the timeout.</summary>
     public ValueTask<bool> WaitAsync(TimeSpan longest) => _wake.WaitAsync(longest);
 
-    /// <summary>For the loop: a turn begins.</summary>
+    /// <summary>For the loop: starts a step.</summary>
     public void Enter()
     {
         Invariant.Holds(_thread == Nobody);
         Volatile.Write(ref _thread, Environment.CurrentManagedThreadId);
     }
 
-    /// <summary>For the loop: the turn is over.</summary>
+    /// <summary>For the loop: ends the step.</summary>
     public void Leave() => Volatile.Write(ref _thread, Nobody);
 
-    /// <summary>For the loop: runs a share of what others have left.</summary>
+    /// <summary>For the loop: runs a bounded number of posted actions.</summary>
     public void RunItems()
     {
         Invariant.Holds(IsCurrent);
@@ -73,7 +70,7 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
             item.Run();
     }
 
-    /// <summary>For the loop: nothing more runs.</summary>
+    /// <summary>For the loop: closes the mailbox, and abandons the actions in it.</summary>
     public void Close()
     {
         Volatile.Write(ref _hasEnded, true);

@@ -13,10 +13,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// A user's state machine between the encoded world of the core and its own types: a command is decoded once, right
-/// before it is applied.
+/// Adapts a user's typed state machine to the Raft core, which handles only bytes. A command is decoded right before it is applied.
 /// </summary>
-/// <remarks>Belongs to the group's loop, but for the codecs, which handles use from any thread.</remarks>
+/// <remarks>Only the group's loop uses it, except for the codecs, which handles use from any thread.</remarks>
 internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 {
     private readonly Func<IStateMachine<TCommand, TQuery, TResult>>? _factory;
@@ -37,7 +36,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         Results = machine.ResultCodec ?? MachineFormat.CodecOf<TResult>(Format);
     }
 
-    /// <summary>The format of the types for which the machine has no codec.</summary>
+    /// <summary>The serialization format of the types for which the state machine has no codec.</summary>
     public DatumFormat Format { get; }
 
     public IDatumCodec<TCommand> Commands { get; }
@@ -46,13 +45,13 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 
     public IDatumCodec<TResult> Results { get; }
 
-    /// <summary>The id of the group that the machine has entered.</summary>
+    /// <summary>The id of the group that the state machine belongs to.</summary>
     public GroupId GroupId => _context?.GroupId ?? default;
 
-    /// <summary>Set when the machine enters a group.</summary>
+    /// <summary>The group's loop. It is set when the state machine enters a group, as are the next four properties.</summary>
     public GroupLoop? Loop { get; set; }
 
-    /// <summary>Is told what is being applied, and by whom; as above.</summary>
+    /// <summary>Is notified of the command type that is being applied, and of the state machine's type.</summary>
     public ApplyWatch? Watch
     {
         get;
@@ -63,7 +62,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         }
     }
 
-    /// <summary>Is told what was applied while somebody listens; as above.</summary>
+    /// <summary>Is notified of the applied entries while tracing is on.</summary>
     public GroupTraces? Traces
     {
         get;
@@ -74,10 +73,10 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         }
     }
 
-    /// <summary>Where calls can be repeated; as above.</summary>
+    /// <summary>The deduplication table, or null if the group does not deduplicate calls.</summary>
     public DeduplicationTable? Once { get; set; }
 
-    /// <summary>Where members agree on the time; as above.</summary>
+    /// <summary>The agreed clock, or null if the group has none.</summary>
     public GroupTime? Time { get; set; }
 
     /// <inheritdoc/>
@@ -86,13 +85,13 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <inheritdoc/>
     public bool NeedsAllLost { get; set; }
 
-    /// <summary>The machine, if it has a say in what is executed again.</summary>
+    /// <summary>The state machine, if it filters the commands that are re-executed.</summary>
     public IReconsidering<TCommand>? Reconsidering => Machine as IReconsidering<TCommand>;
 
-    /// <summary>Whether callers get what the machine replies.</summary>
+    /// <summary>Whether callers receive the state machine's replies.</summary>
     public virtual bool HasReplies => false;
 
-    /// <summary>How the machine is saved and loaded; only for one that is <see cref="ISnapshotable"/>.</summary>
+    /// <summary>Creates the store that saves and loads snapshots. The state machine must be <see cref="ISnapshotable"/>.</summary>
     public MachineStore CreateStore(ILogger logger) => new(
         () =>
         {
@@ -102,27 +101,25 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         logger,
         GroupId);
 
-    /// <summary>Puts what the group itself saves in front of a machine's pieces.</summary>
+    /// <summary>Wraps a state machine so that its snapshots start with the group's own state: the agreed time and the deduplication ids.</summary>
     public ISnapshotable WithOwnState(ISnapshotable machine)
     {
         machine = Once?.With(machine) ?? machine;
         return Time?.With(machine) ?? machine;
     }
 
-    /// <summary>The type of the user's machine.</summary>
     public Type MachineType => Machine.GetType();
 
-    /// <summary>What tells machines of one type apart.</summary>
+    /// <summary>Distinguishes state machines of the same type.</summary>
     public UniqueId Signature => Machine.Signature;
 
-    /// <summary>The user's machine; another one after a rebuild.</summary>
+    /// <summary>The user's state machine. A rebuild may replace it with a new instance.</summary>
     private protected IStateMachine<TCommand, TQuery, TResult> Machine { get; private set; }
 
     /// <summary>
-    /// The machine belongs to a group from now on. One that was in another has to begin anew, and is reset before anything else happens
-    /// in the loop.
+    /// Attaches the state machine to a group. If it has the state of an earlier group, the loop resets it before doing anything else.
     /// </summary>
-    /// <exception cref="MosaikConfigurationException">That is not possible.</exception>
+    /// <exception cref="MosaikConfigurationException">The state machine has state, and is still in use or cannot be reset.</exception>
     public void Enter(GroupContext context)
     {
         if (_use.HasState && _use.IsInGroup)
@@ -138,7 +135,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
             context.Prepare = Renew;
     }
 
-    /// <summary>Answers a query of this node without a detour through bytes.</summary>
+    /// <summary>Answers a local query without serializing it.</summary>
     public TResult Query(TQuery query)
     {
         Invariant.Holds(Loop is { IsCurrent: true });
@@ -157,12 +154,12 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         var first = 0;
         for (var i = 0; i < commands.Length; i++)
         {
-            if (!TryDecode(commands[i].Span, out var id, out _batch[i]!)) // false leaves it unused
+            if (!TryDecode(commands[i].Span, out var id, out _batch[i]!)) // the value is not used on failure
                 throw new MosaikDecodeException(
                     $"committed command {next + (ulong)i} is not a valid {typeof(TCommand).Name}", 0);
             if (Time is { } time && time.IsLater(commands[i].Span, out var stamp))
             {
-                // What the machine gets together has one time.
+                // Commands that are applied together must have the same timestamp.
                 ApplyRun(first, i, context);
                 first = i;
                 time.Advance(stamp);
@@ -170,13 +167,13 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 
             if (id is not { } call)
                 continue;
-            if (Once!.TryAdd(call)) // without it no command has an id
+            if (Once!.TryAdd(call)) // only a group with the table has commands with ids
             {
                 _firstTimes.Add((i, call));
                 continue;
             }
 
-            // It was applied before: the machine does not see it again.
+            // The command is a duplicate, so the state machine does not see it.
             ApplyRun(first, i, context);
             first = i + 1;
         }
@@ -184,7 +181,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         ApplyRun(first, commands.Length, context);
         foreach (var (offset, id) in _firstTimes)
         {
-            if (Once!.Find(id) is { } call) // as above
+            if (Once!.Find(id) is { } call) // these commands had ids, so the table exists
                 call.Applied = new AppliedCommand(new LogIndex(next + (ulong)offset), ReplyTo(offset));
         }
 
@@ -195,7 +192,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         Array.Clear(_batch, 0, commands.Length);
     }
 
-    /// <summary>Reads an entry of the log: a command, and the id of its call if it has one.</summary>
+    /// <summary>Decodes a log entry into its command, and the deduplication id of its call if it has one.</summary>
     public bool TryDecode(ReadOnlySpan<byte> entry, out UniqueId? id, [MaybeNullWhen(false)] out TCommand command)
     {
         command = default;
@@ -208,7 +205,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <inheritdoc/>
     public virtual void Answer(object call, LogRange assigned)
     {
-        if (((CommandCall)call).Trace is { } trace) // the handle submits no others
+        if (((CommandCall)call).Trace is { } trace) // handles submit only this type
             Traces?.Executed(trace, assigned);
     }
 
@@ -266,7 +263,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     {
         try
         {
-            // Decoded here too: an entry nobody can decode would end the group on every member.
+            // Decode the command here too, because an entry that cannot be decoded would stop the group on every member.
             return TryUnwrap(ref command, out _) && Machine.IsWellFormed(command) && Commands.TryDecode(command, out _);
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
@@ -279,10 +276,10 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     private protected virtual void Apply(ReadOnlySpan<TCommand> commands, int offset, in ApplyContext context) =>
         Machine.ApplyBatch(commands, context);
 
-    /// <summary>What the machine replied to a command of the batch.</summary>
+    /// <summary>The state machine's reply to the command at an offset in the batch.</summary>
     private protected virtual object? ReplyTo(int offset) => null;
 
-    /// <summary>All of a batch is applied.</summary>
+    /// <summary>Is called after the whole batch has been applied.</summary>
     private protected virtual void EndBatch(int count, ulong first, LogRange? awaited)
     {
         // There are no replies.
@@ -290,7 +287,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 
     private static MosaikConfigurationException Unusable(string why) => new("machine", why);
 
-    /// <summary>Takes off what the group has put before a command.</summary>
+    /// <summary>Removes the timestamp and the deduplication id that precede a command.</summary>
     private bool TryUnwrap(ref ReadOnlySpan<byte> entry, out UniqueId? id)
     {
         id = null;
@@ -299,7 +296,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 
     private void Renew()
     {
-        ((IResettable)Machine).Reset(); // checked by whoever calls this
+        ((IResettable)Machine).Reset(); // Enter has checked the type
         _use.HasState = false;
     }
 

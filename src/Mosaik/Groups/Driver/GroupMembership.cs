@@ -11,13 +11,13 @@ namespace Mosaik.Groups.Driver;
 
 /// <summary>Decides as which member a node takes part in an open group, and when it is suspended or has to start as another member.</summary>
 /// <remarks>
-/// A member is one consensus core with its directory. Handles, calls and the published status outlive it. The node starts another member
-/// when it finds the group under another id, when a suspension that kept the directory closed is over, when it converts a seed, and when a
-/// learner meets a group that was bootstrapped again. It belongs to the group's loop.
+/// A member is one Raft core with its directory. Handles, calls and the published status outlive it. The node starts another member when it finds the
+/// group under another id, when a suspension that kept the directory closed is over, when it converts a seed, and when a learner meets a group that
+/// was bootstrapped again. Only the group's loop uses this class.
 /// </remarks>
 /// <param name="context">The group's context.</param>
 /// <param name="listing">The group's place in the node's registry.</param>
-/// <param name="data">Where the group is stored; null if it is in memory.</param>
+/// <param name="data">The node's data directory, or null if the group is in memory.</param>
 /// <param name="isLeaving">Whether the application is leaving the group.</param>
 internal sealed class GroupMembership(GroupContext context, GroupListing listing, DataFolder? data, Func<bool> isLeaving)
 {
@@ -28,18 +28,18 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     private readonly RejoinTimer _retry = new(context);
     private DiskJobs? _jobs;
 
-    // A fault that only a new member overcomes, once the timer has fired.
+    // A fault that only starting a new member can resolve. That happens when the retry timer fires.
     private GroupSuspension? _fault;
     private bool _hasStarted;
     private (Term Term, GroupMember Leader)? _followed;
 
-    /// <summary>The directory of the current member; null if it has none.</summary>
+    /// <summary>The journal of the current member, or null if it has no open directory.</summary>
     public JournalDriver? Journal { get; private set; }
 
-    /// <summary>Why the node takes no part; null if it does.</summary>
+    /// <summary>Why the node is suspended from the group, or null if it participates.</summary>
     public GroupSuspension? Suspension { get; private set; }
 
-    /// <summary>Whether the current member has to make way for another one.</summary>
+    /// <summary>Whether the current member must be replaced by a new one.</summary>
     public bool MustRestart { get; private set; }
 
     /// <summary>Whether the voter may campaign with an empty log.</summary>
@@ -51,8 +51,8 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
 
     private GroupSuspension? Conflict => _definition.Conflict ?? context.Layouts?.Conflict;
 
-    /// <summary>Finds the group, and opens its directory unless the node is suspended.</summary>
-    /// <returns>The settings of the new member, and what it remembers.</returns>
+    /// <summary>Resolves the group's id, and opens its directory unless the node is suspended.</summary>
+    /// <returns>The settings of the new member, and its replayed journal if it has one.</returns>
     public async Task<(RaftSettings Settings, OpenedJournal? Journal)> StartAsync(CoreParts parts)
     {
         var seedOf = _definition.Bootstrap is { Converts: true } ? context.GroupId : (GroupId?)null;
@@ -91,7 +91,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         }
     }
 
-    /// <summary>Before the timers of a turn: takes in what the catalog says.</summary>
+    /// <summary>Before the timers of a step: applies the catalog's view of the group, and decides whether the member must restart.</summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
         context.Layouts?.Advance(core, bonds);
@@ -113,7 +113,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
             bonds.SetSuspended(!context.IsSuspended);
     }
 
-    /// <summary>After a turn: updates the peer entry, and returns the status to publish.</summary>
+    /// <summary>After a step: updates the peer entry, and returns the status to publish.</summary>
     public RaftStatus Publish(RaftCore core)
     {
         if (!MustRestart)

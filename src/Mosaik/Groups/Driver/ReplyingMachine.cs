@@ -4,12 +4,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>A machine with replies: keeps those somebody on this node waits for until their call is complete.</summary>
+/// <summary>Adapts a state machine that returns replies. It retains the replies that callers on this node await until their calls complete.</summary>
 internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
     IStateMachine<TCommand, TQuery, TResult, TReply> machine, Func<IStateMachine<TCommand, TQuery, TResult, TReply>>? factory, DatumFormat format)
     : GroupMachine<TCommand, TQuery, TResult>(machine, factory, format)
 {
-    // Of consecutive commands; those before the last answered one are not needed any more.
+    // The replies to consecutive commands. Those up to the last answered command are no longer needed.
     private readonly List<TReply> _kept = [];
     private ulong _firstKept;
     private ulong _answered;
@@ -33,7 +33,7 @@ internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
     private protected override void Apply(ReadOnlySpan<TCommand> commands, int offset, in ApplyContext context)
     {
         MakeRoom(offset + commands.Length);
-        ((IStateMachine<TCommand, TQuery, TResult, TReply>)Machine).ApplyBatch( // made by the constructor's factory
+        ((IStateMachine<TCommand, TQuery, TResult, TReply>)Machine).ApplyBatch( // the constructor accepts only this type
             commands, _replies.AsSpan(offset, commands.Length), context);
     }
 
@@ -54,7 +54,7 @@ internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
 
     private void Keep(ReadOnlySpan<TReply> replies, ulong first, LogRange? awaited)
     {
-        // Something is left only of a call whose commands were not all in the last batch: it goes on here.
+        // Earlier replies are kept only if the awaited range continues them, which happens when the commands of a call span several batches.
         if (awaited is not { } range || range.Start.Value != _firstKept + (ulong)_kept.Count)
         {
             _kept.Clear();

@@ -42,7 +42,7 @@ internal abstract class BatchSubmitter
     /// <summary>Submits the next batch on the group's loop, or returns null if there is none yet.</summary>
     protected abstract Task<BatchOutcome>? TrySubmit();
 
-    /// <summary>Takes the outcome of the last <see cref="TrySubmit"/> on the group's loop.</summary>
+    /// <summary>Handles the outcome of the last <see cref="TrySubmit"/> on the group's loop.</summary>
     protected abstract void OnEnded(BatchOutcome outcome);
 }
 

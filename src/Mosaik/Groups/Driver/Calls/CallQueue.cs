@@ -3,15 +3,15 @@ using Mosaik.Groups.Driver.Bonds;
 namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
-/// The calls of all handles in one line, and how many commands may be under way at once, which is until they are
-/// committed: further ones wait here, each inside its caller's own task.
+/// The FIFO queue of calls from all handles of a group. It limits the commands in flight, which are those that are not committed yet. Further calls
+/// wait here, and their callers wait for them asynchronously.
 /// </summary>
-/// <remarks>Calls are added by any thread; taken and ended by the group's loop.</remarks>
+/// <remarks>Any thread may add calls. Only the group's loop takes and ends them.</remarks>
 internal sealed class CallQueue(int maxCommands, Action wake)
 {
     /// <summary>
-    /// Bytes of commands that may be under way: half of what a bond takes before it skips entries, because what other
-    /// members forward travels the same way.
+    /// The limit for the bytes of commands in flight. It is half of what a bond queues before it skips entries, because the commands that other
+    /// members forward are replicated over the same bonds.
     /// </summary>
     internal const long MaxBytes = BondQueue.SkipAboveBytes / 2;
 
@@ -23,8 +23,8 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     private bool _isHeld;
 
     /// <summary>
-    /// Whether a call can be taken now. With <paramref name="isHeld"/> calls with commands stay, and new ones do not
-    /// wake the loop, until this is said again.
+    /// Whether a call can be taken now. If <paramref name="isHeld"/> is true, calls with commands stay queued and new ones do not wake the loop,
+    /// until the loop passes false.
     /// </summary>
     public bool HasWork(bool isHeld)
     {
@@ -35,9 +35,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
         }
     }
 
-    /// <summary>
-    /// Whether the next call has commands, and there is room for them: it is taken soon, held or not.
-    /// </summary>
+    /// <summary>Whether the next call has commands that fit within the limits, so that it will be taken soon even if calls are held now.</summary>
     public bool HasCommandNext
     {
         get
@@ -47,7 +45,6 @@ internal sealed class CallQueue(int maxCommands, Action wake)
         }
     }
 
-    /// <summary>Whether no call waits here.</summary>
     public bool IsEmpty
     {
         get
@@ -57,7 +54,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
         }
     }
 
-    /// <summary>Adds a call, or ends it if no more calls are taken.</summary>
+    /// <summary>Adds a call, or fails it if the queue is sealed or closed.</summary>
     public void Add(GroupCall call)
     {
         Exception? closed;
@@ -76,7 +73,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
             wake();
     }
 
-    /// <summary>Takes calls while there is room for their commands.</summary>
+    /// <summary>Dequeues calls as long as their commands fit within the limits.</summary>
     public void Take(List<GroupCall> taken, int most, bool isHeld)
     {
         lock (_lock)
@@ -91,7 +88,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
         }
     }
 
-    /// <summary>Commands are no longer under way.</summary>
+    /// <summary>Releases the capacity of commands that are no longer in flight.</summary>
     public void Ended(long commands, long bytes)
     {
         lock (_lock)
@@ -101,7 +98,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
         }
     }
 
-    /// <summary>Refuses new calls; those that wait are still taken.</summary>
+    /// <summary>Rejects new calls. The calls that are already queued are still processed.</summary>
     /// <param name="error">As in <see cref="Close"/>.</param>
     public void Seal(Func<OfflineOutcome?, Exception> error)
     {
@@ -109,9 +106,9 @@ internal sealed class CallQueue(int maxCommands, Action wake)
             _closed ??= error;
     }
 
-    /// <summary>Takes no more calls; those that wait fail.</summary>
+    /// <summary>Rejects new calls, and fails the queued ones.</summary>
     /// <param name="error">
-    /// Makes an exception for each call, given what became of its commands: one object, thrown by all of them, would gather the stack of each.
+    /// Creates an exception for each call from the outcome of its commands. A shared exception would accumulate the stack traces of all callers.
     /// </param>
     public void Close(Func<OfflineOutcome?, Exception> error)
     {
@@ -127,7 +124,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
             call.Fail(error(OutcomeOf(call)));
     }
 
-    /// <summary>What became of the commands of a call that was not taken.</summary>
+    /// <summary>The outcome of a call that never left the queue.</summary>
     private static OfflineOutcome? OutcomeOf(GroupCall call) => call.CommandCount > 0 ? OfflineOutcome.NotSubmitted : null;
 
     private bool IsNext(GroupCall call) => call.CommandCount == 0 || (!_isHeld && HasRoom(call));

@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Calls;
 
-/// <summary>The span of a call with commands, from the caller's request to the state of this member.</summary>
-/// <remarks>Made only where somebody listens.</remarks>
+/// <summary>The tracing span of a call with commands, from the caller's request until this member has applied them.</summary>
+/// <remarks>It is created only while a trace listener is attached.</remarks>
 internal sealed class CallTrace
 {
     private readonly Activity _span;
@@ -13,10 +13,10 @@ internal sealed class CallTrace
 
     private CallTrace(Activity span) => _span = span;
 
-    /// <summary>What spans below this one name as their parent.</summary>
+    /// <summary>The parent context for child spans.</summary>
     public ActivityContext Context => _span.Context;
 
-    /// <summary>Begins below the caller's span; null = nobody wants it.</summary>
+    /// <summary>Starts a child of the caller's span. Returns null if no listener samples it.</summary>
     public static CallTrace? Begin(string verb, Type? machine, NetworkId network, GroupId group, int commands)
     {
         if (Tracing.Begin($"{verb} {machine?.Name}", ActivityKind.Client) is not { } span)
@@ -26,19 +26,19 @@ internal sealed class CallTrace
         return new CallTrace(span);
     }
 
-    /// <summary>Where the commands are in the log.</summary>
+    /// <summary>Tags the span with the log position of the commands.</summary>
     public void SetPosition(LogRange range, Term term) => _span
         .SetTag("mosaik.term", (long)term.Value)
         .SetTag("mosaik.index.first", (long)range.Start.Value)
         .SetTag("mosaik.index.last", (long)range.End.Value);
 
-    /// <summary>The commands are committed, and were applied here from a time on. What came before was the way there.</summary>
+    /// <summary>Adds a <c>commit</c> span, which lasts from the start of the call until this member began to apply the commands.</summary>
     public void Committed(LogRange range, Term term, DateTimeOffset appliedFrom)
     {
         SetPosition(range, term);
         Tracing.Add("commit", _span.Context, _begunAt, appliedFrom);
     }
 
-    /// <summary>The call's result, with which the span ends.</summary>
+    /// <summary>Awaits the call's result, and then ends the span.</summary>
     public ValueTask<T> ObserveAsync<T>(ValueTask<T> result) => Tracing.ObserveAsync(_span, result);
 }

@@ -5,10 +5,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Calls;
 
-/// <summary>Encodes the commands of a call, which may be thousands of a few bytes: they share blocks of memory.</summary>
+/// <summary>Encodes the commands of a call. A call may have thousands of tiny commands, so they share blocks of memory.</summary>
 internal static class CommandEncoder
 {
-    // No large object, which only a full collection would free.
+    // Below the threshold of the large object heap, which only a full garbage collection frees.
     private const int BlockBytes = 32 * 1024;
 
     private const int KeptScratch = 2 * BlockBytes;
@@ -16,19 +16,19 @@ internal static class CommandEncoder
     [ThreadStatic]
     private static ArrayBufferWriter<byte>? Scratch;
 
-    /// <summary>The place for the leader's time.</summary>
+    /// <summary>A placeholder for the leader's timestamp.</summary>
     private static ReadOnlySpan<byte> NoTime => [0, 0, 0, 0, 0, 0, 0, 0];
 
-    /// <param name="codec">Of the commands.</param>
-    /// <param name="commands">One at least.</param>
-    /// <param name="options">Of the group.</param>
-    /// <param name="id">Of a call that can be repeated.</param>
-    /// <returns>Each command, and how long all are together.</returns>
+    /// <param name="codec">The codec of the commands.</param>
+    /// <param name="commands">At least one command.</param>
+    /// <param name="options">The group's options.</param>
+    /// <param name="id">The deduplication id of the call, if it has one.</param>
+    /// <returns>The encoded commands, and their total size.</returns>
     public static (ReadOnlyMemory<byte>[] Commands, long Bytes) Encode<T>(
         IDatumCodec<T> codec, ReadOnlySpan<T> commands, GroupOptions options, UniqueId? id)
     {
         var writer = Scratch ?? new ArrayBufferWriter<byte>();
-        Scratch = null; // where a codec fails nothing stays
+        Scratch = null; // if a codec throws, the partly filled buffer is dropped
         var encoded = new ReadOnlyMemory<byte>[commands.Length];
         var (first, total) = (0, 0L);
         for (var i = 0; i < commands.Length; i++)
@@ -41,7 +41,7 @@ internal static class CommandEncoder
             var command = writer.WrittenCount;
             Encode(codec, commands[i], writer);
             RequireFits(writer.WrittenCount - command, options.MaxCommandBytes);
-            encoded[i] = writer.WrittenMemory[start..]; // says how long it is, until the block is full
+            encoded[i] = writer.WrittenMemory[start..]; // only its length is used until the block is full
             if (i < commands.Length - 1 && writer.WrittenCount < BlockBytes)
                 continue;
             total += writer.WrittenCount;
@@ -50,11 +50,11 @@ internal static class CommandEncoder
         }
 
         if (writer.Capacity <= KeptScratch)
-            Scratch = writer; // a large command does not stay in memory
+            Scratch = writer; // a buffer that a large command has grown is not kept
         return (encoded, total);
     }
 
-    /// <summary>Refuses a command that is larger than the user allows, or than a message takes.</summary>
+    /// <summary>Throws if a command exceeds the configured limit, or does not fit into a message.</summary>
     public static void RequireFits(int bytes, int maxCommandBytes)
     {
         if (bytes > RaftWire.MaxCommand)
@@ -63,7 +63,7 @@ internal static class CommandEncoder
             throw new DatumTooLargeException(bytes, maxCommandBytes, nameof(GroupOptions.MaxCommandBytes));
     }
 
-    /// <summary>Encodes one value.</summary>
+    /// <summary>Encodes one value, and wraps the codec's exceptions.</summary>
     public static void Encode<T>(IDatumCodec<T> codec, T value, ArrayBufferWriter<byte> writer)
     {
         try

@@ -5,39 +5,39 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
-/// Calls with an id: which commands were applied before, and what became of those that somebody on this node waits for.
+/// Deduplicates retried calls. It has the ids of the most recently applied calls, and the results of those that callers on this node await.
 /// </summary>
-/// <remarks>The group's loop applies; handles enter and leave from any thread.</remarks>
-/// <param name="capacity">How many are remembered.</param>
-/// <param name="loop">Of the group.</param>
+/// <remarks>The group's loop records applied calls. Handles call <see cref="Enter"/> and <see cref="Leave"/> from any thread.</remarks>
+/// <param name="capacity">How many ids are retained.</param>
+/// <param name="loop">The group's loop.</param>
 internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
 {
     private readonly AppliedCalls _applied = new(capacity);
     private readonly Lock _lock = new();
     private readonly Dictionary<UniqueId, DeduplicatedCall> _awaited = [];
 
-    /// <summary>Remembers a call that is about to be applied; false if it has been.</summary>
+    /// <summary>Records the id of a call that is about to be applied. Returns false if the call is a duplicate.</summary>
     public bool TryAdd(UniqueId id)
     {
         Invariant.Holds(loop.IsCurrent);
         return _applied.TryAdd(id);
     }
 
-    /// <summary>Whether a call is remembered as applied.</summary>
+    /// <summary>Whether the table has the id of an applied call.</summary>
     public bool Contains(UniqueId id)
     {
         Invariant.Holds(loop.IsCurrent);
         return _applied.Contains(id);
     }
 
-    /// <summary>The call of this node with an id, if somebody waits for it.</summary>
+    /// <summary>Returns the call with this id, if a caller on this node awaits it.</summary>
     public DeduplicatedCall? Find(UniqueId id)
     {
         lock (_lock)
             return _awaited.GetValueOrDefault(id);
     }
 
-    /// <summary>Somebody waits for a call from now on. Calls with the same id are one.</summary>
+    /// <summary>Registers a caller that awaits a call. Callers with the same id share one object.</summary>
     public DeduplicatedCall Enter(UniqueId id)
     {
         lock (_lock)
@@ -49,7 +49,7 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
         }
     }
 
-    /// <summary>And does not any more.</summary>
+    /// <summary>Unregisters a caller.</summary>
     public void Leave(DeduplicatedCall call)
     {
         lock (_lock)
@@ -59,7 +59,7 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
         }
     }
 
-    /// <summary>The machine is in its initial state again.</summary>
+    /// <summary>Clears all ids and results, because the state machine was reset.</summary>
     public void Reset()
     {
         Invariant.Holds(loop.IsCurrent);
@@ -71,7 +71,7 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
         }
     }
 
-    /// <summary>A machine that is saved and loaded together with the ids.</summary>
+    /// <summary>Wraps a state machine so that its snapshots include the ids.</summary>
     public ISnapshotable With(ISnapshotable machine) => new Store(this, machine);
 
     private void Load(ReadOnlySpan<byte> saved)
@@ -104,7 +104,7 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
     }
 }
 
-/// <summary>A call with an id that somebody on this node waits for.</summary>
+/// <summary>A call with a deduplication id that at least one caller on this node awaits.</summary>
 internal sealed class DeduplicatedCall(UniqueId id)
 {
     private AppliedCommand? _applied;
@@ -112,17 +112,17 @@ internal sealed class DeduplicatedCall(UniqueId id)
 
     public UniqueId Id => id;
 
-    /// <summary>How many wait. Under the lock of all calls.</summary>
+    /// <summary>The number of callers. The table's lock protects it.</summary>
     public int Waiting { get; set; }
 
-    /// <summary>What became of the command, once it was applied here.</summary>
+    /// <summary>The result of the command, once this node has applied it.</summary>
     public AppliedCommand? Applied
     {
         get => Volatile.Read(ref _applied);
         set => Volatile.Write(ref _applied, value);
     }
 
-    /// <summary>How often this node took a state over that may have forgotten the call: whether it was applied nobody knows then.</summary>
+    /// <summary>How many installed snapshots may have evicted the call's id, which makes it unknown whether the call was applied.</summary>
     public int Gaps
     {
         get => Volatile.Read(ref _gaps);
@@ -130,5 +130,5 @@ internal sealed class DeduplicatedCall(UniqueId id)
     }
 }
 
-/// <summary>Where a command was applied, and what the machine replied.</summary>
+/// <summary>The log index of an applied command, and the state machine's reply.</summary>
 internal sealed record AppliedCommand(LogIndex Index, object? Reply);

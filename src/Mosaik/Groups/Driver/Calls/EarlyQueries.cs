@@ -1,17 +1,14 @@
 namespace Mosaik.Groups.Driver.Calls;
 
-/// <summary>
-/// Weak queries before the node has been online for the first time: its state is then the one it started with.
-/// </summary>
-/// <param name="options">Of the group.</param>
+/// <summary>Holds back weak queries until the node has been online once. Before that, the node has only the state that it started with.</summary>
 internal sealed class EarlyQueries(GroupOptions options)
 {
     private readonly Queue<(GroupCall Call, TimeSpan Deadline)> _waiting = new();
 
-    /// <summary>When one has waited long enough.</summary>
+    /// <summary>When the oldest query times out.</summary>
     public TimeSpan NextDeadline => _waiting.TryPeek(out var first) ? first.Deadline : TimeSpan.MaxValue;
 
-    /// <summary>How long they wait: as long as a lone node needs until it leads, and then some.</summary>
+    /// <summary>The timeout: the time that a single node needs to become leader, plus the query timeout.</summary>
     private TimeSpan LongestWait
     {
         get
@@ -21,24 +18,23 @@ internal sealed class EarlyQueries(GroupOptions options)
         }
     }
 
-    /// <summary>The query begins again when the node is online.</summary>
     public void Add(GroupCall query, TimeSpan now) => _waiting.Enqueue((query, now + LongestWait));
 
-    /// <summary>The node is online.</summary>
+    /// <summary>Runs the waiting queries, because the node has come online.</summary>
     public void Begin(GroupDriver driver)
     {
         while (_waiting.TryDequeue(out var early))
             early.Call.Begin(driver);
     }
 
-    /// <summary>Ends those that have waited long enough.</summary>
+    /// <summary>Fails the queries that have timed out.</summary>
     public void Expire(TimeSpan now)
     {
         while (NextDeadline <= now)
             _waiting.Dequeue().Call.GiveUp();
     }
 
-    /// <summary>The group has ended.</summary>
+    /// <summary>Fails all waiting queries, because the group has stopped.</summary>
     public void Fail(Exception error)
     {
         while (_waiting.TryDequeue(out var early))

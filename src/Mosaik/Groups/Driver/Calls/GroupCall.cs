@@ -4,25 +4,23 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Calls;
 
-/// <summary>A call of the application on its way to the loop of a group. Completed exactly once.</summary>
+/// <summary>A call from the application that is queued for a group's loop. It is completed exactly once.</summary>
 internal abstract class GroupCall
 {
-    /// <summary>How many commands it carries.</summary>
     public virtual int CommandCount => 0;
 
-    /// <summary>Their bytes.</summary>
+    /// <summary>The total size of the call's commands.</summary>
     public virtual long CommandBytes => 0;
 
     /// <summary>Its state in the <see cref="CallRetrier"/>, or null if it fails without a leader. It is set before the call is queued.</summary>
     public RetriedCall? Retry { get; protected set; }
 
-    /// <summary>Begins, in a turn of the loop.</summary>
+    /// <summary>Starts the call, in a step of the loop.</summary>
     public abstract void Begin(GroupDriver driver);
 
-    /// <summary>Ends it without a result.</summary>
     public abstract void Fail(Exception error);
 
-    /// <summary>Ends it because the node did not come online in time.</summary>
+    /// <summary>Fails the call because the node did not come online in time.</summary>
     public virtual void GiveUp() => throw new NotSupportedException(
         "Only local queries wait for the node to come online.");
 
@@ -34,7 +32,7 @@ internal abstract class GroupCall
     }
 }
 
-/// <summary>Commands to execute or to feed.</summary>
+/// <summary>A call that submits commands. Depending on its mode, it completes when they are applied or when they are appended.</summary>
 internal class CommandCall(
     ReadOnlyMemory<byte>[] commands, long bytes, SubmitMode mode, TaskScheduler scheduler) : GroupCall
 {
@@ -51,7 +49,7 @@ internal class CommandCall(
     /// <summary>If set, the commands are appended only while this node is the leader of that term, and are never forwarded.</summary>
     public Term? LeaderTerm { get; init; }
 
-    /// <summary>Its span; null = nobody listens. Set before it is queued.</summary>
+    /// <summary>The call's span, or null if tracing is off. It is set before the call is queued.</summary>
     public CallTrace? Trace { get; set; }
 
     public Completion<CommandCompletion> Result { get; } = new(scheduler);
@@ -91,15 +89,15 @@ internal class CommandCall(
     }
 }
 
-/// <summary>Commands to execute, whose caller wants to know what the machine replied.</summary>
+/// <summary>A call that executes commands and returns the state machine's replies.</summary>
 internal sealed class ReplyCall<TReply>(ReadOnlyMemory<byte>[] commands, long bytes, TaskScheduler scheduler)
     : CommandCall(commands, bytes, SubmitMode.Execute, scheduler)
 {
-    /// <summary>One reply per command; set before <see cref="CommandCall.Result"/>. Null = not applied here.</summary>
+    /// <summary>One reply per command, set before <see cref="CommandCall.Result"/>. It is null if this node did not apply the commands.</summary>
     public TReply[]? Replies { get; set; }
 }
 
-/// <summary>A strong query, which the core answers or forwards.</summary>
+/// <summary>A strong query, which the Raft core answers as the leader or forwards to the leader.</summary>
 internal sealed class StrongQueryCall(ReadOnlyMemory<byte> query, TaskScheduler scheduler) : GroupCall
 {
     public ReadOnlyMemory<byte> Query => query;
@@ -115,7 +113,7 @@ internal sealed class StrongQueryCall(ReadOnlyMemory<byte> query, TaskScheduler 
     public override void Fail(Exception error) => Result.TrySetException(error);
 }
 
-/// <summary>A query that this node's own state answers.</summary>
+/// <summary>A weak query, which is answered from this node's own state machine.</summary>
 internal sealed class LocalQueryCall<TResult>(Func<TResult> query, Func<Exception> tooEarly, TaskScheduler scheduler) : GroupCall
 {
     public Completion<QueryResultAt<TResult>> Result { get; } = new(scheduler);
@@ -138,7 +136,7 @@ internal sealed class LocalQueryCall<TResult>(Func<TResult> query, Func<Exceptio
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            Fail(error); // of the user's machine, for the caller
+            Fail(error); // the state machine's exception goes to the caller
         }
     }
 

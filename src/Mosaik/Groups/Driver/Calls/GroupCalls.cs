@@ -6,11 +6,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Calls;
 
-/// <summary>Who waits for what in a group: the calls in line, those that have begun, and those that came too early.</summary>
-/// <remarks>Used in turns of the group's loop, but for <see cref="Queue"/>.</remarks>
+/// <summary>Tracks the calls of a group from the queue to their completion, including retries and early weak queries.</summary>
+/// <remarks>Only the group's loop uses it, except for <see cref="Queue"/>.</remarks>
 internal sealed class GroupCalls
 {
-    // As many as make a batch: they cost little, and each turn sends a message.
+    // Large enough to fill a batch: a call is cheap, whereas each step sends a message.
     private const int CallsPerTurn = 4096;
 
     private readonly GroupContext _context;
@@ -22,7 +22,7 @@ internal sealed class GroupCalls
     private readonly FedCommands _fed = new();
     private readonly BatchPace _pace = new();
 
-    // Open calls that a leader did not take before it handed over, in their order. The queue's capacity bounds their commands.
+    // Open calls that a leader rejected during a leadership transfer, in their order. The queue's capacity bounds their commands.
     private readonly List<GroupCall> _redirected = [];
     private Completion? _drained;
     private bool _isHeld;
@@ -35,7 +35,7 @@ internal sealed class GroupCalls
         Queue = new CallQueue(context.Options.CommandQueueCapacity, context.Loop.Wake);
     }
 
-    /// <summary>Where handles put their calls.</summary>
+    /// <summary>The queue to which handles add their calls.</summary>
     public CallQueue Queue { get; }
 
     private bool CanResubmit => _redirected.Count > 0 && !_core.HoldsCalls;
@@ -43,7 +43,7 @@ internal sealed class GroupCalls
     /// <inheritdoc cref="CallRetrier.Attach"/>
     public void Attach(RaftCore core) => _retrier.Attach(_core = core);
 
-    /// <summary>When calls are taken that are held back, or one has waited long enough.</summary>
+    /// <summary>The next time at which held calls are released, or a waiting call may time out.</summary>
     public TimeSpan NextDeadline(VoterPromotion promotion)
     {
         var next = _early.NextDeadline < _retrier.NextDeadline ? _early.NextDeadline : _retrier.NextDeadline;
@@ -51,7 +51,7 @@ internal sealed class GroupCalls
         return _isHeld && !_core.HoldsCalls && opensAt < next ? opensAt : next;
     }
 
-    /// <summary>Begins a share of the calls in line.</summary>
+    /// <summary>Resubmits the calls that can continue, and starts a bounded number of queued calls.</summary>
     public void Begin(GroupDriver driver, bool isHeld, RaftEffects effects)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
@@ -65,27 +65,27 @@ internal sealed class GroupCalls
         _early.Expire(_context.Now);
     }
 
-    /// <summary>Whether the next calls with commands stay in line: what is under way comes first.</summary>
+    /// <summary>Whether commands must stay queued: during a leadership transfer or a promotion, or briefly while a batch is in flight.</summary>
     public bool MustHold(RaftCore core, VoterPromotion promotion) => core.HoldsCalls || promotion.HoldsCalls(_context.Now)
         || (core.Role == RaftRole.Leader && !_pace.IsOpen(core.Committed.Index, _context.Now));
 
     /// <summary>Whether a call can be taken now.</summary>
     public bool HasWork(bool isHeld) => Queue.HasWork(_isHeld = isHeld) || _retrier.HasWork || CanResubmit;
 
-    /// <summary>Completes at the end of the first turn after which no call waits, or in which the waiting calls cannot succeed.</summary>
+    /// <summary>Completes at the end of the first step after which no call waits, or in which the waiting calls cannot succeed.</summary>
     public Completion Drain() => _drained ??= new Completion(_context.Scheduler);
 
-    /// <summary>The log of the leader has grown by a batch.</summary>
+    /// <summary>Records that the leader has appended a batch, which paces the next one.</summary>
     public void OnBatch(LogIndex end) => _pace.OnBatch(end, _context.Now);
 
-    /// <summary>The core has it from now on, and will say when it ends.</summary>
+    /// <summary>Registers a call that is passed to the Raft core. The core reports its completion.</summary>
     public void Open(GroupCall call)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
         _open.Add(call);
     }
 
-    /// <summary>Hands commands to the core.</summary>
+    /// <summary>Passes commands to the Raft core, through the retrier if the call has retries.</summary>
     public void Submit(CommandCall call, RaftEffects effects)
     {
         Open(call);
@@ -97,14 +97,14 @@ internal sealed class GroupCalls
             SubmitOnce(call, effects);
     }
 
-    /// <summary>The query has to wait until the node has been online.</summary>
+    /// <summary>Holds back a weak query until the node has been online.</summary>
     public void AddEarly(GroupCall query)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
         _early.Add(query, _context.Now);
     }
 
-    /// <summary>Ends the calls of which a turn knows how they end. The state that their callers look at is published before.</summary>
+    /// <summary>Completes the calls that a step has decided. The status must be published first, so that their callers see it.</summary>
     public void Complete(RaftEffects batch, GroupDriver driver)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
@@ -132,7 +132,7 @@ internal sealed class GroupCalls
             _drained.TrySetResult();
     }
 
-    /// <summary>The group has ended.</summary>
+    /// <summary>Fails all calls that have left the queue, because the group has stopped.</summary>
     /// <param name="error">As in <see cref="CallQueue.Close"/>.</param>
     public void Fail(Func<OfflineOutcome?, Exception> error)
     {
@@ -141,14 +141,14 @@ internal sealed class GroupCalls
             call.Fail(error(call.CommandCount > 0 ? OfflineOutcome.NotSubmitted : null));
         _redirected.Clear();
         foreach (var call in _taken)
-            call.Fail(error(OutcomeOf(call))); // of those that had begun it is said once more, without effect
+            call.Fail(error(OutcomeOf(call))); // started calls are failed again below, which has no effect
         foreach (var call in _open)
             call.Fail(error(OutcomeOf(call)));
         _open.Clear();
         _early.Fail(error(null));
     }
 
-    /// <summary>What became of the commands of a call that the core had, or was about to get.</summary>
+    /// <summary>The outcome of a call that was passed to the Raft core, or was about to be.</summary>
     private static OfflineOutcome? OutcomeOf(GroupCall call) => call switch
     {
         CommandCall { Retry: { Phase: RetryPhase.Waiting } held } => held.Failure.Outcome,
@@ -176,10 +176,10 @@ internal sealed class GroupCalls
         _redirected.Clear();
     }
 
-    /// <returns>The call, if its commands are no longer under way.</returns>
+    /// <returns>The call, if its commands are no longer in flight.</returns>
     private CommandCall? Complete(in CommandCompletion completion, in RaftStatus status, GroupTraces traces)
     {
-        var call = (CommandCall)completion.Token; // as submitted
+        var call = (CommandCall)completion.Token; // Submit passes the call as the token
         if (call.Retry is { } retry && !_retrier.TryEnd(retry, completion, _context.Now))
             return null;
         if (call.Retry is null && completion.Failure == CommandFailure.Redirected)
@@ -196,14 +196,14 @@ internal sealed class GroupCalls
             traces.Fed(trace, fed, status.Term);
         var isUnderWay = call.Mode == SubmitMode.Feed && completion.Assigned is { } range && range.End > status.Committed.Index;
         if (isUnderWay)
-            _fed.Appended(completion.Assigned!.Value.End, call.CommandCount, call.CommandBytes); // as just seen
+            _fed.Appended(completion.Assigned!.Value.End, call.CommandCount, call.CommandBytes); // isUnderWay implies an assigned range
         call.Result.TrySetResult(completion);
         return isUnderWay ? null : call;
     }
 
     private void Complete(in QueryCompletion completion, in RaftStatus status)
     {
-        var call = (StrongQueryCall)completion.Token; // as asked
+        var call = (StrongQueryCall)completion.Token; // Ask passes the call as the token
         if (completion.Outcome == QueryOutcome.Redirected)
         {
             _redirected.Add(call);

@@ -1,9 +1,9 @@
 namespace Mosaik.Groups.Driver.Calls;
 
-/// <summary>Why a call failed and what can be done, in words for the messages of exceptions.</summary>
+/// <summary>The parts of exception messages that explain why a call failed and what the caller can do.</summary>
 internal static class OfflineText
 {
-    /// <summary>The cause, and who is missing if that is why there is no leader.</summary>
+    /// <summary>The cause, followed by the missing voters if their absence is why there is no leader.</summary>
     public static string Of(OfflineReason reason, string? missingVoters) =>
         missingVoters is null ? Of(reason) : $"{Of(reason)} ({missingVoters})";
 
@@ -30,7 +30,7 @@ internal static class OfflineText
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, null),
     };
 
-    /// <summary>What became of the commands, as a sentence.</summary>
+    /// <summary>The outcome of the commands, as a sentence.</summary>
     public static string Of(OfflineOutcome outcome, OfflineReason reason) => outcome switch
     {
         OfflineOutcome.NotSubmitted when reason is OfflineReason.Diverged or OfflineReason.TooLarge => "Nothing was submitted.",

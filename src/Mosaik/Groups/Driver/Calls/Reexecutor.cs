@@ -9,8 +9,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
-/// Executes again, in their order, the commands that were taken back on this node. All members that had them may do so: each command has
-/// the same id on all of them, so the group applies it once.
+/// Re-executes, in their order, the commands that were rolled back on this node. Every member that had them may do so: a command has the same
+/// deduplication id on all members, so the group applies it once.
 /// </summary>
 internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, GroupMachine<TCommand, TQuery, TResult> machine)
 {
@@ -19,7 +19,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
 
     private readonly GroupContext _context = driver.Context;
 
-    /// <summary>Begins; ends with the group.</summary>
+    /// <summary>Starts the background task, which runs until the group stops.</summary>
     public void Start()
     {
         var divergences = driver.Divergences.Subscribe();
@@ -53,7 +53,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         }
     }
 
-    /// <summary>Submits the next commands: a single one where the machine wants to see the state before each.</summary>
+    /// <summary>Submits the next batch. It has a single command if the state machine reconsiders each command against the current state.</summary>
     private Task<BatchOutcome>? TrySubmit(Work work)
     {
         if (!driver.IsOnline)
@@ -85,16 +85,16 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         return OutcomeOf(call);
     }
 
-    /// <summary>Another member has dealt with all before the last one that is applied, though the group may have forgotten their ids.</summary>
+    /// <summary>Skips past the last applied command. Another member has handled all earlier ones, even if their ids were evicted.</summary>
     private int FirstOpen(Work work)
     {
         var at = work.Divergence.Lost.Count;
-        while (at > work.Next && !machine.Once!.Contains(IdOf(work, at - 1))) // the option needs it
+        while (at > work.Next && !machine.Once!.Contains(IdOf(work, at - 1))) // re-execution requires deduplication
             at--;
         return at;
     }
 
-    private bool IsApplied(UniqueId id) => machine.Once!.Contains(id) || driver.HasOriginalOf(id); // as above
+    private bool IsApplied(UniqueId id) => machine.Once!.Contains(id) || driver.HasOriginalOf(id); // re-execution requires deduplication
 
     private UniqueId IdOf(Work work, int at)
     {
@@ -103,7 +103,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         return LostCallId.Of(driver.GroupId, entry, work.Divergence.Lineage);
     }
 
-    /// <summary>Null = it is left out.</summary>
+    /// <summary>Lets the state machine reconsider a command, and encodes the result. Returns null if the command is skipped.</summary>
     private ReadOnlyMemory<byte>? Encode(TCommand command, UniqueId id)
     {
         try
@@ -112,7 +112,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
             {
                 if (!verdict.HasValue)
                     return null;
-                command = verdict.Value!; // there is one
+                command = verdict.Value!; // HasValue was checked
             }
 
             return CommandEncoder.Encode(machine.Commands, [command], _context.Options, id).Commands[0];
@@ -132,7 +132,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
 
         public int LeftOut { get; private set; }
 
-        /// <summary>Whether others may have got far ahead, because this node was offline.</summary>
+        /// <summary>Whether other members may have re-executed many of the commands already, because this node was offline.</summary>
         public bool MayBeBehind { get; private set; } = true;
 
         /// <summary>Where the submitted batch ends, and how many of its commands were skipped.</summary>
@@ -151,7 +151,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
     }
 }
 
-/// <summary>What is logged about it.</summary>
+/// <summary>Log messages about re-execution.</summary>
 internal static partial class ReexecutionLog
 {
     [LoggerMessage(4070, LogLevel.Warning,

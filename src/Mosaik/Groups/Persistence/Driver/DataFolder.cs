@@ -8,10 +8,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Persistence.Driver;
 
-/// <summary>The data directory of a node: its lock, its identity, and the folders of its groups (docs/protocol/storage.md). Thread-safe.</summary>
+/// <summary>The data directory of a node: its lock, its identity, and its groups' directories (docs/protocol/storage.md). Thread-safe.</summary>
 internal sealed class DataFolder : IDisposable
 {
-    /// <summary>The folder with one for each group.</summary>
+    /// <summary>The name of the directory that has one subdirectory for each group.</summary>
     public const string GroupsName = "groups";
 
     private const string Property = "NetworkOptions.DataDirectory";
@@ -22,7 +22,7 @@ internal sealed class DataFolder : IDisposable
     private readonly IDisposable _folderLock;
     private readonly TaskScheduler _scheduler;
 
-    // Who has asked last for the folder of a group.
+    // For each group, the latest reservation of its directory. It completes when it is released.
     private readonly Dictionary<GroupId, Completion> _users = [];
     private bool _isDisposed;
 
@@ -36,7 +36,7 @@ internal sealed class DataFolder : IDisposable
     /// <summary>The node's identity.</summary>
     public SecretKey Key { get; }
 
-    /// <summary>Has a folder for each group.</summary>
+    /// <summary>The parent of the groups' directories.</summary>
     public IDisk Groups { get; }
 
     public FolderIndex Index { get; }
@@ -45,15 +45,15 @@ internal sealed class DataFolder : IDisposable
 
     public JournalLimits Limits { get; }
 
-    /// <summary>Locks the directory, and finds out who this node is; null where there is none.</summary>
-    /// <param name="path">The directory.</param>
-    /// <param name="setup">Of tests.</param>
-    /// <param name="network">The network.</param>
-    /// <param name="key">The identity; null = that of the directory, or a new one.</param>
-    /// <param name="random">For a new one.</param>
-    /// <param name="scheduler">The node's.</param>
-    /// <exception cref="MosaikConfigurationException">It is in use, or belongs to another node or network.</exception>
-    /// <exception cref="StorageException">It cannot be read or written.</exception>
+    /// <summary>Locks the data directory, and reads or creates the node's identity. Returns null if the node has no data directory.</summary>
+    /// <param name="path">The directory, or null.</param>
+    /// <param name="setup">Overrides for tests.</param>
+    /// <param name="network">The network that the directory must belong to.</param>
+    /// <param name="key">The configured key. If null, the directory's key is used, or a new one is created.</param>
+    /// <param name="random">The source of a new key.</param>
+    /// <param name="scheduler">The node's scheduler.</param>
+    /// <exception cref="MosaikConfigurationException">The directory is in use, or belongs to another node or network.</exception>
+    /// <exception cref="StorageException">The directory cannot be read or written.</exception>
     public static DataFolder? Open(
         string? path, DiskSetup setup, NetworkId network, SecretKey? key, RandomSource random, TaskScheduler scheduler)
     {
@@ -68,7 +68,7 @@ internal sealed class DataFolder : IDisposable
                 + "data directory");
             key = Identify(disk, network, key, random);
             var groups = disk.Open(GroupsName);
-            disk.FlushNames(); // a process that was killed may have made the folder only
+            disk.FlushNames(); // a killed process may have created the directory without an fsync
             var folder = new DataFolder(groups, held, key, setup, scheduler);
             held = null;
             return folder;
@@ -76,7 +76,7 @@ internal sealed class DataFolder : IDisposable
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             var isFull = error is IOException io && disk?.IsFull(io) == true;
-            throw new StorageException(disk?.Path ?? path!, isFull ? StorageProblem.Full : StorageProblem.Failed, error); // one is there
+            throw new StorageException(disk?.Path ?? path!, isFull ? StorageProblem.Full : StorageProblem.Failed, error); // disk or path is set
         }
         finally
         {
@@ -84,8 +84,8 @@ internal sealed class DataFolder : IDisposable
         }
     }
 
-    /// <summary>Asks for the folder of a group: a member that is being left may still write to it.</summary>
-    /// <returns>When it is free, and what gives it back.</returns>
+    /// <summary>Reserves the directory of a group. A previous member that is shutting down may still be writing to it.</summary>
+    /// <returns>A task that completes when the directory is free, and the action that releases the reservation.</returns>
     public (Task Free, Action Release) Reserve(GroupId group)
     {
         var released = new Completion(_scheduler);
@@ -110,7 +110,7 @@ internal sealed class DataFolder : IDisposable
         _ => StorageProblem.Failed,
     }, error);
 
-    /// <summary>The lock goes when no group writes any more.</summary>
+    /// <summary>Releases the directory's lock as soon as no group has a reservation.</summary>
     public void Dispose()
     {
         lock (_lock)

@@ -1,4 +1,4 @@
 namespace Mosaik.Groups.Persistence.Driver;
 
-/// <summary>A group that is being left has stopped waiting for its disk.</summary>
+/// <summary>Thrown when a group that is shutting down gives up waiting for an unresponsive disk.</summary>
 internal sealed class DiskHangsException() : Exception("The disk does not respond.");

@@ -3,7 +3,7 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// <summary>Work that blocks on the disk, and therefore runs on a thread of <see cref="DiskWorkers"/>.</summary>
 internal sealed class DiskJob(Action body)
 {
-    /// <summary>What it threw.</summary>
+    /// <summary>The exception that the work threw, if any.</summary>
     public Exception? Error { get; private set; }
 
     /// <summary>Set on the group's loop after <see cref="Run"/> has returned.</summary>

@@ -6,9 +6,9 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Persistence.Driver;
 
-/// <summary>The disk jobs that a group's loop has started. A disk that hangs keeps the group offline, but never from being left.</summary>
+/// <summary>Tracks the disk jobs that a group's loop has started. A hung disk keeps the group offline, but never prevents leaving it.</summary>
 /// <param name="context">The group's context.</param>
-/// <param name="workers">Where the jobs run.</param>
+/// <param name="workers">The threads that run the jobs.</param>
 /// <param name="isLeaving">Whether the application is leaving the group.</param>
 internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<bool> isLeaving)
 {
@@ -44,7 +44,7 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
         }
     }
 
-    /// <summary>Runs a job between two turns, and throws what it throws.</summary>
+    /// <summary>Runs a job between two steps of the loop, and rethrows its exception.</summary>
     /// <exception cref="DiskHangsException">The group is being left, and the disk does not respond.</exception>
     public async Task RunAsync(Action body)
     {

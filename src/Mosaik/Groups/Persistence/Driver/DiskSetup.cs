@@ -3,14 +3,14 @@ using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Driver;
 
-/// <summary>For tests and the simulation: another disk than the operating system's, or other limits.</summary>
+/// <summary>Lets tests and the simulation replace the operating system's disk and the journal's limits.</summary>
 internal sealed record DiskSetup
 {
-    /// <summary>Takes the place of the data directory.</summary>
+    /// <summary>The disk to use instead of the data directory.</summary>
     public IDisk? Disk { get; init; }
 
     public JournalLimits Limits { get; init; } = new();
 
-    /// <summary>How long the disk takes for a job.</summary>
+    /// <summary>A simulated delay that is awaited before each job.</summary>
     public Func<Task>? Latency { get; init; }
 }

@@ -3,13 +3,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Persistence.Driver;
 
-/// <summary>Runs what blocks on the disk, for all groups of a node.</summary>
+/// <summary>Runs blocking disk I/O for all groups of a node.</summary>
 /// <remarks>
-/// The threads of the pool must not wait for a flush: few are there, and heartbeats need them. So jobs get threads of their own, as many as
-/// run at once, which end when they have been idle. On another scheduler they run there, so that a simulation stays on its one thread.
+/// Thread pool threads must not block in an fsync, because there are few of them and heartbeats need them. Jobs therefore run on dedicated threads,
+/// which start on demand and exit when idle. With a custom scheduler, jobs run on that scheduler, so that a simulation stays on one thread.
 /// </remarks>
-/// <param name="scheduler">The node's.</param>
-/// <param name="before">For simulations: what a job waits for first.</param>
+/// <param name="scheduler">The node's scheduler.</param>
+/// <param name="before">For simulations: a delay that is awaited before each job.</param>
 internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? before)
 {
     private const int MostThreads = 16;
@@ -21,7 +21,7 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? before)
     private int _idle;
     private bool _isClosed;
 
-    /// <summary>Runs a job, and says so from any thread.</summary>
+    /// <summary>Starts a job. The callback runs on the job's thread when the job has finished.</summary>
     public void Start(DiskJob job, Action<DiskJob> done)
     {
         if (scheduler != TaskScheduler.Default)
@@ -48,7 +48,7 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? before)
             _ = Task.Factory.StartNew(Work, CancellationToken.None, TaskCreationOptions.LongRunning, scheduler); // never fails
     }
 
-    /// <summary>Runs something, and throws what it throws.</summary>
+    /// <summary>Runs an action as a job, and rethrows its exception.</summary>
     public ValueTask RunAsync(Action body)
     {
         var ended = new Completion(scheduler);
@@ -56,7 +56,7 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? before)
         return ended.WaitAsync();
     }
 
-    /// <summary>Threads end as soon as they are idle.</summary>
+    /// <summary>Makes the threads exit as soon as they are idle.</summary>
     public void Close()
     {
         lock (_queue)

@@ -11,7 +11,7 @@ internal sealed class FolderIndex(IDisk groups)
     private readonly Dictionary<string, GroupFile> _known = new(StringComparer.Ordinal);
 
     /// <summary>The groups whose files match, ordered by id.</summary>
-    /// <param name="isMatch">Looks only at lines that never change.</param>
+    /// <param name="isMatch">The filter. It is also applied to cached files, so it must read only lines that never change.</param>
     public List<(GroupId Id, GroupFile File)> Find(Func<GroupFile, bool> isMatch)
     {
         List<(GroupId, GroupFile)> found = [];

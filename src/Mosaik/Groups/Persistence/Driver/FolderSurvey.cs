@@ -41,7 +41,7 @@ internal sealed record FolderSurvey(IReadOnlyList<GroupSighting> Groups, IReadOn
         if (Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(context.Definition.BaseId, safety) == id)
             return true;
 
-        // Earlier releases recorded no definition. The key of a collection is derived from its name, but that of a group says too little.
+        // Earlier releases recorded no definition. A collection's key is derived from its name, but a group's key does not identify the group.
         return file.Definition is null
             ? context.Options.Collection is not null
             : file.Definition == about.Definition || (about.Identity is not null && file.Identity == about.Identity);

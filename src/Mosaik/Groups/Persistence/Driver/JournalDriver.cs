@@ -14,14 +14,14 @@ namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>Owns the <see cref="JournalCore"/> of one group: opens its directory, runs its jobs, and handles their errors.</summary>
 /// <remarks>
-/// <para>A full disk and a flush that hangs are outages: the member is suspended and keeps its memory, which has everything that the disk
-/// has. After a full disk the journal is read again as at a start, because a failed write leaves the files in an unknown state, and then
-/// receives what it lacks. Any other error stops the group.</para>
-/// <para>It belongs to the group's loop.</para>
+/// <para>A full disk and a hung fsync are outages: the member is suspended and keeps its in-memory state, which includes everything on the disk.
+/// After a full disk, the journal is replayed as at startup, because a failed write leaves the files in an unknown state, and the missing entries are
+/// written again. Any other error stops the group.</para>
+/// <para>Only the group's loop uses this class.</para>
 /// </remarks>
 internal sealed class JournalDriver
 {
-    // Counted in looks, not in time: a process that was suspended has not waited.
+    // A hung fsync is detected by counting polls instead of elapsed time, so that a paused process does not blame its disk.
     private const int MostLooks = 12;
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
 
@@ -59,7 +59,7 @@ internal sealed class JournalDriver
     /// <inheritdoc cref="StorageMetrics.Totals"/>
     public DiskTotals Totals => _metrics.Totals;
 
-    /// <summary>Why the member has to stay away from its peers; null while the disk works.</summary>
+    /// <summary>The disk outage because of which the member must disconnect from its peers, or null while the disk works.</summary>
     public GroupSuspension? Outage { get; private set; }
 
     /// <inheritdoc cref="JournalCore.IsBacklogged"/>
@@ -89,9 +89,9 @@ internal sealed class JournalDriver
 
     private string Path => _data.PathOf(_id);
 
-    /// <summary>Reads the directory, and makes this node the member that it remembers.</summary>
-    /// <param name="settings">The settings of the core, which has not started.</param>
-    /// <param name="machine">Saves the state; null if all entries are kept.</param>
+    /// <summary>Opens and replays the directory. In Majority, the node then continues as the incarnation that is stored there.</summary>
+    /// <param name="settings">The settings of the Raft core, which has not started. This method updates them.</param>
+    /// <param name="machine">Takes snapshots, or null if the state machine cannot and all entries are kept.</param>
     /// <param name="seed">The directory from the time without a quorum that this one replaces, if any.</param>
     /// <param name="converts">Whether the seed becomes the content of this directory.</param>
     /// <returns>The journal; null if this release would misread its entries. No file has been changed then.</returns>
@@ -119,15 +119,15 @@ internal sealed class JournalDriver
             StorageLog.SnapshotSkipped(_context.Logger, _id, name, Path);
         settings.MayFound &= !opened.IsRenewed;
 
-        // Available flushes late: it may have forgotten a term that it has led, and so is another member at every start.
+        // Available fsyncs lazily, so a crash can lose a term that the node has led. The node therefore gets a new incarnation at every start.
         if (settings.IsDurable)
             settings.Incarnation = opened.Files.Incarnation;
         _context.Remember(settings.Incarnation);
         return opened;
     }
 
-    /// <summary>Before the inputs of a step: takes in the completed jobs.</summary>
-    /// <returns>The index that has become durable, if a batch has completed.</returns>
+    /// <summary>Before the inputs of a step: handles the completed jobs, or tries to recover from a full disk.</summary>
+    /// <returns>The durable index, if a batch has completed.</returns>
     /// <exception cref="StorageException">The disk has failed.</exception>
     public LogIndex? Advance()
     {
@@ -183,7 +183,7 @@ internal sealed class JournalDriver
         return IsFull || Journal.IsIdle;
     }
 
-    /// <summary>The error for a folder that has less than others know it to have had. It is marked when it is closed.</summary>
+    /// <summary>Creates the exception for a stale restore. Passing it to <see cref="CloseAsync"/> marks the directory.</summary>
     public StorageException OldCopy(string evidence) => new(Path, StorageProblem.OldCopy, new IOException($"{evidence}."));
 
     /// <summary>Waits for the jobs that are running, and releases the directory. If the disk hangs, that continues in the background.</summary>
@@ -226,7 +226,7 @@ internal sealed class JournalDriver
     private OpenedJournal? Open(RaftSettings settings, GroupId? seed, bool converts)
     {
         var disk = _data.Groups.Open($"{_id}");
-        _data.Groups.FlushNames(); // a process that was killed may have made the folder only
+        _data.Groups.FlushNames(); // a killed process may have created the directory without an fsync
         if (_context.Layouts is { } layouts && !(layouts.Admits(disk) && (seed is null || layouts.Admits(_data.Groups.Open($"{seed}")))))
             return null;
         if (converts && seed is { } source)
@@ -246,7 +246,7 @@ internal sealed class JournalDriver
         _folder = folder;
         _recorder = record is null ? null : new LayoutRecorder(_context, _jobs, folder, record);
 
-        // The only voter has nobody to get its memory from.
+        // A sole voter has no peer to fetch its data from, so its corrupted journal is never replaced by an empty one.
         var isOnlyVoter = settings is { Voters: 1, DesiredVoters: 1, IsVoter: true };
         return folder.Open(_log, mayRenew: !isOnlyVoter, _context.Random, _data.Limits.Segments);
     }
@@ -318,9 +318,9 @@ internal sealed class JournalDriver
 
     private void Reopen(Incarnation incarnation, LogIndex flushed)
     {
-        // Reading the journal is expensive, so a segment's worth of space is tried first.
+        // Replaying the journal is expensive, so first check that the disk has space for a segment.
         JournalFiles.PrepareSegment(_data.Groups.Open($"{_id}"), _data.Limits.Segments.Smallest);
-        _reopened = _folder!.Open(new InMemoryLogStore(), mayRenew: false, _context.Random, _data.Limits.Segments); // it was open before
+        _reopened = _folder!.Open(new InMemoryLogStore(), mayRenew: false, _context.Random, _data.Limits.Segments); // Open has set it
         if (_reopened.Files.Incarnation != incarnation || _reopened.Log.Last.Index < flushed)
             throw new IOException("Files were removed from the directory while the group was running.");
     }

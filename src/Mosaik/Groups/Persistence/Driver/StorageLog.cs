@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Driver;
 
-/// <summary>Log messages about the folders of groups; event ids 41xx.</summary>
+/// <summary>Log messages about the directories of groups. Most have event ids 41xx.</summary>
 internal static partial class StorageLog
 {
     [LoggerMessage(4101, LogLevel.Information,

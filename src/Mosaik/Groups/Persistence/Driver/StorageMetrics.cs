@@ -27,7 +27,7 @@ internal sealed class StorageMetrics
         GuardedCounter.Begin(_labels, _flushes, _time);
     }
 
-    /// <summary>The same for those who ask the node. Any thread may.</summary>
+    /// <summary>The same values, for the node's status report. Any thread may read them.</summary>
     public DiskTotals Totals => new(Volatile.Read(ref _lastBytes), Volatile.Read(ref _flushCount), new TimeSpan(Volatile.Read(ref _flushTicks)));
 
     public void Flushed(TimeSpan time, long bytes)

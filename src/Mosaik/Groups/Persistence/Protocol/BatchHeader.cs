@@ -4,25 +4,25 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The head of a batch, which is what one flush makes durable.</summary>
-/// <remarks>Every batch tells term and vote: they need no file of their own, and one that follows a torn one has them.</remarks>
-/// <param name="Salt">That of the segment.</param>
-/// <param name="Number">Of the first batch that it stands for; they count on across segments.</param>
-/// <param name="Covers">How many it stands for: more than 1 where several were joined.</param>
-/// <param name="BodyLength">Bytes behind the head.</param>
+/// <summary>The header of a batch. A batch is the unit of group commit: one fsync makes it durable.</summary>
+/// <remarks>Every header repeats the term and the vote, so they need no file of their own, and the batch after a torn write has them too.</remarks>
+/// <param name="Salt">The salt of the segment.</param>
+/// <param name="Number">The batch number. The numbering continues across segments.</param>
+/// <param name="Covers">How many batch numbers this batch represents: more than 1 if several batches were joined.</param>
+/// <param name="BodyLength">The length of the body, which follows the header.</param>
 /// <param name="Term">The current term.</param>
-/// <param name="Vote">Who was voted for in it.</param>
-/// <param name="Committed">An index that was known to be committed: a restart applies up to there at once.</param>
+/// <param name="Vote">The candidate that the member voted for in that term.</param>
+/// <param name="Committed">An index that was known to be committed. After a restart, entries up to this index are applied immediately.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct BatchHeader(
     ulong Salt, ulong Number, uint Covers, int BodyLength, Term Term, GroupMember? Vote, LogIndex Committed)
 {
-    /// <summary>Bytes before the body.</summary>
+    /// <summary>The length of the header in bytes.</summary>
     public const int Length = 104;
 
     private const int SumAt = Length - sizeof(ulong);
 
-    /// <summary>The number of the batch after it.</summary>
+    /// <summary>The number of the next batch.</summary>
     public ulong Next => Number + Covers;
 
     private static ReadOnlySpan<byte> Magic => "MOSKBAT1"u8;
@@ -30,7 +30,7 @@ internal readonly record struct BatchHeader(
     /// <summary>The bytes that a batch with such a body occupies in a segment.</summary>
     public static long SizeOfBatch(long bodyBytes) => JournalBlock.RoundUp(Length + bodyBytes);
 
-    /// <summary>Writes the head in front of a body that is in place already.</summary>
+    /// <summary>Writes the header and the checksum. The body must already be in the buffer.</summary>
     public void Write(Span<byte> batch)
     {
         var head = batch[..Length];
@@ -51,7 +51,7 @@ internal readonly record struct BatchHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(head[SumAt..], SumOf(batch, BodyLength));
     }
 
-    /// <summary>Reads a batch that begins here; false when there is none of this segment, or not the whole of it.</summary>
+    /// <summary>Reads a header. Returns false unless the bytes start with a complete batch that has this salt and a valid checksum.</summary>
     public static bool TryRead(ReadOnlySpan<byte> bytes, ulong salt, out BatchHeader header)
     {
         header = default;

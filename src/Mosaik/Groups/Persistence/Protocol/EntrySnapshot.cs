@@ -4,8 +4,8 @@ using Mosaik.Postcard;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// What stands for the state of a machine that cannot save itself: all entries up to one, without the room that each flush has left behind
-/// its own. A piece is the body of a batch.
+/// The snapshot of a state machine that cannot take snapshots: all log entries up to an index, without the block padding that follows each batch in a
+/// segment. Each piece is encoded as the body of a batch.
 /// </summary>
 internal sealed class EntrySnapshot(ILogStore log, LogIndex last) : ISnapshotReader
 {

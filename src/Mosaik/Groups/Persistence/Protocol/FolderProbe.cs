@@ -17,7 +17,6 @@ internal sealed class FolderProbe : IJournalReader
     /// <summary>Whether the member has had log entries. A directory that cannot be read is assumed to have some.</summary>
     public bool HasEntries { get; private set; }
 
-    /// <summary>Looks at a directory.</summary>
     public static FolderProbe Of(IDisk disk, GroupFile about)
     {
         var names = disk.List();
@@ -29,7 +28,7 @@ internal sealed class FolderProbe : IJournalReader
         }
         catch (IOException)
         {
-            // Opening the directory reports the error. Until then it must not pass for an empty one.
+            // Opening the directory will report the error. Until then, the directory must not be mistaken for an empty one.
             probe.HasEntries = true;
         }
 

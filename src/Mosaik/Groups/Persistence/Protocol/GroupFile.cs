@@ -3,14 +3,13 @@ using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The file <c>group</c>: what a folder is, for people and tools. It is there once the journal is.</summary>
-/// <param name="Label">The collection or the machine.</param>
-/// <param name="Safety">As it is written in settings.</param>
-/// <param name="Family">The same for all groups of one key.</param>
-/// <param name="Condition">What has become of the journal.</param>
+/// <summary>The text file <c>group</c>, which describes a group's directory for people and tools. It is written after the first batch.</summary>
+/// <param name="Label">A description of the collection or the state machine.</param>
+/// <param name="Safety">The safety mode, as it is written in settings.</param>
+/// <param name="Family">A value that all groups with the same key share.</param>
+/// <param name="Condition">The condition of the journal.</param>
 internal sealed record GroupFile(string Label, string Safety, string Family, FolderCondition Condition = FolderCondition.Whole)
 {
-    /// <summary>The name of the file.</summary>
     public const string FileName = "group";
 
     private static readonly string[] Conditions = ["whole", "damaged", "renewed", "old-copy"];
@@ -18,10 +17,10 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
     /// <summary>The name that the application gave to the collection or group; null if it is not known.</summary>
     public string? Name { get; init; }
 
-    /// <summary>The same for all groups that compete for one name; null in a directory that only earlier releases have opened.</summary>
+    /// <summary>A value that all groups competing for one name share; null in a directory that only earlier releases have opened.</summary>
     public string? Definition { get; init; }
 
-    /// <summary>For a hosted group: derived from its name and signature, so that it is found when its key has changed.</summary>
+    /// <summary>For a hosted group: a value derived from its name and signature, by which the directory is found after the key has changed.</summary>
     public string? Identity { get; init; }
 
     /// <summary>The id of the group without a quorum that this one has replaced.</summary>
@@ -30,11 +29,11 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
     /// <summary>The layout of the types in the entries, in Base64; null if it is not known.</summary>
     public string? Layout { get; init; }
 
-    /// <summary>A label without the id that a collection has in it.</summary>
+    /// <summary>Returns a label without the collection id that it may contain.</summary>
     public static string DescriptionOf(string label) =>
         string.Join(' ', label.Split(' ').Where(static word => word.Length != 2 * UniqueId.Length || !word.All(char.IsAsciiHexDigit)));
 
-    /// <summary>Null when there is none.</summary>
+    /// <summary>Reads the file, or returns null if it does not exist.</summary>
     public static GroupFile? Read(IDisk disk)
     {
         if (TextFile.Read(disk, FileName, "label", "safety", "family", "condition") is not { } values)
@@ -63,18 +62,18 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
     }
 }
 
-/// <summary>What has become of the journal in a folder.</summary>
+/// <summary>The condition of the journal in a group's directory.</summary>
 internal enum FolderCondition
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>The journal is intact.</summary>
     Whole,
 
-    /// <summary>It is damaged, and being put aside.</summary>
+    /// <summary>The journal is corrupted, and its files are being quarantined.</summary>
     Damaged,
 
-    /// <summary>It has taken the place of a damaged one.</summary>
+    /// <summary>The journal has replaced a corrupted one.</summary>
     Renewed,
 
-    /// <summary>It has less than other members know it to have had.</summary>
+    /// <summary>The directory is a stale restore: it lacks data that other members know it had persisted.</summary>
     OldCopy,
 }

@@ -5,21 +5,21 @@ using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The folder of one group, and what is done with one that is not as it was left (docs/protocol/storage.md#starting).</summary>
-/// <param name="disk">The folder.</param>
-/// <param name="group">The group.</param>
-/// <param name="about">What it is.</param>
-/// <param name="voters">The n of Majority(n); 0 = Available.</param>
+/// <summary>Opens the directory of one group, and handles corruption and stale restores (docs/protocol/storage.md#starting).</summary>
+/// <param name="disk">The directory.</param>
+/// <param name="group">The group's id.</param>
+/// <param name="about">The content for its <c>group</c> file.</param>
+/// <param name="voters">The n of Majority(n), or 0 in Available.</param>
 internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, int voters)
 {
     private GroupFile _about = about;
 
-    /// <summary>Reads the folder; an empty one becomes the memory of a new member.</summary>
-    /// <param name="log">Is filled.</param>
-    /// <param name="mayRenew">Whether others may have what is damaged here, so that it can be put aside.</param>
-    /// <param name="random">For incarnation and salts.</param>
-    /// <param name="sizes">Of segments.</param>
-    /// <exception cref="IOException">It cannot be used; the message says why.</exception>
+    /// <summary>Replays the journal. An empty directory gets a new journal with a new incarnation.</summary>
+    /// <param name="log">Receives the entries.</param>
+    /// <param name="mayRenew">Whether a corrupted journal may be quarantined and replaced, because other members may have its data.</param>
+    /// <param name="random">The source of the incarnation and the salts.</param>
+    /// <param name="sizes">The sizes of new segments.</param>
+    /// <exception cref="IOException">The directory cannot be used; the message says why.</exception>
     public OpenedJournal Open(ILogStore log, bool mayRenew, RandomSource random, SegmentSizes sizes)
     {
         var found = GroupFile.Read(disk);
@@ -39,25 +39,25 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         }
         catch (JournalDamagedException damage) when (mayRenew)
         {
-            // First: some of the files, under the old incarnation, would pass for a member that has promised less.
+            // Record the condition first. After a crash, the remaining files would look like the same incarnation with fewer votes and entries.
             (_about with { Condition = FolderCondition.Damaged }).Write(disk);
             return Renew(damage.Message, log, random, sizes);
         }
     }
 
     /// <summary>
-    /// Majority, when a majority is gone for good: this member becomes the whole roster, and all entries that it has are committed. It adds
-    /// whoever comes, up to the usual number. All other members must begin empty.
+    /// Recovers a Majority group that has permanently lost its quorum: this member becomes the only voter, and all its entries are committed. It then
+    /// adds voters as they join, up to the configured number. All other members must start with an empty directory.
     /// </summary>
-    /// <param name="journal">Of a member that does not run, and has entries.</param>
-    /// <param name="self">Its peer.</param>
+    /// <param name="journal">The journal of a stopped member. It must contain entries.</param>
+    /// <param name="self">The member's peer id.</param>
     public static void Recover(OpenedJournal journal, PeerId self) =>
         Recover(journal.Files, journal.Log.Last.Index, journal.HardState.Term, self, TargetSizeOf(journal));
 
-    /// <summary>The same for files whose log ends at an index, in a term.</summary>
+    /// <summary>Appends and commits the recovery configuration entry, given the journal's last index and current term.</summary>
     public static void Recover(JournalFiles files, LogIndex last, Term current, PeerId self, int? targetSize = null)
     {
-        // Far above what those can have reached who went on without it: its entry must not be taken for one of theirs.
+        // The new term must exceed any term that the other members may have reached, so that this entry is not mistaken for one of theirs.
         const ulong Lead = 1 << 20;
         if (last.IsZero)
             throw new InvalidOperationException("This member has no data for the group.");
@@ -68,7 +68,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         files.Write(new JournalBatch(), term, member, index);
     }
 
-    /// <summary>It must never be used again, whoever is there to say so at the next start.</summary>
+    /// <summary>Marks the directory as a stale restore, so that later starts refuse it even if no member is there to detect that again.</summary>
     public void MarkAsStaleRestore() => (_about with { Condition = FolderCondition.OldCopy }).Write(disk);
 
     /// <summary>Replaces the layout of an open directory. After a crash the file has the previous layout or this one.</summary>

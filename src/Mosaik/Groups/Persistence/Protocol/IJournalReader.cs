@@ -3,22 +3,19 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Who is told what a journal says, in the order in which it happened.</summary>
+/// <summary>Receives the records of a journal during replay, in the order in which they were written.</summary>
 internal interface IJournalReader
 {
-    /// <summary>An entry was appended.</summary>
-    /// <param name="index">Where.</param>
-    /// <param name="term">Its term.</param>
-    /// <param name="bytes">Its bytes, valid during the call only.</param>
+    /// <summary>An entry was appended. Its bytes are valid only during the call.</summary>
     void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes);
 
     /// <summary>The entries from an index on were removed.</summary>
     void Truncate(LogIndex at);
 
-    /// <summary>The log begins behind a cursor from now on: the state at it was installed, and lies in a file of its own.</summary>
+    /// <summary>From here on, the log starts after a snapshot that ends at this cursor. The snapshot is a separate file.</summary>
     void BeginBehind(LogCursor cursor);
 
-    /// <summary>Available: to which founding entries of the first term belong, and whether there were plain members.</summary>
+    /// <summary>In Available: the id of the bootstrap that wrote the entries of term 1, and whether the group has ever had a legacy peer.</summary>
     void Lineage(UniqueId? lineage, bool isMixed);
 
     /// <inheritdoc cref="HardState.KnownPeers"/>

@@ -8,11 +8,12 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// What has changed since the last batch, in order. Notes are taken where the log changes, and become bytes where they are written.
+/// The body of one batch: the changes of the log and of the hard state since the previous batch, in order. The group's loop collects the records, and
+/// a disk thread serializes them.
 /// </summary>
 internal sealed class JournalBatch
 {
-    // The largest prefix of a record: its kind and two numbers; that of an entry is its length.
+    // Upper bounds. A record starts with its kind and two numbers, and each entry is prefixed with its length.
     private const int MaxRecordBytes = 1 + 10 + 10 + 5 + UniqueId.Length;
     private const int MaxEntryOverhead = 5;
     private const int MaxMemberBytes = GroupMember.Length + 10 + 10;
@@ -36,13 +37,13 @@ internal sealed class JournalBatch
     /// <summary>Whether entries begin with their <see cref="EntryKind"/>, as in Majority.</summary>
     public bool HasEntryKinds { get; init; }
 
-    /// <summary>Bytes of the entries in it.</summary>
+    /// <summary>The total size of the batch's entries.</summary>
     public long EntryBytes { get; private set; }
 
     /// <summary>Whether nothing has changed.</summary>
     public bool IsEmpty => _records.Count == 0 && _knownPeers is null && _watermarks is null;
 
-    /// <summary>At most so many bytes are written for it, behind the head.</summary>
+    /// <summary>An upper bound for the size of the serialized body.</summary>
     public long MaxBytes => EntryBytes + ((long)_entries.Count * MaxEntryOverhead) + ((long)_records.Count * MaxRecordBytes)
         + MostFor(_knownPeers?.Count) + MostFor(_watermarks?.Count);
 
@@ -82,7 +83,7 @@ internal sealed class JournalBatch
         }
     }
 
-    /// <summary>An entry that follows the last one.</summary>
+    /// <summary>Adds an entry that follows the last entry of the log.</summary>
     public void Append(LogIndex index, Term term, ReadOnlyMemory<byte> bytes)
     {
         if (_records.Count > 0 && CollectionsMarshal.AsSpan(_records)[^1] is { Kind: Kind.Entries } last
@@ -114,7 +115,7 @@ internal sealed class JournalBatch
     /// <inheritdoc cref="IJournalReader.Watermarks"/>
     public void Watermarks(IReadOnlyList<DurableWatermark> marks) => _watermarks = marks;
 
-    /// <summary>Empty again, for the next one.</summary>
+    /// <summary>Empties the batch for reuse.</summary>
     public void Clear()
     {
         _records.Clear();
@@ -122,7 +123,6 @@ internal sealed class JournalBatch
         (EntryBytes, _knownPeers, _watermarks) = (0, null, null);
     }
 
-    /// <summary>Writes the body.</summary>
     public void Write(ref PostcardWriter writer)
     {
         var entry = 0;
@@ -153,7 +153,7 @@ internal sealed class JournalBatch
         WriteMembers(ref writer);
     }
 
-    /// <summary>Tells what a body says. False when it does not say it in this format, though its sum is right.</summary>
+    /// <summary>Replays the records of a body whose checksum is valid. Returns false if this version does not know their format.</summary>
     public static bool TryRead(ReadOnlySpan<byte> body, IJournalReader target)
     {
         var reader = new PostcardReader(body);
@@ -281,7 +281,7 @@ internal sealed class JournalBatch
         }
     }
 
-    /// <summary>A change; of entries the first one, and how many follow each other in one term.</summary>
+    /// <summary>One change. A record of entries has the index of the first entry, and the count of consecutive entries with the same term.</summary>
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Record(Kind Kind, LogIndex Index, Term Term, int Count, UniqueId? Lineage = null);
 }

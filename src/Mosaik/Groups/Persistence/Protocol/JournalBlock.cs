@@ -1,17 +1,17 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// The unit of a journal (docs/protocol/storage.md). Each batch begins on a block of its own, so that nothing that was flushed is ever
-/// written again: a disk that loses power tears only what it is writing.
+/// The alignment unit of a journal (docs/protocol/storage.md). Each batch starts at a block boundary, so that a write never touches a block that
+/// holds an earlier batch. A torn write can therefore corrupt only the batch that is being written.
 /// </summary>
 internal static class JournalBlock
 {
-    /// <summary>Bytes; a multiple of every sector size in use.</summary>
+    /// <summary>The block size in bytes, which is a multiple of every sector size in use.</summary>
     public const int Size = 4096;
 
     /// <summary>The format that this version writes; it reads no other.</summary>
     public const uint Format = 1;
 
-    /// <summary>How many bytes something takes when the next thing begins on a block of its own.</summary>
+    /// <summary>Rounds a size up to whole blocks.</summary>
     public static long RoundUp(long bytes) => (bytes + Size - 1) / Size * Size;
 }

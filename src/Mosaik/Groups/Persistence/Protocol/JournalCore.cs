@@ -24,14 +24,14 @@ internal sealed partial class JournalCore
     private readonly bool _isSynchronous;
     private readonly PendingLog _pending;
 
-    // The hard state of the last request, of the last batch that began, and of the last batch that completed.
+    // The hard state of the last write request, of the last batch that was started, and of the last batch that was fsynced.
     private HardState _requested, _begun, _durable;
     private JournalUsage _usage;
     private TimeSpan _lastBatchAt;
     private ulong _preallocatedAfter;
     private bool _isWriting, _isPreallocating, _isClosing;
 
-    // Whether the last batch is empty. It proves that the batch before it was complete, so that corruption there is not taken for a torn write.
+    // Whether the last batch is empty. It proves that the batch before it was complete, so that corruption there is not mistaken for a torn write.
     private bool _isSealed;
 
     /// <param name="journal">What was read from the disk. Its log is the one that Raft continues, and this class only reads it.</param>
@@ -82,7 +82,7 @@ internal sealed partial class JournalCore
         }
     }
 
-    /// <summary>Takes over the changes of one step of Raft.</summary>
+    /// <summary>Adds the write request of one Raft step to the next batch.</summary>
     public void Accept(WriteRequest request)
     {
         Invariant.Always(request.HardState.Term >= _requested.Term, "the term never decreases");
@@ -114,11 +114,11 @@ internal sealed partial class JournalCore
             Begin(NextBatch(), now);
     }
 
-    /// <summary>Takes the outcome of a job.</summary>
+    /// <summary>Handles the outcome of a job.</summary>
     /// <param name="job">The job.</param>
-    /// <param name="error">What it threw, if anything.</param>
+    /// <param name="error">The exception that the job threw, if any.</param>
     /// <param name="usage">The writer's current <see cref="JournalWriter.Usage"/>.</param>
-    /// <returns>The index to pass to Raft as durable, if the job was a batch.</returns>
+    /// <returns>The durable index to pass to Raft, if the job was a batch.</returns>
     /// <exception cref="IOException">A batch has failed.</exception>
     public LogIndex? Complete(JournalJob job, Exception? error, JournalUsage usage)
     {

@@ -1,4 +1,4 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Something that was once on the disk is not there any more. What is left proves nothing: it is never guessed.</summary>
+/// <summary>The journal is corrupted: data that was once durable is missing or unreadable. Replay never guesses from what is left.</summary>
 internal sealed class JournalDamagedException(string problem) : IOException(problem);

@@ -2,16 +2,16 @@ using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// Without its last segment a journal looks whole, and has forgotten what was promised last. So an empty file names that segment.
+// A journal that has lost its last segment looks intact, but lacks the latest votes and entries. An empty marker file therefore names that segment.
 internal sealed partial class JournalFiles
 {
-    /// <summary>The ending of the marker that names the last segment.</summary>
+    /// <summary>The file extension of the marker.</summary>
     public const string NewestEnding = ".newest";
 
     private ulong _named;
 
-    /// <summary>Before anything is changed in a folder: is the segment there that was the last one?</summary>
-    /// <exception cref="JournalDamagedException">It is not.</exception>
+    /// <summary>Checks that the segment named by the marker, or a later one, exists. It must be called before the directory is modified.</summary>
+    /// <exception cref="JournalDamagedException">The segment is missing.</exception>
     public static void CheckNewest(IDisk disk)
     {
         var names = disk.List();
@@ -19,7 +19,7 @@ internal sealed partial class JournalFiles
             throw new JournalDamagedException($"{NameOf(newest, SegmentExtension)} is missing");
     }
 
-    /// <summary>After a batch, before anything is promised by it. An older mark that a power cut brings back is true as well.</summary>
+    /// <summary>Updates the marker before a batch is acknowledged. An older marker that a power failure brings back is harmless.</summary>
     public void NameNewest()
     {
         if (_named == _segment.Number)

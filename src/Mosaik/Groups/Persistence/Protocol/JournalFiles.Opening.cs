@@ -5,19 +5,19 @@ using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// Reading what is there (docs/protocol/storage.md#starting).
+// Replays the journal at startup (docs/protocol/storage.md#starting).
 internal sealed partial class JournalFiles
 {
-    /// <summary>Reads the journal, and gets ready to go on with it. An empty folder is one that remembers nothing.</summary>
-    /// <param name="disk">The group's folder.</param>
-    /// <param name="group">The group.</param>
-    /// <param name="incarnation">The memory that the folder becomes if it is empty.</param>
-    /// <param name="random">For the salts of segments.</param>
-    /// <param name="log">Is filled.</param>
-    /// <param name="restored">What the member remembers.</param>
-    /// <param name="sizes">How large segments are; null = as usual.</param>
-    /// <exception cref="JournalDamagedException">Something is missing that was once on the disk.</exception>
-    /// <exception cref="JournalFormatException">A later version has written it.</exception>
+    /// <summary>Replays the journal and opens it for appending. An empty directory yields an empty log and an empty hard state.</summary>
+    /// <param name="disk">The group's directory.</param>
+    /// <param name="group">The group's id.</param>
+    /// <param name="incarnation">The incarnation to use if the directory is empty.</param>
+    /// <param name="random">The source of the segments' salts.</param>
+    /// <param name="log">Receives the entries.</param>
+    /// <param name="restored">The hard state and the snapshot that were read.</param>
+    /// <param name="sizes">The sizes of new segments, or null for the defaults.</param>
+    /// <exception cref="JournalDamagedException">Data that was once durable is missing.</exception>
+    /// <exception cref="JournalFormatException">A later version has written the journal.</exception>
     public static JournalFiles Open(
         IDisk disk, GroupId group, Incarnation incarnation, RandomSource random, ILogStore log, out RestoredLog restored,
         SegmentSizes? sizes = null)
@@ -43,7 +43,7 @@ internal sealed partial class JournalFiles
         foreach (var name in _disk.List().Where(n => n.EndsWith(Unfinished, StringComparison.Ordinal)))
             _disk.Delete(name);
 
-        // A state that the journal does not go on from must not be taken for that of the next batch with its number.
+        // Delete unusable snapshots. A snapshot whose checkpoint never finished would otherwise be paired with the next batch that gets its number.
         foreach (var name in useless)
             _disk.Delete(name);
 
@@ -52,13 +52,13 @@ internal sealed partial class JournalFiles
         return restored;
     }
 
-    /// <summary>From the newest state that the journal goes on from and that can be read; null when there is none.</summary>
+    /// <summary>Replays from the newest snapshot that is intact and is followed by its segment. Returns null if there is no such snapshot.</summary>
     private RestoredLog? ReplayFromNewest(List<Segment> segments, ILogStore log, out List<string> useless)
     {
         useless = [];
         foreach (var (name, firstBatch) in NamesOf(SnapshotExtension))
         {
-            // The last one: one before it is empty, made by a process that came no further.
+            // If several segments start with this batch number, the earlier ones are empty: their process crashed before it wrote the batch.
             var begin = segments.FindLastIndex(s => s.Header.FirstBatch == firstBatch);
             var isUsed = begin >= 0 && IsBegun(segments[begin]);
             if (isUsed && StoredSnapshot.Read(_disk, name) is { } state)
@@ -85,7 +85,7 @@ internal sealed partial class JournalFiles
         return Replay(CollectionsMarshal.AsSpan(segments), new RestoredLog(log, null));
     }
 
-    /// <summary>Files that are named by a number, the greatest first.</summary>
+    /// <summary>The numbered files with an extension, in descending order.</summary>
     private IEnumerable<(string Name, ulong Number)> NamesOf(string ending) =>
         from name in _disk.List()
         let number = NumberOf(name, ending)
@@ -93,8 +93,8 @@ internal sealed partial class JournalFiles
         orderby number descending
         select (name, number.Value);
 
-    /// <summary>The segments that follow each other without a gap up to the last one.</summary>
-    /// <remarks>Before them lie at most some that were deleted: after a power cut their names can be there again, one without the other.</remarks>
+    /// <summary>Reads the headers of the consecutively numbered segments that end with the newest one.</summary>
+    /// <remarks>Segments before a gap were already deleted: a power failure can undo some deletions and keep others.</remarks>
     private List<Segment> ReadHeaders()
     {
         List<Segment> segments = [];
@@ -107,7 +107,7 @@ internal sealed partial class JournalFiles
             file.Read(0, block);
             if (!SegmentHeader.TryRead(block, out var header))
             {
-                // It got its name after this block was on the disk.
+                // A segment is renamed into place only after its header was fsynced, so this cannot be a torn write.
                 if (segments.Count == 0)
                     throw new JournalDamagedException($"the header of {name} is invalid");
                 break;
@@ -176,8 +176,8 @@ internal sealed partial class JournalFiles
     }
 
     /// <summary>
-    /// What was read may be in the cache only, of a process that was killed before its flush, and then nothing marks it as unwritten. So
-    /// the last batch is written once more before anything is relied on.
+    /// Opens the last segment for appending, and rewrites and fsyncs its last batch. If the previous process was killed before its fsync, that batch
+    /// may be in the page cache only, and its pages may not be marked as dirty.
     /// </summary>
     private void ContinueSegment(Segment segment, byte[] bytes, long lastBatch, long end)
     {

@@ -1,9 +1,9 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// What is not needed any more.
+// Log compaction: deletes the snapshots and segments that are no longer needed.
 internal sealed partial class JournalFiles
 {
-    // One more than needed: a state that cannot be read must not cost data.
+    // One more than necessary, so that a corrupted snapshot does not lose data.
     private const int RetainedSnapshots = 2;
 
     private void Trim()
@@ -18,7 +18,7 @@ internal sealed partial class JournalFiles
                 _disk.Delete(name);
         }
 
-        // Oldest first, so that what is left has no gap. Their names may have come back after a power cut.
+        // Delete the oldest segments first, so that no gap arises. This includes deleted segments that have reappeared after a power failure.
         var segments = ReadHeaders();
         var first = segments.FindIndex(segment => segment.Header.FirstBatch >= firstNeeded);
         foreach (var (name, number) in NamesOf(SegmentExtension).Reverse())

@@ -4,7 +4,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 // releases: their length is compared with the lengths that those releases chose (docs/protocol/storage.md#truncated-segments).
 internal sealed partial class JournalFiles
 {
-    // The room reserved for a batch is at most so many times its size: an empty entry takes one byte, and five are reserved.
+    // The space reserved for a batch is at most this multiple of its size: an empty entry takes one byte, and five are reserved.
     private const int MostReservedPerByte = 5;
 
     /// <summary>Checks a last segment that does not record its length.</summary>
@@ -19,7 +19,7 @@ internal sealed partial class JournalFiles
         var firstBatch = reader.TryRead(out _, out _) ? reader.Position : 0;
         while (reader.TryRead(out _, out _))
         {
-            // To the last batch.
+            // Skip to the end of the last batch.
         }
 
         // Where unused blocks follow the last batch, no batch is missing.

@@ -7,21 +7,19 @@ using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>
-/// The journal of one group on one disk: segments of batches, and states from which it goes on (docs/protocol/storage.md).
-/// </summary>
+/// <summary>The files of one group's write-ahead log: segments, which contain batches, and snapshots (docs/protocol/storage.md).</summary>
 /// <remarks>
-/// <para>A batch is what one flush makes durable. It begins on a block of its own and is written only after the one before it was
-/// flushed. So the last batch alone can be unfinished, and a broken one with a whole one behind it is damage.</para>
-/// <para>A state is written beside the journal. The journal goes on from it in a new segment, whose first batch has all entries behind it:
-/// nothing older is needed then. Of the two newest states each leads to the present, so that one that cannot be read costs
-/// nothing.</para>
-/// <para>One caller at a time, but for <see cref="PrepareSegment"/> and the writing of a state. After an exception nothing may be written any
-/// more: what a failed flush leaves is not known, and a second one may lie. A new start reads what is there.</para>
+/// <para>One fsync makes one batch durable. A batch starts at a block boundary, and is written only after the previous one was fsynced. Only the last
+/// batch can therefore be a torn write, and an invalid batch that is followed by a valid one is corruption.</para>
+/// <para>A snapshot is a separate file. A checkpoint publishes it and starts a new segment, whose first batch has all entries after the snapshot, so
+/// that no older file is needed. The log can be replayed from either of the two newest snapshots, so one corrupted snapshot loses no data.</para>
+/// <para>The class is not thread-safe, but <see cref="PrepareSegment"/> and a <see cref="SnapshotWriter"/> may run concurrently with it. After an
+/// exception, the journal must be opened again before the next write: a failed fsync leaves unknown content, and a second fsync may falsely report
+/// success.</para>
 /// </remarks>
 internal sealed partial class JournalFiles : IDisposable
 {
-    /// <summary>The name of the next segment while it is being prepared.</summary>
+    /// <summary>The name of the next segment while it is being preallocated.</summary>
     public const string Prepared = "next" + Unfinished;
 
     private const int ZerosAtOnce = 1 << 20;
@@ -46,32 +44,32 @@ internal sealed partial class JournalFiles : IDisposable
         WantedSegment = sizes.Smallest;
     }
 
-    /// <summary>The group's folder.</summary>
+    /// <summary>The group's directory.</summary>
     public IDisk Disk => _disk;
 
-    /// <summary>The memory that the journal is.</summary>
+    /// <summary>The incarnation of the member that this journal belongs to.</summary>
     public Incarnation Incarnation { get; private set; }
 
-    /// <summary>Of the segment that is written to; 0 before the first batch.</summary>
+    /// <summary>The number of the current segment, or 0 before the first batch.</summary>
     public ulong SegmentNumber => _segment.Number;
 
-    /// <summary>How large the next segment is that <see cref="PrepareSegment"/> makes; null while the current one has room.</summary>
+    /// <summary>The size with which to preallocate the next segment, or null until the current segment is half full.</summary>
     public long? WantedSegment { get; private set; }
 
-    /// <summary>Bytes of the segments that a start has to read.</summary>
+    /// <summary>The bytes of segments that a restart has to replay.</summary>
     public long Size { get; private set; }
 
-    /// <summary>The damaged snapshots that the start has skipped in favor of older files.</summary>
+    /// <summary>The corrupted snapshots that replay has skipped in favor of older files.</summary>
     public List<string> SkippedSnapshots { get; } = [];
 
-    /// <summary>Where the last batch ends: the segment, and the block that begins there.</summary>
+    /// <summary>The current segment, and its first block after the last batch.</summary>
     public (string Name, int Block) End => (NameOf(_segment.Number, SegmentExtension), (int)(_position / JournalBlock.Size));
 
     private long FreeBytes => _file is null ? 0 : _length - _position;
 
     /// <summary>
-    /// Makes room for a segment, so that writing to it later changes nothing but its content: such flushes are faster. May run beside
-    /// everything else.
+    /// Preallocates the next segment by filling it with zeros. Later writes then do not change the file's length, which makes their fsyncs faster. It
+    /// may run concurrently with a batch that fits into the current segment.
     /// </summary>
     public static void PrepareSegment(IDisk disk, long length)
     {
@@ -81,18 +79,17 @@ internal sealed partial class JournalFiles : IDisposable
         }
         catch (IOException)
         {
-            disk.Delete(Prepared); // it takes the room that is missing, and nobody knows what is in it
+            disk.Delete(Prepared); // it occupies scarce space, and its content is unknown
             throw;
         }
     }
 
-    /// <summary>Whether a file is a segment.</summary>
     public static bool IsSegment(string name) => NumberOf(name, SegmentExtension) is not null;
 
     /// <summary>Whether a file is a snapshot.</summary>
     public static bool IsState(string name) => NumberOf(name, SnapshotExtension) is not null;
 
-    /// <summary>Gives segments and states names that no start looks at.</summary>
+    /// <summary>Renames all segments and snapshots to <c>*.damaged</c>, which replay ignores.</summary>
     public static void Quarantine(IDisk disk)
     {
         var names = disk.List();
@@ -130,11 +127,7 @@ internal sealed partial class JournalFiles : IDisposable
     /// <summary>The current sizes, given that of the newest snapshot.</summary>
     public JournalUsage UsageWith(long snapshotBytes) => new(SegmentNumber, FreeBytes, WantedSegment, Size, snapshotBytes);
 
-    /// <summary>Writes a batch; it is on the disk afterwards.</summary>
-    /// <param name="batch">What has changed.</param>
-    /// <param name="term">The current term.</param>
-    /// <param name="vote">Who was voted for in it.</param>
-    /// <param name="committed">What is known to be committed.</param>
+    /// <summary>Appends a batch with this hard state in its header, and fsyncs it. Starts a new segment if the batch may not fit.</summary>
     public void Write(JournalBatch batch, Term term, GroupMember? vote, LogIndex committed)
     {
         var most = BatchHeader.SizeOfBatch(batch.MaxBytes);
@@ -155,24 +148,23 @@ internal sealed partial class JournalFiles : IDisposable
             WantedSegment ??= _sizes.After(_length);
     }
 
-    /// <summary>
-    /// Goes on from a state. What lies before the one before it goes.
-    /// </summary>
-    /// <param name="state">Complete but for its first block.</param>
-    /// <param name="cursor">The last entry that it has.</param>
-    /// <param name="configIndex">Majority: where the roster entry stands that is its first piece.</param>
+    /// <summary>Publishes a snapshot, starts a new segment after it, and deletes the files that precede the previous snapshot.</summary>
+    /// <param name="state">The snapshot, which is complete except for its header.</param>
+    /// <param name="cursor">The last entry that the snapshot includes.</param>
+    /// <param name="configIndex">In Majority, the index of the configuration entry that is the snapshot's first piece.</param>
     /// <param name="rest">
-    /// Everything that the state has not: <see cref="JournalBatch.BeginBehind"/> its cursor, the founding, the entries that follow.
+    /// Everything that the snapshot lacks: a <see cref="JournalBatch.BeginBehind"/> record for its cursor, the rest of the hard state, and the
+    /// entries after the cursor.
     /// </param>
     /// <param name="term">The current term.</param>
-    /// <param name="vote">Who was voted for in it.</param>
-    /// <param name="committed">What is known to be committed.</param>
-    /// <param name="isEntries">Whether the state is the entries themselves.</param>
+    /// <param name="vote">The candidate that the member voted for in that term.</param>
+    /// <param name="committed">An index that is known to be committed.</param>
+    /// <param name="isEntries">Whether the snapshot consists of log entries.</param>
     public void Checkpoint(
         SnapshotWriter state, LogCursor cursor, LogIndex configIndex, JournalBatch rest, Term term, GroupMember? vote, LogIndex committed,
         bool isEntries = false)
     {
-        // A state without any segment is damage: who is killed behind the renaming must not leave one.
+        // A snapshot without any segment counts as corruption, so a segment must exist in case the process crashes right after the rename.
         if (_file is null)
             BeginSegment(0);
         state.WriteHeader(new SnapshotHeader(_group, cursor, _nextBatch, configIndex, isEntries));
@@ -234,7 +226,7 @@ internal sealed partial class JournalFiles : IDisposable
         (_segment, _position, _length, WantedSegment) = (segment, JournalBlock.Size, _file.Length, null);
     }
 
-    /// <summary>A small segment may still fit, and last until a state is saved and old ones go.</summary>
+    /// <summary>Preallocates a segment. On a full disk it tries a smaller one, which may last until a checkpoint frees up space.</summary>
     private void PrepareNow(long wanted, long least)
     {
         try

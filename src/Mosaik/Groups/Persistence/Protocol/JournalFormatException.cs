@@ -1,6 +1,6 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>A later version has written this. It is left as it is: that version can still read it.</summary>
+/// <summary>A later version has written this data. The files are left unchanged, so that the later version can still read them.</summary>
 internal sealed class JournalFormatException : IOException
 {
     public JournalFormatException(uint format)

@@ -1,22 +1,22 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Sizes and times of a journal. Only tests have others.</summary>
+/// <summary>The sizes and intervals of a journal. Only tests change them.</summary>
 internal sealed record JournalLimits
 {
     public SegmentSizes Segments { get; init; } = new();
 
-    /// <summary>A state is saved when the segments have so many bytes, and as many as the last state.</summary>
+    /// <summary>A snapshot is saved when the log after the previous snapshot reaches both this size and the size of that snapshot.</summary>
     public long SnapshotAfterBytes { get; init; } = 16 << 20;
 
-    /// <summary>Bytes of entries that may wait for the disk before the group takes nothing more in.</summary>
+    /// <summary>How many bytes of entries may wait for the disk before the group stops accepting input.</summary>
     public long BacklogBytes { get; init; } = 32 << 20;
 
-    /// <summary>Where nobody waits for a flush: the least time between two.</summary>
+    /// <summary>The minimum time between two batches if acknowledgements do not wait for the fsync, as in Available.</summary>
     public TimeSpan LazyInterval { get; init; } = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>After so long without a batch one follows that has the hints, and proves that the one before it was finished.</summary>
+    /// <summary>The idle time after which a batch records the rest of the hard state, and proves that the previous one was not torn.</summary>
     public TimeSpan IdleAfter { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>When a state is tried again that could not be saved.</summary>
+    /// <summary>The delay before a failed snapshot is retried.</summary>
     public TimeSpan SnapshotRetryDelay { get; init; } = TimeSpan.FromSeconds(30);
 }

@@ -4,10 +4,10 @@ using Mosaik.Groups.Protocol.Sync;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The folder of a group, read and ready to go on.</summary>
-/// <param name="Files">Its files.</param>
-/// <param name="Log">The entries behind the state.</param>
-/// <param name="Restored">What was read.</param>
+/// <summary>The result of replaying a group's directory. The journal is ready for appending.</summary>
+/// <param name="Files">The open files.</param>
+/// <param name="Log">The entries after the snapshot.</param>
+/// <param name="Restored">The snapshot and the other data that were read.</param>
 /// <param name="HardState">The hard state that Raft starts with.</param>
 internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, RestoredLog Restored, HardState HardState)
 {
@@ -17,16 +17,16 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
     /// <summary>The current sizes of the files.</summary>
     public JournalUsage Usage => Files.UsageWith(Restored.State?.Bytes ?? 0);
 
-    /// <summary>Whether it has ever taken the place of a damaged one: then the group exists, and must not be begun from here.</summary>
+    /// <summary>Whether this journal has ever replaced a corrupted one. The group then exists, so this member must not bootstrap it.</summary>
     public bool IsRenewed { get; init; }
 
-    /// <summary>What was found damaged just now, and put aside.</summary>
+    /// <summary>A description of the corruption that this start has found and quarantined, or null.</summary>
     public string? Damage { get; init; }
 
-    /// <summary>Whether the folder was made just now.</summary>
+    /// <summary>Whether this start has created the journal in an empty directory.</summary>
     public bool IsNew { get; init; }
 
-    /// <summary>Gives a machine the state that the log begins behind, if there is one.</summary>
+    /// <summary>Restores the state machine from the snapshot, if there is one.</summary>
     public void Load(ISnapshotStore? machine)
     {
         if (Restored.State is not { Header.IsEntries: false } state)

@@ -17,7 +17,7 @@ internal sealed class PendingLog(LogIndex last, bool hasEntryKinds)
     /// <summary>The changes since the last batch began.</summary>
     public JournalBatch Batch { get; private set; } = new() { HasEntryKinds = hasEntryKinds };
 
-    /// <summary>The index up to which the disk has the current log.</summary>
+    /// <summary>The durable index: up to here, the log on the disk matches the log in memory.</summary>
     public LogIndex Durable { get; private set; } = last;
 
     /// <summary>Whether the log follows a snapshot that is not on the disk yet. Until it is, no change of the log can be written.</summary>
@@ -52,7 +52,7 @@ internal sealed class PendingLog(LogIndex last, bool hasEntryKinds)
         return _spare;
     }
 
-    /// <summary>The batch in flight is on the disk.</summary>
+    /// <summary>Advances the durable index after the batch in flight was fsynced.</summary>
     public void EndBatch()
     {
         _spare.Clear();

@@ -3,13 +3,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>What a member remembers when it starts again.</summary>
+/// <summary>Rebuilds the log and the hard state from the records of a journal at startup.</summary>
 internal sealed class RestoredLog : IJournalReader
 {
     private readonly ILogStore _log;
 
-    /// <param name="log">Is filled.</param>
-    /// <param name="state">What it begins behind; null = nothing.</param>
+    /// <param name="log">Receives the entries.</param>
+    /// <param name="state">The snapshot that replay starts from, or null.</param>
     public RestoredLog(ILogStore log, StoredSnapshot? state)
     {
         _log = log;
@@ -19,19 +19,19 @@ internal sealed class RestoredLog : IJournalReader
             throw new JournalFormatException($"the snapshot at entry {state.Header.Cursor.Index}");
     }
 
-    /// <summary>The state that the journal goes on from; null when it was read from its first batch.</summary>
+    /// <summary>The snapshot that replay started from, or null if the journal was replayed from its first batch.</summary>
     public StoredSnapshot? State { get; }
 
     /// <summary>The hard state after the last batch that was read.</summary>
     public HardState HardState { get; private set; } = HardState.Empty;
 
-    /// <summary>Bytes of the entries that were read.</summary>
+    /// <summary>The total size of the entries that were read.</summary>
     public long EntryBytes { get; private set; }
 
     /// <summary>Whether nothing was ever written.</summary>
     public bool IsEmpty => State is null && HardState.Term.IsZero && _log.Last.IsZero;
 
-    /// <summary>What the head of a batch says; the later one counts.</summary>
+    /// <summary>Applies the term, vote and commit index of a batch header. The last header wins.</summary>
     public void Take(in BatchHeader batch) => HardState = HardState with { Term = batch.Term, Vote = batch.Vote, Committed = batch.Committed };
 
     /// <inheritdoc/>
@@ -49,12 +49,12 @@ internal sealed class RestoredLog : IJournalReader
     /// <inheritdoc/>
     public void BeginBehind(LogCursor cursor)
     {
-        // Read from an older state the entry is in the log. If not, the state came from another member, and nothing else leads to it.
+        // A replay from an older snapshot has this entry. If it is missing, the newer snapshot came from another member and cannot be rebuilt.
         if (_log.TermAt(cursor.Index) != cursor.Term)
             throw new JournalDamagedException($"the snapshot at entry {cursor.Index} cannot be read");
         _log.Truncate(cursor.Index.Next);
 
-        // Its batch says all that is to be known besides the log.
+        // The first batch after a snapshot repeats the rest of the hard state, so earlier values are dropped.
         HardState = HardState.Empty with { Term = HardState.Term, Vote = HardState.Vote, Committed = HardState.Committed };
     }
 

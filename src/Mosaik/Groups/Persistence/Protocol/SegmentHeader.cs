@@ -5,12 +5,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The first block of a segment: whose it is, and where it stands among the others.</summary>
-/// <param name="Group">The group.</param>
-/// <param name="Incarnation">The memory that the journal is.</param>
-/// <param name="Number">Of the segment, from 1, without gaps.</param>
-/// <param name="FirstBatch">The number of the batch that the segment begins with.</param>
-/// <param name="Salt">Random. Batches carry it too: no bytes of a command can be taken for a batch of the segment that they lie in.</param>
+/// <summary>The first block of a segment, which identifies its owner and its position in the journal.</summary>
+/// <param name="Group">The group's id.</param>
+/// <param name="Incarnation">The incarnation of the member that the journal belongs to.</param>
+/// <param name="Number">The segment number. Segments are numbered consecutively from 1.</param>
+/// <param name="FirstBatch">The number of the segment's first batch.</param>
+/// <param name="Salt">A random value that each batch header repeats, so that the bytes of a command cannot be mistaken for a batch.</param>
 /// <param name="Length">The length of the file, which never changes; 0 in segments of releases that did not record it.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct SegmentHeader(
@@ -20,7 +20,6 @@ internal readonly record struct SegmentHeader(
 
     private static ReadOnlySpan<byte> Magic => "MOSKLOG1"u8;
 
-    /// <summary>Fills a block.</summary>
     public void Write(Span<byte> block)
     {
         block = block[..JournalBlock.Size];
@@ -36,7 +35,7 @@ internal readonly record struct SegmentHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(block[SumAt..], XxHash3.HashToUInt64(block[..SumAt]));
     }
 
-    /// <summary>Reads a block; false when it is damaged, or no header.</summary>
+    /// <summary>Returns false if the block is corrupted or is not a segment header.</summary>
     /// <exception cref="JournalFormatException">A later version has written it.</exception>
     public static bool TryRead(ReadOnlySpan<byte> block, out SegmentHeader header)
     {

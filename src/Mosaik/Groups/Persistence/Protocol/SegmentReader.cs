@@ -1,19 +1,19 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Goes through the bytes of one segment, batch by batch.</summary>
-/// <param name="bytes">All of it, header included.</param>
-/// <param name="header">Its header.</param>
+/// <summary>Reads the batches of one segment in order.</summary>
+/// <param name="bytes">The whole segment, including its header.</param>
+/// <param name="header">The segment's header.</param>
 internal ref struct SegmentReader(ReadOnlySpan<byte> bytes, SegmentHeader header)
 {
     private readonly ReadOnlySpan<byte> _bytes = bytes;
 
-    /// <summary>Where the next batch begins, or would begin.</summary>
+    /// <summary>The offset at which the next batch starts, if there is one.</summary>
     public long Position { get; private set; } = JournalBlock.Size;
 
     /// <summary>The number that the next batch has.</summary>
     public ulong Expected { get; private set; } = header.FirstBatch;
 
-    /// <summary>Reads the next batch; false when none follows the one before.</summary>
+    /// <summary>Reads the next batch. Returns false if no valid batch with the expected number follows.</summary>
     public bool TryRead(out BatchHeader batch, out ReadOnlySpan<byte> body)
     {
         body = default;
@@ -30,16 +30,16 @@ internal ref struct SegmentReader(ReadOnlySpan<byte> bytes, SegmentHeader header
     }
 
     /// <summary>
-    /// After the last batch was read: whether the file is shorter than it was created. A segment has its final length before it gets its
-    /// name, and a batch is written only where it fits, so no crash has this effect.
+    /// After the last batch was read: whether the file is shorter than when it was created. A crash cannot cause that, because a segment has its
+    /// final length before it is renamed into place, and a batch is written only where it fits.
     /// </summary>
     public readonly bool IsTruncated() => header.Length > 0
         ? _bytes.Length < header.Length
         : _bytes.Length % JournalBlock.Size != 0 || BatchHeader.Overruns(_bytes[(int)Position..], header.Salt, Expected);
 
     /// <summary>
-    /// Whether a whole batch lies behind the place where reading has ended. A batch is written only after the one before it was
-    /// flushed, so what is missing there was on the disk once: it is damaged, not unfinished.
+    /// Whether a valid batch exists after the position where reading has stopped. A batch is written only after the previous one was fsynced, so the
+    /// unreadable batch was durable once: it is corruption, and not a torn write.
     /// </summary>
     public readonly bool HasLaterBatch()
     {

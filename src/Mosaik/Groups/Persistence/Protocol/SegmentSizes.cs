@@ -1,8 +1,8 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>How large the files of a journal are: each twice the one before it.</summary>
-/// <param name="Smallest">The first one, in bytes.</param>
-/// <param name="Largest">No later one is larger, unless a batch is.</param>
+/// <summary>The sizes of a journal's segments. Each segment is twice as large as the previous one, up to a limit.</summary>
+/// <param name="Smallest">The size of the first segment in bytes.</param>
+/// <param name="Largest">The limit, which a segment exceeds only if a single batch does.</param>
 internal sealed record SegmentSizes(long Smallest = 1 << 20, long Largest = 16 << 20)
 {
     /// <summary>The length of the segment that follows one of the given length.</summary>

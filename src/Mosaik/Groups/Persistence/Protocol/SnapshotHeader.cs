@@ -5,12 +5,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The first block of a file with a saved state.</summary>
-/// <param name="Group">The group.</param>
-/// <param name="Cursor">The last entry that the state has.</param>
-/// <param name="FirstBatch">The batch from which on the journal goes on from it; it begins a segment.</param>
-/// <param name="ConfigIndex">Majority: where the roster entry stands that is the first piece; 0 = there is none.</param>
-/// <param name="IsEntries">Whether the pieces are all entries up to the cursor, and not what a machine has made of them.</param>
+/// <summary>The first block of a snapshot file.</summary>
+/// <param name="Group">The group's id.</param>
+/// <param name="Cursor">The last entry that the snapshot includes.</param>
+/// <param name="FirstBatch">The number of the first batch after the snapshot. That batch starts a segment.</param>
+/// <param name="ConfigIndex">In Majority, the index of the configuration entry that is the first piece, or 0 if there is none.</param>
+/// <param name="IsEntries">Whether the pieces are all log entries up to the cursor, instead of the state machine's data.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, ulong FirstBatch, LogIndex ConfigIndex, bool IsEntries)
 {
@@ -18,7 +18,6 @@ internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, 
 
     private static ReadOnlySpan<byte> Magic => "MOSKSTA1"u8;
 
-    /// <summary>Fills a block.</summary>
     public void Write(Span<byte> block)
     {
         block = block[..JournalBlock.Size];
@@ -34,7 +33,7 @@ internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, 
         BinaryPrimitives.WriteUInt64LittleEndian(block[SumAt..], XxHash3.HashToUInt64(block[..SumAt]));
     }
 
-    /// <summary>Reads a block; false when it is damaged, or no header.</summary>
+    /// <summary>Returns false if the block is corrupted or is not a snapshot header.</summary>
     /// <exception cref="JournalFormatException">A later version has written it.</exception>
     public static bool TryRead(ReadOnlySpan<byte> block, out SnapshotHeader header)
     {

@@ -37,7 +37,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
     /// <summary>Whether the snapshot was abandoned and its file has been deleted.</summary>
     public bool IsDiscarded => !_isJobRunning && _lastJob is JournalJob.Discard;
 
-    /// <summary>Follows the changes of the log.</summary>
+    /// <summary>Adds a write request to the suffix, or abandons the snapshot if the request removes entries that the snapshot covers.</summary>
     public void Add(WriteRequest request)
     {
         IsObsolete |= request.TruncateFrom <= point.Cursor.Index || request.ReplacesLog;
@@ -65,7 +65,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
         return _lastJob;
     }
 
-    /// <summary>The running job has ended.</summary>
+    /// <summary>Handles the outcome of the running job. An error abandons the snapshot.</summary>
     public void OnCompleted(Exception? error)
     {
         _isJobRunning = false;

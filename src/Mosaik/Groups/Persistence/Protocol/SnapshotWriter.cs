@@ -5,18 +5,18 @@ using Mosaik.Storage;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// Writes a state, piece by piece, under a name that no start looks at; it counts once the journal goes on from it
-/// (<see cref="JournalFiles.Checkpoint"/>).
+/// Writes a snapshot, piece by piece, to a temporary file that replay ignores. The snapshot takes effect only when
+/// <see cref="JournalFiles.Checkpoint"/> publishes it.
 /// </summary>
 internal sealed class SnapshotWriter : IDisposable
 {
-    /// <summary>Before each piece: its length and its sum.</summary>
+    /// <summary>The size of each piece's prefix, which consists of its length and its checksum.</summary>
     public const int PieceHead = sizeof(uint) + sizeof(ulong);
 
-    /// <summary>Stands for a length behind the last piece; the number of pieces follows.</summary>
+    /// <summary>The length value that marks the end of the pieces. The number of pieces follows it.</summary>
     public const uint End = uint.MaxValue;
 
-    // Below the threshold of the large object heap, so that saving a small state does not cause a full garbage collection.
+    // Below the threshold of the large object heap, so that saving a small snapshot does not cause a full garbage collection.
     private const int BufferLength = 64 * 1024;
 
     private readonly IDiskFile _file;
@@ -31,16 +31,15 @@ internal sealed class SnapshotWriter : IDisposable
         _file = disk.CreateFile(Name);
     }
 
-    /// <summary>The name until then.</summary>
+    /// <summary>The name of the temporary file.</summary>
     public static string Name => "state.tmp";
 
-    /// <summary>Where it lies.</summary>
     public IDisk Disk { get; }
 
-    /// <summary>Bytes so far.</summary>
+    /// <summary>The size of the file so far, including buffered bytes.</summary>
     public long Length => _at + _used;
 
-    /// <summary>The next piece.</summary>
+    /// <summary>Appends a piece.</summary>
     public void Write(ReadOnlySpan<byte> piece)
     {
         WriteHead((uint)piece.Length, XxHash3.HashToUInt64(piece));
@@ -48,7 +47,7 @@ internal sealed class SnapshotWriter : IDisposable
         _pieces++;
     }
 
-    /// <summary>Nothing follows: the state is on the disk afterwards, but for the first block.</summary>
+    /// <summary>Writes the end marker and fsyncs the file. Only the header is missing afterwards.</summary>
     public void Complete()
     {
         WriteHead(End, _pieces);
@@ -56,7 +55,7 @@ internal sealed class SnapshotWriter : IDisposable
         _file.Flush();
     }
 
-    /// <summary>Puts the first block in front of it.</summary>
+    /// <summary>Writes the header into the first block, and fsyncs the file.</summary>
     public void WriteHeader(in SnapshotHeader header)
     {
         Span<byte> block = stackalloc byte[JournalBlock.Size];

@@ -1,4 +1,4 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>An earlier start has learnt from other members that the folder has less than it once had.</summary>
+/// <summary>The directory is marked as a stale restore: at an earlier start, other members reported that it lacks data that it once had.</summary>
 internal sealed class StaleRestoreException() : IOException("Other members reported this at an earlier startup.");

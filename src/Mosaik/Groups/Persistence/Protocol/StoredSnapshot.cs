@@ -4,15 +4,15 @@ using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>A saved state, read back and checked to the last byte.</summary>
-/// <param name="Header">What the file says of itself.</param>
-/// <param name="Pieces">The state, in the pieces in which it was written.</param>
+/// <summary>A snapshot that was read from the disk, with all its checksums verified.</summary>
+/// <param name="Header">The header of the file.</param>
+/// <param name="Pieces">The content, in the pieces in which it was written.</param>
 internal sealed record StoredSnapshot(SnapshotHeader Header, IReadOnlyList<ReadOnlyMemory<byte>> Pieces)
 {
-    /// <summary>Bytes of all pieces.</summary>
+    /// <summary>The total size of the pieces.</summary>
     public long Bytes => Pieces.Sum(static piece => (long)piece.Length);
 
-    /// <summary>Reads a file; null when anything in it is damaged.</summary>
+    /// <summary>Reads a snapshot file. Returns null if any part of it is corrupted.</summary>
     /// <exception cref="JournalFormatException">A later version has written it.</exception>
     public static StoredSnapshot? Read(IDisk disk, string name)
     {

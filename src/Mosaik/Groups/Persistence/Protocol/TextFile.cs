@@ -3,13 +3,13 @@ using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>A small file that people can read, with lines <c>name: value</c>. It is replaced as a whole.</summary>
+/// <summary>Reads and writes small, human-readable files of <c>name: value</c> lines. A file is always replaced atomically.</summary>
 internal static class TextFile
 {
     private const string Format = "format";
     private const int MaxBytes = 64 * 1024;
 
-    /// <summary>Its text; null when there is no such file.</summary>
+    /// <summary>Returns the text of a file, or null if the file does not exist.</summary>
     public static string? ReadText(IDisk disk, string name)
     {
         if (!disk.List().Contains(name, StringComparer.Ordinal))
@@ -20,7 +20,7 @@ internal static class TextFile
         return Encoding.UTF8.GetString(bytes);
     }
 
-    /// <summary>It is on the disk afterwards, and never seen in part.</summary>
+    /// <summary>Replaces a file atomically and durably.</summary>
     public static void WriteText(IDisk disk, string name, string text)
     {
         using (var file = disk.CreateFile(name + ".tmp"))
@@ -33,9 +33,9 @@ internal static class TextFile
         disk.FlushNames();
     }
 
-    /// <summary>Its values; null when there is no such file.</summary>
+    /// <summary>Returns the values of a file, or null if the file does not exist.</summary>
     /// <exception cref="JournalFormatException">A later version has written it.</exception>
-    /// <exception cref="IOException">One of those that it must have is missing.</exception>
+    /// <exception cref="IOException">A required line is missing.</exception>
     public static Dictionary<string, string>? Read(IDisk disk, string name, params ReadOnlySpan<string> required)
     {
         if (ReadText(disk, name) is not { } text)
@@ -63,7 +63,7 @@ internal static class TextFile
     public static void Write(IDisk disk, string name, params IEnumerable<(string Name, string Value)> values) => WriteText(
         disk, name, $"{Format}: {JournalBlock.Format}\n" + string.Concat(values.Select(static v => $"{v.Name}: {v.Value.ReplaceLineEndings(" ")}\n")));
 
-    /// <summary>The error for a value that is missing, or none.</summary>
+    /// <summary>Creates the exception for a line that is missing or invalid.</summary>
     public static IOException Broken(string name, string key) => new($"The file '{name}' is corrupted: the line "
         + $"'{key}' is missing or invalid.");
 }

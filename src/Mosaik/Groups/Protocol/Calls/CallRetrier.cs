@@ -26,10 +26,10 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal)
     private RaftCore _core = core;
     private long _lastNumber;
 
-    // The latest call that was executed, or may have been.
+    // The number of the latest call that was executed, or may have been.
     private long _passed;
 
-    // How many commands the core has. All of them were submitted in one term.
+    // How many calls are in flight in the Raft core. All of them were submitted in one term.
     private int _submitted;
     private Term _submittedIn;
     private int _inDoubt;
@@ -53,7 +53,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal)
     /// <summary>Continues with a new core, after the previous one has failed all its calls.</summary>
     public void Attach(RaftCore next) => _core = next;
 
-    /// <summary>Submits the commands of a new call, or queues them behind the calls that are waiting.</summary>
+    /// <summary>Submits the commands of a new call, or queues them after the calls that are waiting.</summary>
     public void Submit(RetriedCall call, TimeSpan now, RaftEffects effects)
     {
         call.Number = ++_lastNumber;
@@ -63,7 +63,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal)
             Send(call, now, effects);
     }
 
-    /// <summary>Takes the outcome of an attempt. Returns false if the call continues, so that its caller is not told yet.</summary>
+    /// <summary>Handles the outcome of an attempt. Returns false if the call continues, so that its caller is not notified yet.</summary>
     public bool TryEnd(RetriedCall call, in CommandCompletion completion, TimeSpan now)
     {
         if (call.Phase == RetryPhase.Ended)
@@ -87,7 +87,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal)
         return false;
     }
 
-    /// <summary>Takes a strong query that no leader has answered. Returns false if it has timed out.</summary>
+    /// <summary>Queues a strong query that no leader has answered for a retry. Returns false if it has timed out or was canceled.</summary>
     public bool TryRetry(RetriedCall query, TimeSpan now)
     {
         if (now >= query.Deadline || query.IsAbandoned)
@@ -167,7 +167,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal)
         _inDoubt = 0;
     }
 
-    /// <summary>Resolves a doubt. A call that is not lost has either ended, or waits in the core for its commit.</summary>
+    /// <summary>Returns true if a call in doubt is provably not in the log. Otherwise the call ends, or waits in the core for its commit.</summary>
     private bool IsLost(RetriedCall call, EntrySearch? remains, RaftEffects effects)
     {
         // The commands of a call are contiguous, so the last one proves that all are in the log, and the first one that none is.

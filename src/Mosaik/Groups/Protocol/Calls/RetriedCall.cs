@@ -29,7 +29,7 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     /// <summary>What the caller is told if the call ends now.</summary>
     public CommandFailure Failure { get; set; } = new(OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
 
-    /// <summary>Whether any attempt has left this node.</summary>
+    /// <summary>Whether any attempt may have reached a log.</summary>
     public bool WasSent { get; set; }
 
     /// <summary>No attempt is at or before this index. It is <see cref="ulong.MaxValue"/> before the first attempt.</summary>
@@ -52,8 +52,8 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     {
     }
 
-    /// <summary>Starts the timeout, the first time that the call has to wait. Time spent behind calls that made progress does not count.</summary>
-    /// <param name="stalledSince">Since when no call has succeeded.</param>
+    /// <summary>Starts the timeout when the call first has to wait. Time spent queued while earlier calls progressed does not count.</summary>
+    /// <param name="stalledSince">The time since which no call has succeeded.</param>
     public void StartWaiting(TimeSpan stalledSince)
     {
         var start = calledAt > stalledSince ? calledAt : stalledSince;

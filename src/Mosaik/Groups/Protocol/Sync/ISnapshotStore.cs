@@ -1,16 +1,16 @@
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>The machine as something that can be kept on a disk.</summary>
+/// <summary>Saves and restores the snapshots of a state machine for the journal.</summary>
 internal interface ISnapshotStore
 {
-    /// <summary>Whether the log that was replaced by the state of another member has something that is nowhere else yet.</summary>
+    /// <summary>Whether the log on the disk must be kept after another member's snapshot replaced it, because it has unmerged writes.</summary>
     bool NeedsOldLog => false;
 
-    /// <summary>The state as it is now, to be read piece by piece while the machine goes on.</summary>
+    /// <summary>Takes a snapshot of the current state. It is read piece by piece while the state machine continues to apply commands.</summary>
     ISnapshotReader Save();
 
-    /// <summary>Gives a machine that has just been made a state that was saved. An exception ends the group.</summary>
-    /// <param name="pieces">The state.</param>
-    /// <param name="cursor">The last entry that it has.</param>
+    /// <summary>Restores a new state machine from a snapshot. An exception stops the group.</summary>
+    /// <param name="pieces">The snapshot.</param>
+    /// <param name="cursor">The last entry that the snapshot includes.</param>
     void Restore(IReadOnlyList<ReadOnlyMemory<byte>> pieces, LogCursor cursor);
 }
