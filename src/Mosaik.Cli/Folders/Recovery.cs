@@ -64,7 +64,7 @@ internal static class Recovery
     private static void GoOnAlone(IDisk folder, StoredGroup group, GroupFile about, PeerId peer)
     {
         var journal = new GroupFolder(folder, group.Id, about, group.Safety.RosterSize)
-            .Open(new InMemoryLogStore(), mayRenew: false, RandomSource.Cryptographic, new SegmentSizes());
+            .Open(new InMemoryLogStore(), mayQuarantine: false, RandomSource.Cryptographic, new SegmentSizes());
         using (journal.Files)
             GroupFolder.Recover(journal, peer);
     }

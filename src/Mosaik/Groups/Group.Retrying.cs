@@ -124,6 +124,8 @@ public partial class Group<TCommand, TQuery, TResult>
             // An attempt that seemed to fail may have been applied.
             if (once.Applied is { } applied)
                 return (applied.Index, applied);
+            if (!result.IsDone)
+                ThrowIfDisposed();
             return result is { IsDone: true, Assigned: { } range }
                 ? (range.Start, null)
                 : throw Failed([command], call.MayBeForgotten ? result with { Failure = new(OfflineOutcome.Unknown, OfflineReason.Overwritten) } : result);
@@ -133,4 +135,8 @@ public partial class Group<TCommand, TQuery, TResult>
             calls.Leave(once);
         }
     }
+
+    /// <summary>While a call waits, its handle may be disposed, and a rollback may bring back a member that cannot read its commands.</summary>
+    private Func<OfflineReason?> VetoOf(TCommand[] commands) =>
+        () => Volatile.Read(ref _disposed) != 0 ? OfflineReason.NoLeader : FindPendingUpgrade(commands)?.Reason;
 }

@@ -291,6 +291,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
         var call = CallOf(encoded, total, mode);
         if (retry.Timeout != TimeSpan.Zero)
             call.RetryWith(retry, _groups.Context.Now, once, cancellationToken);
+        call.Retry?.Veto = VetoOf(commands.ToArray());
         if (FindPendingUpgrade(commands) is not { } pending)
             return Submit(call);
         call.Fail(pending);

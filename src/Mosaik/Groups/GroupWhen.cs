@@ -85,7 +85,7 @@ public sealed class GroupWhen
     /// as <see cref="Online"/>.
     /// </summary>
     /// <returns>The condition.</returns>
-    public GroupCondition RosterComplete() => OnMember(static s => s.IsRosterComplete);
+    public GroupCondition RosterComplete() => OnMember(static s => s.IsVoterSetComplete);
 
     /// <summary>Returns a watcher for changes of the commit index after this call.</summary>
     /// <returns>The watcher.</returns>

@@ -402,7 +402,7 @@ public sealed class NetworkGroups
             ReunionTimeout = options.RejoinTimeout,
             IsVoter = options.Role != GroupRole.Learner,
             HeartbeatInterval = consensus.HeartbeatInterval,
-            MayRest = true,
+            MayQuiesce = true,
             ElectionTimeout = consensus.ElectionTimeout,
             ElectionTimeoutJitter = consensus.ElectionTimeoutJitter,
             BootstrapDelay = consensus.BootstrapDelay,

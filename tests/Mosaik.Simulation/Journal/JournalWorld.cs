@@ -176,7 +176,7 @@ internal sealed class JournalWorld
     {
         var cursor = new LogCursor(new Term(next.Entries[at - 1].Term), new LogIndex((ulong)at));
         var rest = new JournalBatch();
-        rest.BeginBehind(cursor);
+        rest.StartAfterSnapshot(cursor);
         for (var i = at; i < next.Entries.Count; i++)
             rest.Append(new LogIndex((ulong)i + 1), new Term(next.Entries[i].Term), Memory.BytesOf(next.Entries[i].Value));
         log.PrunePrefix(cursor.Index);

@@ -13,7 +13,7 @@ internal sealed partial class DisksWorld
     /// <summary>Whether a disk may be lost: every other member has the complete roster, and no other entry, on its own.</summary>
     private bool CanSpareOne => Plan.Voters > 2 && IsAtRest && Running.All(static p => p.IsSettled);
 
-    private bool IsAtRest => _places.All(static place => place.IsOff || place.Process is { Core.IsRosterComplete: true })
+    private bool IsAtRest => _places.All(static place => place.IsOff || place.Process is { Core.IsVoterSetComplete: true })
         && Running.Count(static p => p.Core.Role == RaftRole.Leader) == 1
         && Running.Select(static p => (p.Core.Committed, p.Core.Term)).Distinct().Count() == 1
 

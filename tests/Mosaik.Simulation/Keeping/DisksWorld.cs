@@ -98,7 +98,7 @@ internal sealed partial class DisksWorld
     private void Later(int mostMilliseconds, Action action) => Loop.Schedule(Loop.Now + Milliseconds(_script, mostMilliseconds), action);
 
     private OpenedJournal Open(Place place) => new GroupFolder(place.Disk.Root, Group, About, Plan.Voters)
-        .Open(new InMemoryLogStore(), mayRenew: place.IsDamaged, Random, Plan.Limits.Segments);
+        .Open(new InMemoryLogStore(), mayQuarantine: place.IsDamaged, Random, Plan.Limits.Segments);
 
     private void Start(Place place)
     {
@@ -179,7 +179,7 @@ internal sealed partial class DisksWorld
     private void Bond(Process one, Process other)
     {
         var number = ++_bonds;
-        var traits = BondTraits.FoundsAmongMany | BondTraits.Durable | BondTraits.AnnouncesDeparture;
+        var traits = BondTraits.SupportsBootstrapQuorum | BondTraits.Durable | BondTraits.AnnouncesDeparture;
         foreach (var (near, far) in new[] { (one, other), (other, one) })
         {
             near.Give(() =>

@@ -146,7 +146,7 @@ internal sealed partial class RaftWorld
         foreach (var name in names)
         {
             var old = _cluster[name];
-            if (!WaitFor(() => _cluster.Nodes.Any(n => n.Core.IsRosterComplete) && MayLose(old), callRate: 0.05))
+            if (!WaitFor(() => _cluster.Nodes.Any(n => n.Core.IsVoterSetComplete) && MayLose(old), callRate: 0.05))
                 throw new InvariantViolationException("convergence", $"the roster is not complete again; {_cluster}");
             Oracle.Forget(old);
             Faults.Count(FaultKind.Restart);
@@ -160,7 +160,7 @@ internal sealed partial class RaftWorld
                 identity: identity);
             _cluster.Mesh();
             var successor = _cluster[name];
-            if (!WaitFor(() => successor.Core.IsRosterComplete || IsOver, callRate: 0.05))
+            if (!WaitFor(() => successor.Core.IsVoterSetComplete || IsOver, callRate: 0.05))
                 throw new InvariantViolationException("convergence", $"{name} never saw a complete roster; {_cluster}");
             if (IsOver)
                 return;
@@ -221,7 +221,7 @@ internal sealed partial class RaftWorld
         if (_plan.IsMajority && _plan.Steps % 8 == 0)
             Crowd(leader);
         Oracle.History.Judge(leader.Commanded, _plan.IsMajority);
-        if (_plan.IsMajority && !IsRosterSettled(leader))
+        if (_plan.IsMajority && !IsConfigCommitted(leader))
             throw new InvariantViolationException("convergence", $"the roster has {leader.Core.Voters.Count} members; {_cluster}");
     }
 
@@ -279,7 +279,7 @@ internal sealed partial class RaftWorld
         if (_cluster.Leaders.Count() != 1)
             return false;
         var leader = _cluster.Leaders.Single();
-        var isComplete = !_plan.IsMajority || IsRosterSettled(leader);
+        var isComplete = !_plan.IsMajority || IsConfigCommitted(leader);
 
         // In Available what a follower has beyond the leader's log stays until the next command takes its place.
         return isComplete && _cluster.Nodes.All(n => n.Core.Online && n.Core.Leader == leader.Peer
@@ -288,12 +288,12 @@ internal sealed partial class RaftWorld
 
     // Nothing is left to replace. Where absence is no reason, a member that is gone without a word stays, and with it
     // whoever was added: nobody knows that it will not come back.
-    private bool IsRosterSettled(ClusterNode leader)
+    private bool IsConfigCommitted(ClusterNode leader)
     {
         var roster = leader.Core.VotersInForce;
         var waits = !_plan.Limits.IsReplacing && roster.Any(m => !_cluster.Nodes.Any(n => n.Member == m || n.Peer == m.PeerId));
         if (!waits)
-            return roster.Count == _plan.Voters && leader.Core.Voters.Count == _plan.Voters && leader.Core.IsRosterComplete;
+            return roster.Count == _plan.Voters && leader.Core.Voters.Count == _plan.Voters && leader.Core.IsVoterSetComplete;
         return leader.Core.Voters.Count == roster.Count && roster.All(m => !_cluster.Nodes.Any(n => n.Peer == m.PeerId && n.Member != m));
     }
 }

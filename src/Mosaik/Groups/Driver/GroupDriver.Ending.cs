@@ -64,7 +64,7 @@ internal sealed partial class GroupDriver
         _loop.Wake();
         await _running.ConfigureAwait(false);
         await _bonds.WhenEndedAsync().ConfigureAwait(false);
-        await _teller.WhenEndedAsync().ConfigureAwait(false);
+        await _publisher.WhenEndedAsync().ConfigureAwait(false);
     }
 
     private async Task DrainAndWaitAsync(TimeSpan patience)
@@ -138,7 +138,7 @@ internal sealed partial class GroupDriver
             _bonds.Close();
 
             // The state machine may have failed during a rebuild. The rollbacks before that failure are still published.
-            _teller.Tell(_batches.Filling.Divergences);
+            _publisher.Tell(_batches.Filling.Divergences);
         }
         finally
         {
@@ -154,7 +154,7 @@ internal sealed partial class GroupDriver
         _calls.Fail(outcome => Terminated(cause, outcome));
         _context.ApplyWatch.Dispose();
         Traces.End();
-        _teller.End(error);
+        _publisher.End(error);
         _bonds.End(error);
         _context.Metrics.Left();
         GroupsLog.GroupLeft(_context.Logger, GroupId);

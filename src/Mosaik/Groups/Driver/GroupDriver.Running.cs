@@ -25,7 +25,7 @@ internal sealed partial class GroupDriver
                 await _membership.CloseAsync(null).ConfigureAwait(false);
                 var (settings, opened) = await _membership.StartAsync(_parts).ConfigureAwait(false);
                 Begin(settings, opened);
-                await RunTurnsAsync().ConfigureAwait(false);
+                await RunStepsAsync().ConfigureAwait(false);
                 while (Journal is { } journal && !TrySettle(journal))
                     await _membership.WaitForDiskAsync(TimeUntil(journal.NextDeadline)).ConfigureAwait(false);
             }
@@ -46,11 +46,11 @@ internal sealed partial class GroupDriver
         await _membership.CloseAsync(cause).ConfigureAwait(false);
     }
 
-    private async Task RunTurnsAsync()
+    private async Task RunStepsAsync()
     {
         while (!_ending.IsDue)
         {
-            var batch = Turn();
+            var batch = Step();
             var hasWork = batch is null ? _loop.HasItems : Finish(batch);
             if (batch is not null && _membership.MustRestart)
                 return;
@@ -87,7 +87,7 @@ internal sealed partial class GroupDriver
     }
 
     /// <summary>Runs before a step's effects are carried out, because a suspended or replaced member must not send any of them.</summary>
-    private void EndTurnOfMember()
+    private void EndMemberStep()
     {
         // A learner without a disk has cast no votes and is never the only copy of any data, so it can start over.
         var effects = _batches.Filling;

@@ -37,7 +37,7 @@ internal sealed partial class GroupDriver : IBondObserver
     private readonly CatalogChanges _catalog = new();
     private readonly GroupCalls _calls;
     private readonly VoterPromotion _promotion = new();
-    private readonly StatusPublisher _teller;
+    private readonly StatusPublisher _publisher;
     private readonly RaftEventLog _log;
     private readonly GroupEnding _ending;
     private readonly Action<GroupDriver> _failed;
@@ -64,7 +64,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _core = new RaftCore(settings, log, machine, context.Random, sync); // a placeholder until the first member has started
         _bonds = new BondManager(context, this);
         _calls = new GroupCalls(context, _core);
-        _teller = new StatusPublisher(context, log is InMemoryLogStore memory
+        _publisher = new StatusPublisher(context, log is InMemoryLogStore memory
             ? new LogGauge(memory, sync is { KeepsHistory: false }, context.Metrics, context.Logger, context.GroupId)
             : null);
         _log = new RaftEventLog(context);
@@ -83,16 +83,16 @@ internal sealed partial class GroupDriver : IBondObserver
     public CallQueue Calls => _calls.Queue;
 
     /// <summary>The published status of the group.</summary>
-    public ObservedValue<GroupStatus> Status => _teller.Status;
+    public ObservedValue<GroupStatus> Status => _publisher.Status;
 
     /// <summary>Publishes the entries that were rolled back.</summary>
-    public DivergenceHub<RaftDivergence> Divergences => _teller.Divergences;
+    public DivergenceHub<RaftDivergence> Divergences => _publisher.Divergences;
 
     /// <summary>The bonds as the application sees them.</summary>
     public GroupBonds Bonds => _bonds.Published;
 
     /// <summary>Canceled when this node loses leadership. It is already canceled if the node is not the leader.</summary>
-    public CancellationToken LeadershipToken => _teller.LeadershipToken;
+    public CancellationToken LeadershipToken => _publisher.LeadershipToken;
 
     /// <summary>Completes when the group has stopped on this node, and faults with the cause if the group failed.</summary>
     public Task Completion => _ending.Completion;
@@ -179,7 +179,7 @@ internal sealed partial class GroupDriver : IBondObserver
     void IBondObserver.OnShutOut(bool isShutOut) => _core.SetShutOut(isShutOut, _context.Now, _batches.Filling);
 
     /// <summary>Runs one step and returns its effects, or null while they are held back until the term and the vote are durable.</summary>
-    private RaftEffects? Turn()
+    private RaftEffects? Step()
     {
         _loop.Enter();
         try
@@ -201,7 +201,7 @@ internal sealed partial class GroupDriver : IBondObserver
 
             // This is the only place where effects are made to wait for the disk.
             Journal?.Persist(_batches.Filling.Write);
-            EndTurnOfMember();
+            EndMemberStep();
             _isHeld = Journal?.MustSync == true;
             return _isHeld ? null : _batches.HandOver(_membership.Publish(_core));
         }
@@ -221,7 +221,7 @@ internal sealed partial class GroupDriver : IBondObserver
         }
 
         _calls.Begin(this, _calls.MustHold(_core, _promotion), _batches.Filling);
-        NoteSignsOfLife();
+        PollLeaderActivity();
         _bonds.Advance();
         _membership.Advance(_core, _bonds);
         _core.SetExpectsNobody(_core.MayStartEarly && _membership.MayBootstrap && _bonds.ExpectsNobody(), _context.Now, _batches.Filling);
@@ -261,8 +261,8 @@ internal sealed partial class GroupDriver : IBondObserver
 
         // 2. Publish rollbacks before the commits that followed them. Publish the status before the closed bonds, so that a reader who no longer
         // finds a bond sees a status that does not count on it.
-        _teller.Tell(batch.Divergences);
-        _teller.Tell(batch.Status, _bonds.All.Length);
+        _publisher.Tell(batch.Divergences);
+        _publisher.Tell(batch.Status, _bonds.All.Length);
         _bonds.TellEnded();
 
         // 3. Complete the calls, whose callers now see the new status.
@@ -312,7 +312,7 @@ internal sealed partial class GroupDriver : IBondObserver
     }
 
     /// <summary>Treats the partial arrival of a large response from the leader as a heartbeat.</summary>
-    private void NoteSignsOfLife()
+    private void PollLeaderActivity()
     {
         if (!_core.IsCatchingUp || _core.Leader is not { } leader || !_bonds.TryGet(leader, out var bond))
             return;

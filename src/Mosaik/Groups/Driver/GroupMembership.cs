@@ -126,7 +126,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
                 Leader = null,
                 IsOnline = false,
                 IsSettled = false,
-                IsRosterComplete = false,
+                IsVoterSetComplete = false,
                 Suspension = Suspension,
             }
             : _definition.Bootstrap?.Reason is { } reason ? status with { BootstrapObstacle = reason } : status;

@@ -36,7 +36,7 @@ internal sealed class NodeView(ClusterNode node)
     public Dictionary<PeerId, TimeSpan> BondedAt { get; } = [];
 
     /// <summary>What bonded leaders have said of their parts in their last heartbeats.</summary>
-    public Dictionary<PeerId, PartInfo?> Parts { get; } = [];
+    public Dictionary<PeerId, PartitionSide?> Parts { get; } = [];
 
     /// <summary>Whether the part of the leader that was heard last is to go on (above 0), or to give way (below 0).</summary>
     public int Precedence { get; set; }

@@ -20,7 +20,7 @@ internal sealed partial class RaftOracle
     ];
 
     /// <summary>Above 0: the sender's part is to go on; below 0: that of the receiver; 0: the logs decide.</summary>
-    private int Precedence(NodeView view, PartInfo? part, UniqueId? lineage)
+    private int Precedence(NodeView view, PartitionSide? part, UniqueId? lineage)
     {
         if (isMajority || view.HasMetPlain || part is null || view.Committed.Index.IsZero)
             return 0;
@@ -34,7 +34,7 @@ internal sealed partial class RaftOracle
     }
 
     // Said exactly while a bond is new, and true.
-    private void CheckPart(NodeView view, PartInfo? part, LogIndex committed)
+    private void CheckPart(NodeView view, PartitionSide? part, LogIndex committed)
     {
         if (view.Inputs > 1 || view.IsTruncated)
             return;

@@ -12,7 +12,7 @@ internal sealed partial class RaftOracle
         var core = view.Node.Core;
         if (!isMajority)
         {
-            Require(core.IsRosterComplete == core.Online && core.IsEffectiveVoter, "ROSTER", view, "counts voters where there are none");
+            Require(core.IsVoterSetComplete == core.Online && core.IsEffectiveVoter, "ROSTER", view, "counts voters where there are none");
             return;
         }
 
@@ -21,7 +21,7 @@ internal sealed partial class RaftOracle
         Require(IsList(core.Voters, committed), "ROSTER", view, "publishes other voters than its committed log has");
         Require(core.IsEffectiveVoter == (committed?.Contains(view.Node.Member) == true), "ROSTER", view, "is mistaken about its own role");
         var isComplete = core.Online && committed?.Count == view.Node.Settings.Voters && committed.Members.All(view.IsPresent);
-        Require(core.IsRosterComplete == isComplete, "ROSTER", view, $"says that its roster is {(isComplete ? "not " : "")}complete");
+        Require(core.IsVoterSetComplete == isComplete, "ROSTER", view, $"says that its roster is {(isComplete ? "not " : "")}complete");
     }
 
     private static bool IsList(IReadOnlyList<GroupMember> list, VoterSet? roster) =>

@@ -122,16 +122,16 @@ public sealed class AncestryTests
         }
 
         ancestry.Note(new MergeMarker(MergeMarkerKind.Done, Member, entries), 9);
-        var writer = new PostcardWriter(new byte[PartInfo.MaxLength]);
-        new PartInfo(3, [ancestry.Last, LogCursor.Zero]).Write(ref writer);
+        var writer = new PostcardWriter(new byte[PartitionSide.MaxLength]);
+        new PartitionSide(3, [ancestry.Last, LogCursor.Zero]).Write(ref writer);
         byte[][] originals = [ancestry.Encode().ToArray(), writer.Written[1..].ToArray()];
-        Assert.Equal([ancestry.Last, LogCursor.Zero], PartInfo.Read(originals[1])!.TermHistory);
+        Assert.Equal([ancestry.Last, LogCursor.Zero], PartitionSide.Read(originals[1])!.TermHistory);
         for (var i = 0; i < 200_000; i++)
         {
             var bytes = originals[i % 2][..^random.Next(2)];
             for (var changes = 1 + random.Next(3); changes > 0; changes--)
                 bytes[random.Next(bytes.Length)] = (byte)random.Next(256);
-            Assert.InRange(PartInfo.Read(bytes)?.TermHistory.Count ?? 1, 1, PartInfo.MaxTerms);
+            Assert.InRange(PartitionSide.Read(bytes)?.TermHistory.Count ?? 1, 1, PartitionSide.MaxTerms);
             if (Ancestry.Read(bytes) is { } read && i % 50 == 0)
                 Assert.Equal(read.Last, Ancestry.Read(read.Encode().Span)!.Last);
         }

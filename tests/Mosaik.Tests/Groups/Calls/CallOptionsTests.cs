@@ -26,7 +26,8 @@ public sealed class CallOptionsTests
         Array.ForEach(others, static other => Join(other, GroupOptions.Replicas(3)));
         await world.DiscoverAsync([node, .. others]);
         await Task.WhenAll(one, many, strong, weak).WaitAsync(TimeSpan.FromSeconds(60), world.Time);
-        Assert.Equal([1, 2, 3], [(await one).Reply, .. (await many).Select(static r => r.Reply)]);
+        var (first, rest) = (await one, await many);
+        Assert.Equal([1, 2, 3], rest.Select(static r => r.Reply).Prepend(first.Reply));
     });
 
     [Fact]
@@ -48,15 +49,31 @@ public sealed class CallOptionsTests
     });
 
     [Fact]
-    public void A_canceled_call_is_not_executed_later_and_frees_the_queue() => Run(1, async world =>
+    public void A_canceled_call_frees_its_place_in_the_queue() => Run(1, async world =>
     {
         var group = Join(await world.StartAsync(), GroupOptions.Replicas(3) with { CommandQueueCapacity = 2 });
         using var cancellation = new CancellationTokenSource();
-        var call = group.ExecuteManyAsync([1, 2], Patient, cancellation.Token).AsTask();
+        var call = group.ExecuteManyAsync([1, 2], new CallOptions { Timeout = TimeSpan.FromHours(1) }, cancellation.Token).AsTask();
         await world.DelayAsync(5);
         cancellation.Cancel();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => call);
         await Assert.ThrowsAsync<GroupOfflineException<int>>(() => world.WithinAsync(group.ExecuteAsync(3, default), 2));
+    });
+
+    [Fact]
+    public void Calls_that_wait_forever_do_not_block_the_queue_and_are_executed_in_order() => Run(1, async world =>
+    {
+        var node = await world.StartAsync();
+        var group = Join(node, GroupOptions.Replicas(3) with { CommandQueueCapacity = 2 });
+        var waiting = Enumerable.Range(1, 7).Select(number => group.ExecuteAsync(number, Patient).AsTask()).ToArray();
+        await Assert.ThrowsAsync<GroupOfflineException<int>>(() => world.WithinAsync(group.ExecuteAsync(8), 2));
+        await Assert.ThrowsAsync<GroupOfflineException<int>>(() => world.WithinAsync(group.ExecuteAsync(9, new CallOptions()), 16));
+
+        var others = await world.StartManyAsync(2);
+        Array.ForEach(others, static other => Join(other, GroupOptions.Replicas(3)));
+        await world.DiscoverAsync([node, .. others]);
+        var replies = await Task.WhenAll(waiting).WaitAsync(TimeSpan.FromSeconds(60), world.Time);
+        Assert.Equal(Enumerable.Range(1, 7), replies.Select(static r => r.Reply));
     });
 
     /// <summary>The leader is cut off at a seeded moment, while every member writes batches and reads.</summary>

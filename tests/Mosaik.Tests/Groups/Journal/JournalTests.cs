@@ -115,7 +115,7 @@ public sealed class JournalTests : IDisposable
     {
         var cursor = new LogCursor(Term.One, new LogIndex((ulong)upTo));
         var rest = new JournalBatch();
-        rest.BeginBehind(cursor);
+        rest.StartAfterSnapshot(cursor);
         Append(rest, upTo + 1, last);
         using var state = new SnapshotWriter(new SystemDisk(_folder));
         state.Write(System.Text.Encoding.UTF8.GetBytes($"state {upTo}"));

@@ -81,7 +81,7 @@ public sealed class TruncationTests
         var batch = new JournalBatch();
         batch.Append(new LogIndex(index), Term.One, new byte[bytes]);
         files.Write(batch, Term.One, null, LogIndex.Zero);
-        files.NameNewest();
+        files.UpdateNewestMarker();
     }
 
     private static void ForgetLengths(IDisk disk)
@@ -120,7 +120,7 @@ public sealed class TruncationTests
             foreach (var bytes in life)
             {
                 Append(files, ++index, bytes);
-                if (files.WantedSegment is { } length && !disk.List().Contains(JournalFiles.Prepared))
+                if (files.NextSegmentBytes is { } length && !disk.List().Contains(JournalFiles.Prepared))
                     JournalFiles.PrepareSegment(disk, length);
             }
 

@@ -44,7 +44,7 @@ public sealed class DefinitionTests : IDisposable
         maps = await DeployAsync(hosts, replicas: 3);
         await HasAsync(maps, "apples", writes);
         await HasAsync(maps, "pears", 1);
-        await World.UntilAsync(() => hosts[0].Node.Collections.StatusOf(maps[0].GroupId).IsRosterComplete, 60, "all three vote");
+        await World.UntilAsync(() => hosts[0].Node.Collections.StatusOf(maps[0].GroupId).IsVoterSetComplete, 60, "all three vote");
         await maps[0].SetAsync("pears", 2);
         await _stored.CutAsync(hosts);
         await HasAsync(await DeployAsync(hosts, replicas: 3), "pears", 2);

@@ -235,7 +235,7 @@ public sealed class StoredGroupTests : IDisposable
         await _stored.StopAsync(hosts[0]);
         var folder = hosts[0].FolderOf(groups[0].Id);
         var opened = new GroupFolder(folder, groups[0].Id, GroupFile.Read(folder)!, 3)
-            .Open(new InMemoryLogStore(), mayRenew: false, Mosaik.Quic.RandomSource.Cryptographic, new SegmentSizes());
+            .Open(new InMemoryLogStore(), mayQuarantine: false, Mosaik.Quic.RandomSource.Cryptographic, new SegmentSizes());
         GroupFolder.Recover(opened, hosts[0].Key!.PeerId);
         opened.Files.Dispose();
         groups[0] = (await RestartAsync([hosts[0]], Three))[0];

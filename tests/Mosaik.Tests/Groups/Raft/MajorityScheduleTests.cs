@@ -49,7 +49,7 @@ public sealed class MajorityScheduleTests
         _cluster.Settle();
         AssertAll("first");
         Assert.All(_cluster.Nodes, n => Assert.Equal(3, n.Core.Voters.Count));
-        Assert.All(_cluster.Nodes, n => Assert.True(n.Core.IsRosterComplete));
+        Assert.All(_cluster.Nodes, n => Assert.True(n.Core.IsVoterSetComplete));
     }
 
     [Fact]

@@ -119,9 +119,9 @@ public sealed class ReplacementScheduleTests
             }
 
             _cluster.Mesh();
-            for (var i = 0; i < 10 && !_cluster[name].Core.IsRosterComplete; i++)
+            for (var i = 0; i < 10 && !_cluster[name].Core.IsVoterSetComplete; i++)
                 _cluster.Converge();
-            Assert.True(_cluster[name].Core.IsRosterComplete, _cluster.ToString());
+            Assert.True(_cluster[name].Core.IsVoterSetComplete, _cluster.ToString());
             Write($"after {name}");
         }
 
@@ -149,9 +149,9 @@ public sealed class ReplacementScheduleTests
         {
             _cluster.Restart("C");
             _cluster.Mesh();
-            for (var round = 0; round < 10 && !_cluster["C"].Core.IsRosterComplete; round++)
+            for (var round = 0; round < 10 && !_cluster["C"].Core.IsVoterSetComplete; round++)
                 _cluster.Settle();
-            Assert.True(_cluster["C"].Core.IsRosterComplete, _cluster.ToString());
+            Assert.True(_cluster["C"].Core.IsVoterSetComplete, _cluster.ToString());
         }
 
         Assert.True(_cluster["A"].IsLeader);
@@ -340,7 +340,7 @@ public sealed class ReplacementScheduleTests
         Assert.Equal(5, _cluster["A"].Core.Voters.Count);
         Assert.Contains(_cluster["F"].Member, _cluster["A"].Core.Voters);
         Assert.Equal((1, 1), Changes(_cluster["A"]));
-        Assert.False(_cluster["A"].Core.IsRosterComplete);
+        Assert.False(_cluster["A"].Core.IsVoterSetComplete);
         _cluster.Start("G", s => s with { Voters = 5 });
         _cluster.Mesh();
         _cluster.Settle();

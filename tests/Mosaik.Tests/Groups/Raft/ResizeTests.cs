@@ -92,7 +92,7 @@ public sealed class ResizeTests
         Assert.All(stage.Cluster.Nodes, node =>
         {
             var status = node.Core.Status;
-            Assert.Equal((size, size, true, true), (status.TargetVoters, status.Voters.Count, status.IsRosterComplete, status.IsSettled));
+            Assert.Equal((size, size, true, true), (status.TargetVoters, status.Voters.Count, status.IsVoterSetComplete, status.IsSettled));
         });
         stage.AssertWritable();
     }

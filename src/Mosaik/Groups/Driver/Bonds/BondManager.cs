@@ -293,7 +293,7 @@ internal sealed partial class BondManager : IBondOwner
     /// <summary>What this node says of itself in both handshake messages.</summary>
     private BondExtension? OwnExtension()
     {
-        var capabilities = BondExtension.TrailingTlvs | (_context.CountsVoters ? BondExtension.FoundsAmongMany : 0)
+        var capabilities = BondExtension.TrailingTlvs | (_context.CountsVoters ? BondExtension.SupportsBootstrapQuorum : 0)
             | BondExtension.Pulses | BondExtension.AnnouncesDeparture | BondExtension.CapabilitiesOf(_observer.Traits);
         return Understood(new BondExtension(capabilities, _role, _context.Incarnation)
         {

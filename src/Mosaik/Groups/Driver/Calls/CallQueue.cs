@@ -22,6 +22,13 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     private long _bytes;
     private bool _isHeld;
 
+    /// <summary>Whether calls are taken beyond the limits. Without a leader they are not sent, but fail or start their timeouts.</summary>
+    public bool IgnoresLimits
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
     /// <summary>
     /// Whether a call can be taken now. If <paramref name="isHeld"/> is true, calls with commands stay queued and new ones do not wake the loop,
     /// until the loop passes false.
@@ -130,6 +137,6 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     private bool IsNext(GroupCall call) => call.CommandCount == 0 || (!_isHeld && HasRoom(call));
 
     // A call larger than the limits runs alone.
-    private bool HasRoom(GroupCall call) => _commands == 0
+    private bool HasRoom(GroupCall call) => _commands == 0 || IgnoresLimits
         || (_commands + call.CommandCount <= maxCommands && _bytes + call.CommandBytes <= MaxBytes);
 }

@@ -30,7 +30,7 @@ internal sealed class GroupCalls
     public GroupCalls(GroupContext context, RaftCore core)
     {
         (_context, _core) = (context, core);
-        _retrier = new CallRetrier(core, isCommitFinal: context.CountsVoters);
+        _retrier = new CallRetrier(core, isCommitFinal: context.CountsVoters, (context.Options.CommandQueueCapacity, CallQueue.MaxBytes));
         _early = new EarlyQueries(context.Options);
         Queue = new CallQueue(context.Options.CommandQueueCapacity, context.Loop.Wake);
     }
@@ -58,6 +58,7 @@ internal sealed class GroupCalls
         if (CanResubmit)
             Resubmit(effects);
         _retrier.Advance(_context.Now, effects);
+        Queue.IgnoresLimits = _retrier.WaitsIndefinitely;
         Queue.Take(_taken, CallsPerTurn, isHeld);
         foreach (var call in _taken)
             call.Begin(driver);

@@ -59,7 +59,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         if (!driver.IsOnline)
             return null;
         var (lost, commands, bytes, leftOut) = (work.Divergence.Lost, new List<ReadOnlyMemory<byte>>(), 0L, 0);
-        var at = work.MayBeBehind ? FirstOpen(work) : work.Next;
+        var at = work.MayLag ? FirstPending(work) : work.Next;
         var last = Math.Min(lost.Count, at + MaxBatchCommands);
         for (; at < last && bytes < MaxBatchBytes && (commands.Count == 0 || machine.Reconsidering is null); at++)
         {
@@ -86,7 +86,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
     }
 
     /// <summary>Skips past the last applied command. Another member has handled all earlier ones, even if their ids were evicted.</summary>
-    private int FirstOpen(Work work)
+    private int FirstPending(Work work)
     {
         var at = work.Divergence.Lost.Count;
         while (at > work.Next && !machine.Once!.Contains(IdOf(work, at - 1))) // re-execution requires deduplication
@@ -133,7 +133,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         public int LeftOut { get; private set; }
 
         /// <summary>Whether other members may have re-executed many of the commands already, because this node was offline.</summary>
-        public bool MayBeBehind { get; private set; } = true;
+        public bool MayLag { get; private set; } = true;
 
         /// <summary>Where the submitted batch ends, and how many of its commands were skipped.</summary>
         public (int End, int LeftOut) InFlight { get; set; }
@@ -144,8 +144,8 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
 
         protected override void OnEnded(BatchOutcome outcome)
         {
-            MayBeBehind = outcome != BatchOutcome.Executed;
-            if (!MayBeBehind)
+            MayLag = outcome != BatchOutcome.Executed;
+            if (!MayLag)
                 (Next, LeftOut) = (InFlight.End, LeftOut + InFlight.LeftOut);
         }
     }

@@ -16,7 +16,7 @@ internal sealed record GroupStatus(RaftStatus Core)
 
     public bool IsAuthorized => Core.IsAuthorized;
 
-    public bool IsRosterComplete => Core.IsRosterComplete;
+    public bool IsVoterSetComplete => Core.IsVoterSetComplete;
 
     public LogCursor Committed => Core.Committed;
 

@@ -97,7 +97,7 @@ internal sealed class StatusPublisher
             Leader = null,
             IsLeader = false,
             IsOnline = false,
-            IsRosterComplete = false,
+            IsVoterSetComplete = false,
         }));
         Status.Fail(error);
         Divergences.End(error);

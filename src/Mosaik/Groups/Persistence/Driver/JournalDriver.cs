@@ -22,8 +22,8 @@ namespace Mosaik.Groups.Persistence.Driver;
 internal sealed class JournalDriver
 {
     // A hung fsync is detected by counting polls instead of elapsed time, so that a paused process does not blame its disk.
-    private const int MostLooks = 12;
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
+    private const int MaxPolls = 12;
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
     private static readonly GroupSuspension Hanging = new(
         SuspensionKind.Rejoining, "a flush to its disk has been pending for a minute, and it rejoins when the flush completes");
@@ -39,7 +39,7 @@ internal sealed class JournalDriver
     private readonly List<(JournalJob Job, DiskJob Work)> _running = [];
     private GroupFolder? _folder;
     private (JournalCore Core, JournalWriter Writer)? _journal;
-    private (DiskJob? Job, TimeSpan Since, TimeSpan LookAt, int Looks) _watched;
+    private (DiskJob? Job, TimeSpan Since, TimeSpan PollAt, int Polls) _watched;
     private DiskJob? _reopening;
     private OpenedJournal? _reopened;
     private LayoutRecorder? _recorder;
@@ -76,7 +76,7 @@ internal sealed class JournalDriver
         {
             if (IsFull)
                 return _jobs.IsIdle ? _retry.Deadline : TimeSpan.MaxValue;
-            var next = Journal.IsWriting ? _watched.LookAt : Journal.NextDeadline;
+            var next = Journal.IsWriting ? _watched.PollAt : Journal.NextDeadline;
             return _recorder?.NextDeadline is { } retry && retry < next ? retry : next;
         }
     }
@@ -248,7 +248,7 @@ internal sealed class JournalDriver
 
         // A sole voter has no peer to fetch its data from, so its corrupted journal is never replaced by an empty one.
         var isOnlyVoter = settings is { Voters: 1, DesiredVoters: 1, IsVoter: true };
-        return folder.Open(_log, mayRenew: !isOnlyVoter, _context.Random, _data.Limits.Segments);
+        return folder.Open(_log, mayQuarantine: !isOnlyVoter, _context.Random, _data.Limits.Segments);
     }
 
     private OpenedJournal? TakeOpened()
@@ -263,7 +263,7 @@ internal sealed class JournalDriver
         var writer = Opened.Writer;
         var work = new DiskJob(() => writer.Execute(job));
         if (job is JournalJob.Batch)
-            _watched = (work, _context.Now, _context.Now + LookInterval, 0);
+            _watched = (work, _context.Now, _context.Now + PollInterval, 0);
         _running.Add((job, work));
         _jobs.Start(work);
     }
@@ -319,8 +319,11 @@ internal sealed class JournalDriver
     private void Reopen(Incarnation incarnation, LogIndex flushed)
     {
         // Replaying the journal is expensive, so first check that the disk has space for a segment.
-        JournalFiles.PrepareSegment(_data.Groups.Open($"{_id}"), _data.Limits.Segments.Smallest);
-        _reopened = _folder!.Open(new InMemoryLogStore(), mayRenew: false, _context.Random, _data.Limits.Segments); // Open has set it
+        // An unfinished snapshot may be what has filled the disk.
+        var disk = _data.Groups.Open($"{_id}");
+        disk.Delete(SnapshotWriter.Name);
+        JournalFiles.PrepareSegment(disk, _data.Limits.Segments.Smallest);
+        _reopened = _folder!.Open(new InMemoryLogStore(), mayQuarantine: false, _context.Random, _data.Limits.Segments); // Open has set it
         if (_reopened.Files.Incarnation != incarnation || _reopened.Log.Last.Index < flushed)
             throw new IOException("Files were removed from the directory while the group was running.");
     }
@@ -335,12 +338,12 @@ internal sealed class JournalDriver
     {
         if (!Journal.IsWriting)
             Outage = null;
-        if (!Journal.IsWriting || _context.Now < _watched.LookAt)
+        if (!Journal.IsWriting || _context.Now < _watched.PollAt)
             return;
-        _watched = _watched with { LookAt = _context.Now + LookInterval, Looks = _watched.Looks + 1 };
-        if (_watched.Looks == 1)
-            StorageLog.Slow(_context.Logger, _id, Path, LookInterval);
-        if (_watched.Looks == MostLooks)
+        _watched = _watched with { PollAt = _context.Now + PollInterval, Polls = _watched.Polls + 1 };
+        if (_watched.Polls == 1)
+            StorageLog.Slow(_context.Logger, _id, Path, PollInterval);
+        if (_watched.Polls == MaxPolls)
             Outage = Hanging;
     }
 }

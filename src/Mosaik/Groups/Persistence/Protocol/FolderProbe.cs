@@ -37,7 +37,7 @@ internal sealed class FolderProbe : IJournalReader
 
     void IJournalReader.Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes) => HasEntries = true;
 
-    void IJournalReader.BeginBehind(LogCursor cursor) => HasEntries = true;
+    void IJournalReader.StartAfterSnapshot(LogCursor cursor) => HasEntries = true;
 
     void IJournalReader.Truncate(LogIndex at)
     {

@@ -16,11 +16,11 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
 
     /// <summary>Replays the journal. An empty directory gets a new journal with a new incarnation.</summary>
     /// <param name="log">Receives the entries.</param>
-    /// <param name="mayRenew">Whether a corrupted journal may be quarantined and replaced, because other members may have its data.</param>
+    /// <param name="mayQuarantine">Whether a corrupted journal may be quarantined and replaced, because other members may have its data.</param>
     /// <param name="random">The source of the incarnation and the salts.</param>
     /// <param name="sizes">The sizes of new segments.</param>
     /// <exception cref="IOException">The directory cannot be used; the message says why.</exception>
-    public OpenedJournal Open(ILogStore log, bool mayRenew, RandomSource random, SegmentSizes sizes)
+    public OpenedJournal Open(ILogStore log, bool mayQuarantine, RandomSource random, SegmentSizes sizes)
     {
         var found = GroupFile.Read(disk);
         _about = _about with
@@ -37,7 +37,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         {
             return Read(found, found?.Condition ?? FolderCondition.Whole, log, random, sizes);
         }
-        catch (JournalDamagedException damage) when (mayRenew)
+        catch (JournalDamagedException damage) when (mayQuarantine)
         {
             // Record the condition first. After a crash, the remaining files would look like the same incarnation with fewer votes and entries.
             (_about with { Condition = FolderCondition.Damaged }).Write(disk);

@@ -13,7 +13,7 @@ internal interface IJournalReader
     void Truncate(LogIndex at);
 
     /// <summary>From here on, the log starts after a snapshot that ends at this cursor. The snapshot is a separate file.</summary>
-    void BeginBehind(LogCursor cursor);
+    void StartAfterSnapshot(LogCursor cursor);
 
     /// <summary>In Available: the id of the bootstrap that wrote the entries of term 1, and whether the group has ever had a legacy peer.</summary>
     void Lineage(UniqueId? lineage, bool isMixed);

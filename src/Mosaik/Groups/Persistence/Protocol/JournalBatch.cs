@@ -102,8 +102,8 @@ internal sealed class JournalBatch
     /// <inheritdoc cref="IJournalReader.Truncate"/>
     public void Truncate(LogIndex at) => _records.Add(new Record(Kind.Truncate, at, default, 0));
 
-    /// <inheritdoc cref="IJournalReader.BeginBehind"/>
-    public void BeginBehind(LogCursor cursor) => _records.Add(new Record(Kind.Begin, cursor.Index, cursor.Term, 0));
+    /// <inheritdoc cref="IJournalReader.StartAfterSnapshot"/>
+    public void StartAfterSnapshot(LogCursor cursor) => _records.Add(new Record(Kind.Begin, cursor.Index, cursor.Term, 0));
 
     /// <inheritdoc cref="IJournalReader.Lineage"/>
     public void Lineage(UniqueId? lineage, bool isMixed) =>
@@ -223,7 +223,7 @@ internal sealed class JournalBatch
             return false;
         if (kind == Kind.Entries)
             return TryReadEntries(index, term, ref reader, target);
-        target.BeginBehind(new LogCursor(term, index));
+        target.StartAfterSnapshot(new LogCursor(term, index));
         return true;
     }
 

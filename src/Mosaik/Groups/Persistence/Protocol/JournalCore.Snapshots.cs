@@ -71,7 +71,7 @@ internal sealed partial class JournalCore
         // The older snapshot must not be combined with the new log, even if its own log has an entry with this index and term.
         if (_pending.NeedsSnapshot)
             suffix.Truncate(LogIndex.One);
-        suffix.BeginBehind(cursor);
+        suffix.StartAfterSnapshot(cursor);
         suffix.Append(_log, after: cursor.Index, _log.Last.Index);
         return _machine is null
             ? new SnapshotSaver(_applied with { VoterSet = null }, new EntrySnapshot(_log, cursor.Index), suffix)

@@ -148,6 +148,7 @@ internal sealed partial class JournalCore
         Jobs.Clear();
         _isWriting = _isPreallocating = _isSealed = false;
         _preallocatedAfter = 0;
+        _snapshotRetryAt = TimeSpan.Zero;
         _pending.Resume(journal.Log.Available, _log);
         Load(journal);
     }

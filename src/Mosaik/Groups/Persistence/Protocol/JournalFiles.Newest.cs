@@ -20,17 +20,17 @@ internal sealed partial class JournalFiles
     }
 
     /// <summary>Updates the marker before a batch is acknowledged. An older marker that a power failure brings back is harmless.</summary>
-    public void NameNewest()
+    public void UpdateNewestMarker()
     {
         if (_named == _segment.Number)
             return;
         var name = NameOf(_named = _segment.Number, NewestEnding);
         _disk.CreateFile(name).Dispose();
         _disk.FlushNames();
-        DeleteMarks(_disk, but: name);
+        DeleteMarkers(_disk, but: name);
     }
 
-    private static void DeleteMarks(IDisk disk, string? but = null)
+    private static void DeleteMarkers(IDisk disk, string? but = null)
     {
         foreach (var name in disk.List().Where(name => name != but && NumberOf(name, NewestEnding) is not null))
             disk.Delete(name);

@@ -184,7 +184,7 @@ internal sealed partial class JournalFiles
         _file = _disk.OpenFile(segment.Name);
 
         // A segment that does not record its length takes no more batches: the next segment then proves where it ends.
-        (_segment, _position, _length, WantedSegment) = (segment.Header, end, segment.Header.Length > 0 ? bytes.Length : end, null);
+        (_segment, _position, _length, NextSegmentBytes) = (segment.Header, end, segment.Header.Length > 0 ? bytes.Length : end, null);
         if (lastBatch == 0)
             return;
         _file.Write(lastBatch, bytes.AsSpan((int)lastBatch, (int)(end - lastBatch)));

@@ -41,7 +41,7 @@ internal sealed partial class JournalFiles : IDisposable
     private JournalFiles(IDisk disk, GroupId group, Incarnation incarnation, RandomSource random, SegmentSizes sizes)
     {
         (_disk, _group, Incarnation, _random, _sizes) = (disk, group, incarnation, random, sizes);
-        WantedSegment = sizes.Smallest;
+        NextSegmentBytes = sizes.Smallest;
     }
 
     /// <summary>The group's directory.</summary>
@@ -54,7 +54,7 @@ internal sealed partial class JournalFiles : IDisposable
     public ulong SegmentNumber => _segment.Number;
 
     /// <summary>The size with which to preallocate the next segment, or null until the current segment is half full.</summary>
-    public long? WantedSegment { get; private set; }
+    public long? NextSegmentBytes { get; private set; }
 
     /// <summary>The bytes of segments that a restart has to replay.</summary>
     public long Size { get; private set; }
@@ -101,7 +101,7 @@ internal sealed partial class JournalFiles : IDisposable
             disk.Rename(name, aside);
         }
 
-        DeleteMarks(disk);
+        DeleteMarkers(disk);
         disk.FlushNames();
     }
 
@@ -125,7 +125,7 @@ internal sealed partial class JournalFiles : IDisposable
     }
 
     /// <summary>The current sizes, given that of the newest snapshot.</summary>
-    public JournalUsage UsageWith(long snapshotBytes) => new(SegmentNumber, FreeBytes, WantedSegment, Size, snapshotBytes);
+    public JournalUsage UsageWith(long snapshotBytes) => new(SegmentNumber, FreeBytes, NextSegmentBytes, Size, snapshotBytes);
 
     /// <summary>Appends a batch with this hard state in its header, and fsyncs it. Starts a new segment if the batch may not fit.</summary>
     public void Write(JournalBatch batch, Term term, GroupMember? vote, LogIndex committed)
@@ -145,7 +145,7 @@ internal sealed partial class JournalFiles : IDisposable
         }
 
         if (_position > _length / 2)
-            WantedSegment ??= _sizes.After(_length);
+            NextSegmentBytes ??= _sizes.After(_length);
     }
 
     /// <summary>Publishes a snapshot, starts a new segment after it, and deletes the files that precede the previous snapshot.</summary>
@@ -153,7 +153,7 @@ internal sealed partial class JournalFiles : IDisposable
     /// <param name="cursor">The last entry that the snapshot includes.</param>
     /// <param name="configIndex">In Majority, the index of the configuration entry that is the snapshot's first piece.</param>
     /// <param name="rest">
-    /// Everything that the snapshot lacks: a <see cref="JournalBatch.BeginBehind"/> record for its cursor, the rest of the hard state, and the
+    /// Everything that the snapshot lacks: a <see cref="JournalBatch.StartAfterSnapshot"/> record for its cursor, the rest of the hard state, and the
     /// entries after the cursor.
     /// </param>
     /// <param name="term">The current term.</param>
@@ -207,7 +207,7 @@ internal sealed partial class JournalFiles : IDisposable
     {
         var least = JournalBlock.Size + batch;
         if (!_disk.List().Contains(Prepared, StringComparer.Ordinal) || LengthOf(Prepared) < least)
-            PrepareNow(Math.Max(WantedSegment ?? _sizes.Smallest, least), Math.Max(_sizes.Smallest, least));
+            PrepareNow(Math.Max(NextSegmentBytes ?? _sizes.Smallest, least), Math.Max(_sizes.Smallest, least));
         _file?.Dispose();
         _file = null;
         var segment = new SegmentHeader(_group, Incarnation, _segment.Number + 1, _nextBatch, NewSalt(), checked((int)LengthOf(Prepared)));
@@ -223,7 +223,7 @@ internal sealed partial class JournalFiles : IDisposable
         _disk.Rename(Prepared, name);
         _disk.FlushNames();
         _file = _disk.OpenFile(name);
-        (_segment, _position, _length, WantedSegment) = (segment, JournalBlock.Size, _file.Length, null);
+        (_segment, _position, _length, NextSegmentBytes) = (segment, JournalBlock.Size, _file.Length, null);
     }
 
     /// <summary>Preallocates a segment. On a full disk it tries a smaller one, which may last until a checkpoint frees up space.</summary>

@@ -69,7 +69,7 @@ internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
 
     private void EndBatch(long snapshotBytes)
     {
-        _files.NameNewest();
+        _files.UpdateNewestMarker();
         Usage = _files.UsageWith(snapshotBytes);
     }
 

@@ -47,7 +47,7 @@ internal sealed class RestoredLog : IJournalReader
     public void Truncate(LogIndex at) => _log.Truncate(at);
 
     /// <inheritdoc/>
-    public void BeginBehind(LogCursor cursor)
+    public void StartAfterSnapshot(LogCursor cursor)
     {
         // A replay from an older snapshot has this entry. If it is missing, the newer snapshot came from another member and cannot be rebuilt.
         if (_log.TermAt(cursor.Index) != cursor.Term)

@@ -40,7 +40,7 @@ internal static class SeedConversion
             foreach (var piece in state.Pieces)
                 writer.Write(piece.Span);
             writer.Complete();
-            batch.BeginBehind(state.Header.Cursor);
+            batch.StartAfterSnapshot(state.Header.Cursor);
             files.Checkpoint(writer, state.Header.Cursor, LogIndex.Zero, batch, term, null, state.Header.Cursor.Index);
             batch = new JournalBatch();
         }

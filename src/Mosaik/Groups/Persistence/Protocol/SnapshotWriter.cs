@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal sealed class SnapshotWriter : IDisposable
 {
     /// <summary>The size of each piece's prefix, which consists of its length and its checksum.</summary>
-    public const int PieceHead = sizeof(uint) + sizeof(ulong);
+    public const int PiecePrefixBytes = sizeof(uint) + sizeof(ulong);
 
     /// <summary>The length value that marks the end of the pieces. The number of pieces follows it.</summary>
     public const uint End = uint.MaxValue;
@@ -69,7 +69,7 @@ internal sealed class SnapshotWriter : IDisposable
 
     private void WriteHead(uint length, ulong sum)
     {
-        Span<byte> head = stackalloc byte[PieceHead];
+        Span<byte> head = stackalloc byte[PiecePrefixBytes];
         BinaryPrimitives.WriteUInt32LittleEndian(head, length);
         BinaryPrimitives.WriteUInt64LittleEndian(head[sizeof(uint)..], sum);
         Add(head);

@@ -25,7 +25,7 @@ internal sealed record StoredSnapshot(SnapshotHeader Header, IReadOnlyList<ReadO
     private static List<ReadOnlyMemory<byte>>? ReadPieces(IDiskFile file)
     {
         List<ReadOnlyMemory<byte>> pieces = [];
-        Span<byte> head = stackalloc byte[SnapshotWriter.PieceHead];
+        Span<byte> head = stackalloc byte[SnapshotWriter.PiecePrefixBytes];
         for (long at = JournalBlock.Size; ;)
         {
             file.Read(at, head);

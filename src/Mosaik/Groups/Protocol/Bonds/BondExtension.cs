@@ -22,7 +22,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     public const ulong TrailingTlvs = 1;
 
     /// <summary>Any number of voters can found a group.</summary>
-    public const ulong FoundsAmongMany = 2;
+    public const ulong SupportsBootstrapQuorum = 2;
 
     /// <summary>The sender has seen no term of the group.</summary>
     public const ulong IsNew = 4;
@@ -60,7 +60,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
 
     /// <summary>What consensus needs to know of it.</summary>
     public BondTraits Traits => (Start is null ? BondTraits.None : BondTraits.Durable)
-        | TraitOf(FoundsAmongMany, BondTraits.FoundsAmongMany) | TraitOf(IsNew, BondTraits.New) | TraitOf(IsEager, BondTraits.Eager)
+        | TraitOf(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | TraitOf(IsNew, BondTraits.New) | TraitOf(IsEager, BondTraits.Eager)
         | TraitOf(AnnouncesDeparture, BondTraits.AnnouncesDeparture);
 
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;

@@ -17,7 +17,8 @@ namespace Mosaik.Groups.Protocol.Calls;
 /// </remarks>
 /// <param name="core">The Raft core.</param>
 /// <param name="isCommitFinal">Whether a committed entry can never be rolled back, as in Majority.</param>
-internal sealed class CallRetrier(RaftCore core, bool isCommitFinal)
+/// <param name="limit">The most commands and bytes that it resubmits at once.</param>
+internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Commands, long Bytes) limit)
 {
     // Each check passes over all waiting calls. The longest interval bounds how long an abandoned call occupies the call queue.
     private static readonly TimeSpan MinCheckInterval = TimeSpan.FromMilliseconds(50), MaxCheckInterval = TimeSpan.FromSeconds(1);
@@ -33,6 +34,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal)
     private int _submitted;
     private Term _submittedIn;
     private int _inDoubt;
+    private bool _hasEndlessCall;
     private TimeSpan _doubtedAt;
     private TimeSpan? _stalledSince;
 
@@ -42,10 +44,13 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal)
     /// <summary>Whether waiting calls can be submitted again.</summary>
     public bool HasWork => CanResumeCommands || (_queries.Count > 0 && HasLeader);
 
+    /// <summary>Whether a call without a timeout waits for a leader, so that the calls after it must not wait for its place in the queue.</summary>
+    public bool WaitsIndefinitely => _hasEndlessCall && !_core.Online;
+
     private bool HasLeader => _core.Online && !_core.HoldsCalls;
 
     private bool CanResumeCommands => _commands.Count > 0 && _submitted == 0 && HasLeader
-        && (_inDoubt == 0 || IsSameLeaderAlive || _core.RemainsOf(_submittedIn) is not null);
+        && (_inDoubt == 0 || IsSameLeaderAlive || _core.SurvivorsOf(_submittedIn) is not null);
 
     // That leader may still append what it has received, so the doubt cannot be resolved.
     private bool IsSameLeaderAlive => _core.Term == _submittedIn && _core.LeaderHeardAt > _doubtedAt;
@@ -105,13 +110,14 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal)
             ResumeCommands(now, effects);
         if (NextDeadline <= now)
             Expire(now, effects);
-        if (HasLeader)
+        if (HasLeader || _core.State == RaftState.Diverged)
         {
             foreach (var query in _queries)
                 _core.Query(query.Token, query.Payload[0], isStrong: true, now, effects);
             _queries.Clear();
         }
 
+        _hasEndlessCall &= _commands.Count > 0;
         if (_commands.Count + _queries.Count == 0)
             NextDeadline = TimeSpan.MaxValue;
         Invariant.Holds(_submitted >= 0 && _inDoubt >= 0 && _inDoubt <= _commands.Count);
@@ -139,13 +145,14 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal)
     {
         call.StartWaiting(stalledSince);
         waiting.Add(call);
+        _hasEndlessCall |= waiting == _commands && call.Deadline == TimeSpan.MaxValue;
         NextDeadline = Min(NextDeadline, Min(call.Deadline, now + MaxCheckInterval));
     }
 
     private void ResumeCommands(TimeSpan now, RaftEffects effects)
     {
         _commands.Sort(static (one, other) => one.Number.CompareTo(other.Number));
-        var remains = _core.RemainsOf(_submittedIn);
+        var remains = _core.SurvivorsOf(_submittedIn);
         var passed = _passed;
         foreach (var call in _commands)
         {
@@ -153,17 +160,23 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal)
                 passed = Math.Max(passed, call.Number);
         }
 
-        foreach (var call in _commands)
+        var (commands, bytes) = (0L, 0L);
+        foreach (var call in _commands.Where(static call => call.Phase == RetryPhase.Waiting))
         {
-            if (call.Phase != RetryPhase.Waiting)
-                continue;
-            if ((call.Number < passed && call.Settings.Policy == RetryPolicy.IfNotExecuted) || IsFutile(call) || (call.WasSent && now >= call.Deadline))
+            commands += call.Payload.Length;
+            foreach (var command in call.Payload)
+                bytes += command.Length;
+            if (_submitted > 0 && (commands > limit.Commands || bytes > limit.Bytes))
+                break;
+            if (call.Veto?.Invoke() is { } reason)
+                End(call, call.Failure with { Reason = reason }, effects);
+            else if ((call.Number < passed && call.Settings.Policy == RetryPolicy.IfNotExecuted) || IsFutile(call) || (call.WasSent && now >= call.Deadline))
                 End(call, call.Failure, effects);
             else
                 Send(call, now, effects);
         }
 
-        _commands.Clear();
+        _commands.RemoveAll(static call => call.Phase != RetryPhase.Waiting);
         _inDoubt = 0;
     }
 
@@ -200,10 +213,11 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal)
     private void Expire(TimeSpan now, RaftEffects effects)
     {
         var next = now + MaxCheckInterval;
-        foreach (var call in _commands.Where(IsOver))
+        var isDiverged = _core.State == RaftState.Diverged;
+        foreach (var call in _commands.Where(call => isDiverged || IsOver(call)))
         {
             _inDoubt -= call.Phase == RetryPhase.InDoubt ? 1 : 0;
-            End(call, call.Failure, effects);
+            End(call, isDiverged ? call.Failure with { Reason = OfflineReason.Diverged } : call.Failure, effects);
         }
 
         foreach (var query in _queries.Where(IsOver))

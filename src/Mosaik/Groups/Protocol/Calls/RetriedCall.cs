@@ -21,6 +21,9 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     /// <summary>Whether it must not be submitted again, for example because its caller has canceled it.</summary>
     public abstract bool IsAbandoned { get; }
 
+    /// <summary>Returns why the commands must not be submitted to the current members, or null. It is checked before each retry.</summary>
+    public Func<OfflineReason?>? Veto { get; set; }
+
     /// <summary>Its position among the calls of this node.</summary>
     public long Number { get; set; }
 

@@ -39,10 +39,10 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     public ulong Told { get; private set; }
 
     /// <summary>A response that was sent with a lower index, because the remaining entries were not durable yet.</summary>
-    public Answer? Owed { get; set; }
+    public Answer? DeferredResponse { get; set; }
 
-    /// <summary>Queues <see cref="Owed"/> again after more entries have become durable.</summary>
-    public void TellOwed() => Pending ??= Owed;
+    /// <summary>Queues <see cref="DeferredResponse"/> again after more entries have become durable.</summary>
+    public void SendDeferredResponse() => Pending ??= DeferredResponse;
 
     /// <summary>Queues a response. Responses are cumulative, so only the last one of a step is sent.</summary>
     public void Tell(BondView bond, ulong index, Vote vote) => Pending = new Answer(bond, Told = index, vote);

@@ -7,7 +7,7 @@ internal enum BondTraits
     None = 0,
 
     /// <summary>The peer supports bootstrapping with more than n voters, by the rules of <see cref="Voting.BootstrapQuorum"/>.</summary>
-    FoundsAmongMany = 1,
+    SupportsBootstrapQuorum = 1,
 
     /// <summary>The peer has a disk. In Majority, it acknowledges only durable entries and restarts as the same member.</summary>
     Durable = 2,

@@ -22,8 +22,8 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <summary>Majority: whether the peer announced the role Voter.</summary>
     public bool IsVoter { get; } = isVoter;
 
-    /// <inheritdoc cref="BondTraits.FoundsAmongMany"/>
-    public bool FoundsAmongMany => (traits & BondTraits.FoundsAmongMany) != BondTraits.None;
+    /// <inheritdoc cref="BondTraits.SupportsBootstrapQuorum"/>
+    public bool SupportsBootstrapQuorum => (traits & BondTraits.SupportsBootstrapQuorum) != BondTraits.None;
 
     /// <inheritdoc cref="BondTraits.Durable"/>
     public bool IsDurable => (traits & BondTraits.Durable) != BondTraits.None;
@@ -77,5 +77,5 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     public TimeSpan? LastHeardAt { get; set; }
 
     /// <summary>The peer's side of a partition, as described in its last heartbeat.</summary>
-    public PartInfo? Part { get; set; }
+    public PartitionSide? Part { get; set; }
 }

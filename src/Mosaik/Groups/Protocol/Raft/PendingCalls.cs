@@ -61,10 +61,10 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// <param name="bond">The bond that made progress.</param>
     /// <param name="place">The sequence number of the answered request, or 0 for other progress. Only later commands are extended.</param>
     /// <param name="until">The earliest time at which they may expire.</param>
-    public void PutOffCommands(BondView bond, long place, TimeSpan until) => PutOff(_commandDeadlines, _commandGrace, bond, place, until);
+    public void ExtendCommandDeadlines(BondView bond, long place, TimeSpan until) => PutOff(_commandDeadlines, _commandGrace, bond, place, until);
 
-    /// <summary>Like <see cref="PutOffCommands"/>, for queries.</summary>
-    public void PutOffQueries(BondView bond, long place, TimeSpan until) => PutOff(_queryDeadlines, _queryGrace, bond, place, until);
+    /// <summary>Like <see cref="ExtendCommandDeadlines"/>, for queries.</summary>
+    public void ExtendQueryDeadlines(BondView bond, long place, TimeSpan until) => PutOff(_queryDeadlines, _queryGrace, bond, place, until);
 
     /// <summary>Handles the leader's acknowledgement of a forwarded call. Returns false if the range does not match the call.</summary>
     public bool TryAcknowledge(ulong id, LogRange assigned, Term term, RaftEffects effects)

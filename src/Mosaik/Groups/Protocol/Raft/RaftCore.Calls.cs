@@ -14,7 +14,7 @@ internal sealed partial class RaftCore
     /// Returns a search over the log prefix that holds every surviving entry up to a term, or null while the survivors are unknown. In Available,
     /// the result holds only for this node's current history.
     /// </summary>
-    public EntrySearch? RemainsOf(Term term)
+    public EntrySearch? SurvivorsOf(Term term)
     {
         if (_settings.IsMajority)
             return Committed.Term > term ? new EntrySearch(_log.Store, Committed.Index, hasKinds: true) : null;
@@ -129,7 +129,7 @@ internal sealed partial class RaftCore
         if (message is ForwardMessage.QueryResponse response && _pending.PlaceOf(response.RequestId) is { } asked)
         {
             _pending.Answer(response.RequestId, response.Result, response.Position, _step.Effects);
-            PutOffCalls(bond, asked);
+            ExtendDeadlines(bond, asked);
         }
 
         if (message is not ForwardMessage.CommandAck ack)
@@ -138,7 +138,7 @@ internal sealed partial class RaftCore
         if (!_pending.TryAcknowledge(ack.RequestId, ack.Assigned, term, _step.Effects))
             return false;
         if (sent is { } place)
-            PutOffCalls(bond, place);
+            ExtendDeadlines(bond, place);
         _pending.Commit(_log.Store, Committed.Index, _step.Effects);
         return true;
     }

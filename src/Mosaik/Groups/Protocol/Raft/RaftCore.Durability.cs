@@ -58,7 +58,7 @@ internal sealed partial class RaftCore
     {
         Enter(now, effects);
         if (_log.TryRaiseStored(upTo) && _following is { IsVerified: true } leader)
-            leader.TellOwed();
+            leader.SendDeferredResponse();
         Leave();
     }
 
@@ -71,10 +71,10 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>Limits a granted response to the durable index, because the leader counts it toward the quorum.</summary>
-    private LogIndex Vouch(AcceptedLeader leader, AcceptedLeader.Answer answer)
+    private LogIndex LimitToDurable(AcceptedLeader leader, AcceptedLeader.Answer answer)
     {
         var isEarly = answer.Vote == Vote.Granted && answer.Index > _log.Stored.Value;
-        leader.Owed = isEarly ? answer : null;
+        leader.DeferredResponse = isEarly ? answer : null;
         return isEarly ? _log.Stored : new LogIndex(answer.Index);
     }
 }

@@ -42,7 +42,7 @@ internal sealed partial class RaftCore
 
     private void StartEarly()
     {
-        if (!MayCampaign || !_quorum.MayAsk(_log.Last))
+        if (!MayCampaign || !_quorum.MayRequestVotes(_log.Last))
             return;
         BecomeCandidate();
     }
@@ -56,7 +56,7 @@ internal sealed partial class RaftCore
             return;
         }
 
-        if (MayCampaign && _quorum.MayAsk(_log.Last))
+        if (MayCampaign && _quorum.MayRequestVotes(_log.Last))
         {
             BecomeCandidate();
             return;
@@ -72,7 +72,7 @@ internal sealed partial class RaftCore
     /// <summary>Campaigns at once, or as soon as the first candidacy is allowed.</summary>
     private void CampaignNow()
     {
-        if (MayCampaign && _timer.IsOpen && _quorum.MayAsk(_log.Last))
+        if (MayCampaign && _timer.IsOpen && _quorum.MayRequestVotes(_log.Last))
         {
             BecomeCandidate();
             return;
@@ -86,7 +86,7 @@ internal sealed partial class RaftCore
     // Leadership transfer: the named successor campaigns without waiting for its election timer.
     private void TakeOver()
     {
-        if (Online && MayCampaign && Departure != DeparturePhase.Final && _quorum.MayAsk(_log.Last))
+        if (Online && MayCampaign && Departure != DeparturePhase.Final && _quorum.MayRequestVotes(_log.Last))
             BecomeCandidate(isSuccessor: true);
     }
 
@@ -136,7 +136,7 @@ internal sealed partial class RaftCore
     /// <summary>Steps down because this leader is not in the voter set, so that a voter can be elected.</summary>
     private void LeaveLeadToMembers()
     {
-        _timer.OnVainLead();
+        _timer.OnOutsiderStepDown();
         BecomeFollower(_term);
     }
 
@@ -188,7 +188,7 @@ internal sealed partial class RaftCore
             return true;
         }
 
-        if (!_quorum.KeepsLeader || request.Term <= _term || request.IsSuccessor)
+        if (!_quorum.HasLeaderStickiness || request.Term <= _term || request.IsSuccessor)
             return false;
         return _leading?.HasQuorum ?? HearsLeader;
     }
@@ -213,9 +213,9 @@ internal sealed partial class RaftCore
             return Vote.Abstained;
         if (_vote is { } vote && vote != candidate)
             return Vote.Denied;
-        if (State == RaftState.Diverged || part == PartOrder.Larger)
+        if (State == RaftState.Diverged || part == PartitionSideOrder.Larger)
             return Record(candidate, Vote.Abstained);
-        if (last < _log.Last || part == PartOrder.Smaller)
+        if (last < _log.Last || part == PartitionSideOrder.Smaller)
         {
             NoteShorterLog();
             if (Role == RaftRole.Follower && MayCampaign)
@@ -227,7 +227,7 @@ internal sealed partial class RaftCore
 
         if (_quorum.HoldsBack(last))
             return Vote.Denied;
-        return Record(candidate, _quorum.Judge(isEqual: _log.Last == last, _timer.IsYoung));
+        return Record(candidate, _quorum.Judge(isEqual: _log.Last == last, _timer.IsRecentlyJoined));
     }
 
     private void NoteShorterLog()

@@ -28,7 +28,7 @@ internal sealed partial class RaftCore
         leader.HeardAt = _step.Now;
         _timer.Restart();
         if (message.Entries.Count > 0)
-            _pending.PutOffCommands(bond, 0, _step.Now + _settings.ForwardTimeout); // acks are queued after entries
+            _pending.ExtendCommandDeadlines(bond, 0, _step.Now + _settings.ForwardTimeout); // acks are queued after entries
         if (message.Tail.Round is { } round && round > leader.HighestRound)
             leader.HighestRound = round;
         if (State != RaftState.Running)
@@ -84,8 +84,8 @@ internal sealed partial class RaftCore
     // Following would roll back committed entries if the leader lacks them and is not ahead, or is on the smaller side of a partition.
     private bool Refuses(BondView bond, in AppendEntries message)
     {
-        if (_tieBreak.Compare(bond.Part, message.Tail.Lineage) is var part and not PartOrder.None)
-            return part == PartOrder.Smaller && MayLead && !_quorum.NeverLeads;
+        if (_tieBreak.Compare(bond.Part, message.Tail.Lineage) is var part and not PartitionSideOrder.None)
+            return part == PartitionSideOrder.Smaller && MayLead && !_quorum.NeverLeads;
         if (_settings.IsMajority || !MayLead || message.EndIndex >= _log.Committed.Index)
             return false;
         return !_quorum.NeverLeads && EndOf(message) < _log.Last;
@@ -169,7 +169,7 @@ internal sealed partial class RaftCore
                 return false;
         }
 
-        if (settlesFounding && !SettleFounding(bond, message.Tail.Lineage, message.Term, index, wasEmpty))
+        if (settlesFounding && !TryAdoptLineage(bond, message.Tail.Lineage, message.Term, index, wasEmpty))
         {
             leader.IsVerified = false;
             return true;
@@ -212,7 +212,7 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>Adopts the leader's lineage after entries from index 1 were appended or found equal. Returns false if truncation fails.</summary>
-    private bool SettleFounding(BondView leader, UniqueId? lineage, Term term, ulong verified, bool wasEmpty)
+    private bool TryAdoptLineage(BondView leader, UniqueId? lineage, Term term, ulong verified, bool wasEmpty)
     {
         if ((_log.Store.TermAt(LogIndex.One) != Term.One && !_history.IsMixed) || _history.AgreesWith(leader, lineage))
             return true;
@@ -244,7 +244,7 @@ internal sealed partial class RaftCore
         {
             SnapshotBytes = answer.To.IsExtended ? leader.CatchUp?.SnapshotBytes : null,
         };
-        _step.Send(answer.To, RaftFrames.AppendEntriesResponse(_term, Vouch(leader, answer), answer.Vote, tail));
+        _step.Send(answer.To, RaftFrames.AppendEntriesResponse(_term, LimitToDurable(leader, answer), answer.Vote, tail));
     }
 
     /// <summary>Handles the loss of the leader's bond. This node keeps the leader until the election timeout, in case it reconnects.</summary>
@@ -258,7 +258,7 @@ internal sealed partial class RaftCore
         leader.CatchUp = null;
         if (bond.IsExtended)
             return;
-        _timer.OnVainCatchUp();
+        _timer.OnCatchUpAborted();
         _timer.Restart();
     }
 

@@ -72,6 +72,6 @@ internal sealed partial class RaftCore
     private void NoteCarriedRemains()
     {
         if (_carried.Term is { } term)
-            _carried.NoteRemains(RemainsOf(term));
+            _carried.NoteRemains(SurvivorsOf(term));
     }
 }

@@ -33,12 +33,12 @@ internal sealed partial class RaftCore
             return;
         leader.HeardAt = _step.Now;
         _timer.Restart();
-        PutOffCalls(bond, 0);
+        ExtendDeadlines(bond, 0);
     }
 
-    private void PutOffCalls(BondView bond, long place)
+    private void ExtendDeadlines(BondView bond, long place)
     {
-        _pending.PutOffCommands(bond, place, _step.Now + _settings.ForwardTimeout);
-        _pending.PutOffQueries(bond, place, _step.Now + _settings.QueryTimeout);
+        _pending.ExtendCommandDeadlines(bond, place, _step.Now + _settings.ForwardTimeout);
+        _pending.ExtendQueryDeadlines(bond, place, _step.Now + _settings.QueryTimeout);
     }
 }

@@ -134,7 +134,7 @@ internal sealed partial class RaftCore
         IsLeader = _leading is not null,
         IsOnline = Online,
         IsAuthorized = _authorized,
-        IsRosterComplete = IsRosterComplete,
+        IsVoterSetComplete = IsVoterSetComplete,
         IsSettled = Online && _quorum.IsSettled && (!_settings.IsMajority || Committed.Term == _term),
         IsVoter = IsEffectiveVoter,
         Voters = Voters,
@@ -182,7 +182,7 @@ internal sealed partial class RaftCore
     public bool IsEffectiveVoter => _quorum.IsEffective;
 
     /// <summary>Whether this node is online and, in Majority, the committed voter set has its target size and all voters are present.</summary>
-    public bool IsRosterComplete => Online && _quorum.IsComplete;
+    public bool IsVoterSetComplete => Online && _quorum.IsComplete;
 
     /// <summary>The time by which the driver must call <see cref="Advance"/>; <see cref="TimeSpan.MaxValue"/> means never.</summary>
     public TimeSpan NextDeadline
@@ -386,12 +386,12 @@ internal sealed partial class RaftCore
         _bonds.Add(bond);
         if (!bond.IsExtended)
             _history.BecomeMixed(_following is { IsVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null);
-        _rollbackDetector.OnCome(bond, _term);
+        _rollbackDetector.OnBondUp(bond, _term);
         _departure.Tell(bond);
         _earlyElection.OnBondsChanged();
         _restartBarrier.OnBondsChanged();
-        _quorum.OnCome(bond);
-        _leading?.OnCome(bond);
+        _quorum.OnBondUp(bond);
+        _leading?.OnBondUp(bond);
         _provider.BondUp(bond);
         CatchUp?.BondUp(bond);
     }
@@ -403,10 +403,10 @@ internal sealed partial class RaftCore
         bond.HasDeparted = departed;
         _earlyElection.OnBondsChanged();
         _restartBarrier.OnBondsChanged();
-        _quorum.OnGone(bond.Member, departed);
+        _quorum.OnBondDown(bond.Member, departed);
         _leading?.Quiescence.End();
         _provider.BondDown(bond); // while the leader still has the peer's match index
-        _leading?.OnGone(bond);
+        _leading?.OnBondDown(bond);
         _plainPace.Gone(peer);
         if (_following is { } leader && leader.Member.PeerId == peer)
             LoseLeader(leader, bond);

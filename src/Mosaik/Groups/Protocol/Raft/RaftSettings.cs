@@ -44,7 +44,7 @@ internal sealed record RaftSettings
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Whether an idle leader may become quiescent. The driver must then report pulses to the core.</summary>
-    public bool MayRest { get; init; }
+    public bool MayQuiesce { get; init; }
 
     /// <summary>The minimum time without a leader before a node campaigns.</summary>
     public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromSeconds(2);

@@ -24,13 +24,13 @@ internal readonly record struct RaftStatus
 
     /// <summary>Whether this node leads, or follows with a verified log.</summary>
     /// <remarks>It is false until the bootstrap is known to be committed, because the group cannot survive a member's loss before that.</remarks>
-    public bool IsOnline { get => field && !QuorumStatus.IsFounding; init; }
+    public bool IsOnline { get => field && !QuorumStatus.IsBootstrapping; init; }
 
     /// <summary>Whether this node's own tickets are valid.</summary>
     public bool IsAuthorized { get; init; }
 
-    /// <summary><see cref="RaftCore.IsRosterComplete"/>.</summary>
-    public bool IsRosterComplete { get; init; }
+    /// <summary><see cref="RaftCore.IsVoterSetComplete"/>.</summary>
+    public bool IsVoterSetComplete { get; init; }
 
     /// <summary>Whether this node is online and <see cref="QuorumPolicy.IsSettled"/> is true.</summary>
     /// <remarks>Majority also needs an applied entry of the current term. Until then, acknowledged writes of earlier terms may be missing.</remarks>

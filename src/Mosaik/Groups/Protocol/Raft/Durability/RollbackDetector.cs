@@ -46,7 +46,7 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
     }
 
     /// <summary>Sends the watermarks first on a new bond, so that a stale member terminates before it responds to anything.</summary>
-    public void OnCome(BondView bond, Term term)
+    public void OnBondUp(BondView bond, Term term)
     {
         if (!IsOn || !bond.IsDurable)
             return;

@@ -44,7 +44,7 @@ internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) :
 
     public override void OnLateVote(BondView bond, Vote vote) => OnAnswer(bond, vote, elected.Index.Value, 0);
 
-    public override void OnGone(BondView bond) => Remove(bond.Peer);
+    public override void OnBondDown(BondView bond) => Remove(bond.Peer);
 
     /// <summary>Adds a member, or raises its match index.</summary>
     public void Acknowledge(PeerId peer, ulong index)

@@ -56,7 +56,7 @@ internal sealed class Leadership
     }
 
     // Membership changes go one at a time, and only after a commit in this term, so that no change of an earlier term can still win.
-    private bool IsRosterSettled => _log.Committed.Term == _term && _log.Configs.LastIndex <= _log.Committed.Index.Value;
+    private bool IsConfigCommitted => _log.Committed.Term == _term && _log.Configs.LastIndex <= _log.Committed.Index.Value;
 
     /// <summary>Sends the first messages of the term.</summary>
     public void Begin()
@@ -101,12 +101,12 @@ internal sealed class Leadership
     }
 
     /// <summary>Sends a heartbeat on a new bond.</summary>
-    public void OnCome(BondView bond) => _replicator.Greet(bond);
+    public void OnBondUp(BondView bond) => _replicator.SendHeartbeatTo(bond);
 
     /// <summary>Updates the progress and drops the forwarded reads of a closed bond.</summary>
-    public void OnGone(BondView bond)
+    public void OnBondDown(BondView bond)
     {
-        _progress.OnGone(bond);
+        _progress.OnBondDown(bond);
         _reads.DropThoseOf(bond);
     }
 
@@ -142,7 +142,7 @@ internal sealed class Leadership
             _calls.Append(_log, _replicator, _term);
         AdvanceCommit();
         NameSuccessor();
-        if (_replicator.IsWanted || (!moreFollows && _replicator.HasNews))
+        if (_replicator.IsWanted || (!moreFollows && _replicator.HasUnannouncedCommit))
             _replicator.Heartbeat();
         _reads.Answer(_progress);
         ReleaseLeavingMembers();
@@ -192,7 +192,7 @@ internal sealed class Leadership
         var committed = _log.Committed.Index.Value;
         if (_progress.TryNoteLeavingVoters(committed))
             _replicator.Want();
-        if (_log.Configs.Current is null || !IsRosterSettled)
+        if (_log.Configs.Current is null || !IsConfigCommitted)
             return true;
         if (!_progress.HasLeader)
         {
@@ -219,7 +219,7 @@ internal sealed class Leadership
             return;
         foreach (var member in _departure.Waiting)
         {
-            if (member != _successor && _progress.MayRelease(member, IsRosterSettled))
+            if (member != _successor && _progress.MayRelease(member, IsConfigCommitted))
                 _departure.Release(member);
         }
     }

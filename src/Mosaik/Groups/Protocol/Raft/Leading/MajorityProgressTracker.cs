@@ -73,7 +73,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override void OnPulse(BondView bond, TimeSpan at) => _progress.Heard(bond.Member, at, round: 0);
 
-    public override void OnGone(BondView bond)
+    public override void OnBondDown(BondView bond)
     {
         if (_rosters.Current?.Contains(bond.Member) != true)
             _progress.Forget(bond.Member);
@@ -89,7 +89,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override bool TryNoteLeavingVoters(ulong committed) => _handover.TryNoteRequest(committed);
 
-    public override bool MayRelease(GroupMember member, bool isRosterSettled) => _handover.MayRelease(member, isRosterSettled);
+    public override bool MayRelease(GroupMember member, bool isConfigCommitted) => _handover.MayRelease(member, isConfigCommitted);
 
     public override ConfigEntry? NextChange(ulong committed) => _replacement.Next(committed);
 
@@ -120,10 +120,10 @@ internal sealed class MajorityProgressTracker : ProgressTracker
         }
 
         // A missing voter has the value of a member that never responded.
-        while (values.Count < _quorum.Rule.Founders)
+        while (values.Count < _quorum.Rule.BootstrapQuorumSize)
             values.Add(valueOf(this, default));
         values.Sort();
-        return values[^_quorum.Rule.Founders];
+        return values[^_quorum.Rule.BootstrapQuorumSize];
     }
 
     /// <summary>The highest value that the given number of voters has reached.</summary>

@@ -74,7 +74,7 @@ internal abstract class ProgressTracker
     }
 
     /// <summary>Records that a bond has closed.</summary>
-    public abstract void OnGone(BondView bond);
+    public abstract void OnBondDown(BondView bond);
 
     /// <summary>Records that a periodic heartbeat was sent, with the commit index at that time.</summary>
     public virtual void OnHeartbeat(ulong committed)
@@ -89,7 +89,7 @@ internal abstract class ProgressTracker
     public virtual bool TryNoteLeavingVoters(ulong committed) => false;
 
     /// <inheritdoc cref="VoteHandover.MayRelease"/>
-    public virtual bool MayRelease(GroupMember member, bool isRosterSettled) => true;
+    public virtual bool MayRelease(GroupMember member, bool isConfigCommitted) => true;
 
     /// <summary>The next membership change that is due at a commit index, or null.</summary>
     public virtual ConfigEntry? NextChange(ulong committed) => null;

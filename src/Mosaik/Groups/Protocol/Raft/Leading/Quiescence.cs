@@ -43,7 +43,7 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
     /// <summary>Becomes quiescent if possible, and marks the heartbeat that is due as the last one.</summary>
     public bool TryBegin()
     {
-        if (!settings.MayRest || log.Committed != log.Last || !progress.IsComplete)
+        if (!settings.MayQuiesce || log.Committed != log.Last || !progress.IsComplete)
             return false;
         foreach (var bond in bonds)
         {
@@ -51,7 +51,7 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
                 return false;
         }
 
-        replicator.BeginRest();
+        replicator.BeginQuiescence();
         return IsOn = true;
     }
 

@@ -21,7 +21,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     public ulong Round { get; private set; }
 
     /// <summary>Whether the commit index has advanced since the last broadcast.</summary>
-    public bool HasNews => log.Committed.Index.Value > _announcedCommit;
+    public bool HasUnannouncedCommit => log.Committed.Index.Value > _announcedCommit;
 
     /// <summary>Whether a read or a voter handover waits for a round that has not started.</summary>
     public bool IsWanted => _isWanted;
@@ -34,10 +34,10 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
         TellAll(Message(NextRound(), log.Last, [], 0, successor), FrameKind.Heartbeat);
 
     /// <summary>Broadcasts the last heartbeat before quiescence.</summary>
-    public void BeginRest() => TellAll(Message(NextRound(), log.Last, [], 0, beginsQuiescence: true), FrameKind.Heartbeat);
+    public void BeginQuiescence() => TellAll(Message(NextRound(), log.Last, [], 0, beginsQuiescence: true), FrameKind.Heartbeat);
 
     /// <summary>Sends a heartbeat to one member.</summary>
-    public void Greet(BondView bond) => step.Send(bond, Message(NextRound(), log.Last, [], 0), FrameKind.Heartbeat);
+    public void SendHeartbeatTo(BondView bond) => step.Send(bond, Message(NextRound(), log.Last, [], 0), FrameKind.Heartbeat);
 
     /// <summary>
     /// Resends an uncommitted last entry to legacy peers. They respond to entries but not to heartbeats, so this is the only way to learn that they
@@ -71,7 +71,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
             {
                 // A member asks for one page at a time, so a page need not be skipped unless it is one very large entry.
                 Send(cursor, CollectionsMarshal.AsSpan(page), to, bytes <= settings.ReplayAnswerBytes ? FrameKind.Message : FrameKind.Entries);
-                Greet(to);
+                SendHeartbeatTo(to);
                 return;
             }
 

@@ -29,12 +29,12 @@ internal sealed class VoteHandover(
 
     /// <summary>Whether a leaving member may stop now.</summary>
     /// <param name="member">The leaving member.</param>
-    /// <param name="isRosterSettled">Whether the current voter set and an entry of the leader's term are committed.</param>
-    public bool MayRelease(GroupMember member, bool isRosterSettled)
+    /// <param name="isConfigCommitted">Whether the current voter set and an entry of the leader's term are committed.</param>
+    public bool MayRelease(GroupMember member, bool isConfigCommitted)
     {
         if (configs.Current is not { } roster || !departure.HasVote(member))
             return true;
-        if (!isRosterSettled || roster.Count > settings.TargetSizeOf(roster))
+        if (!isConfigCommitted || roster.Count > settings.TargetSizeOf(roster))
             return false;
         foreach (var bond in bonds)
         {

@@ -22,13 +22,13 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     private const ulong SnapshotBytesType = 0x24;
 
     /// <summary>The maximum number of bytes that <see cref="Write"/> writes.</summary>
-    public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartInfo.MaxLength + 2 + 10 + 2 + 2 + 10;
+    public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartitionSide.MaxLength + 2 + 10 + 2 + 2 + 10;
 
     /// <summary>The target of a leadership transfer.</summary>
     public PeerId? Successor { get; init; }
 
     /// <summary>The sender's side of a partition. It is never sent with entries.</summary>
-    public PartInfo? Part { get; init; }
+    public PartitionSide? Part { get; init; }
 
     /// <summary>The term whose leader a forwarded call is meant for.</summary>
     public Term? Term { get; init; }
@@ -135,7 +135,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
         }
         else if (type == PartType)
         {
-            if (PartInfo.Read(value) is not { } part)
+            if (PartitionSide.Read(value) is not { } part)
                 return false;
             tail = this with { Part = part };
         }

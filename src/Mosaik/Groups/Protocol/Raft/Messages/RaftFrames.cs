@@ -49,7 +49,7 @@ internal static class RaftFrames
     }
 
     public static SharedFrame RequestVote(
-        Term term, PeerId candidate, LogCursor last, bool isSuccessor = false, PartInfo? part = null, UniqueId? lineage = null)
+        Term term, PeerId candidate, LogCursor last, bool isSuccessor = false, PartitionSide? part = null, UniqueId? lineage = null)
     {
         var frame = SharedFrame.Rent(MaxSmall);
         var writer = Begin(frame, RaftMessageKind.RequestVote);

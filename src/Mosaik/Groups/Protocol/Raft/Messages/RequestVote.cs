@@ -13,7 +13,7 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 internal readonly record struct RequestVote(Term Term, PeerId Candidate, LogCursor Last, bool IsSuccessor = false)
 {
     /// <summary>The candidate's side of a partition, while the partition may be healing.</summary>
-    public PartInfo? Part { get; init; }
+    public PartitionSide? Part { get; init; }
 
     /// <summary>The id of the candidate's bootstrap. It is sent only with <see cref="Part"/>.</summary>
     public UniqueId? Lineage { get; init; }

@@ -30,7 +30,7 @@ internal sealed class AvailableQuorumPolicy(
         return new Term(next > current.Value ? next : next + (1UL << StripeBits));
     }
 
-    public override bool MayAsk(LogCursor last) => restartBarrier.Allows(last);
+    public override bool MayRequestVotes(LogCursor last) => restartBarrier.Allows(last);
 
     public override bool HoldsBack(LogCursor last) => restartBarrier.IsWaiting;
 

@@ -10,7 +10,7 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
     private bool _knowsOnlyRosters;
 
     /// <summary>F, the size of the bootstrap quorum.</summary>
-    public int Founders => FoundersOf(settings.Voters, settings.Members);
+    public int BootstrapQuorumSize => FoundersOf(settings.Voters, settings.Members);
 
     /// <summary>What the driver allows while the log has no voter set.</summary>
     public BootstrapPermit Permit { get; set; }
@@ -19,7 +19,7 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
     public bool NeedsEveryVote => Permit == BootstrapPermit.Unanimous && !_knowsOnlyRosters;
 
     /// <summary>The maximum number of voters that may run during the bootstrap.</summary>
-    public int MostFounding => _knowsOnlyRosters ? settings.Voters : NeedsEveryVote ? int.MaxValue : (2 * Founders) - 1;
+    public int MaxBootstrapVoters => _knowsOnlyRosters ? settings.Voters : NeedsEveryVote ? int.MaxValue : (2 * BootstrapQuorumSize) - 1;
 
     /// <summary>The maximum number of voters that may run after the bootstrap.</summary>
     public int MostLater => _knowsOnlyRosters ? settings.Voters + (settings.Voters / 2) : int.MaxValue;
@@ -31,7 +31,7 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
     public static int FoundersOf(int voters, int members) => Math.Max(voters, (members / 2) + 1);
 
     /// <summary>Uses the old rule once a voter of an earlier version connects: exactly n voters bootstrap, and only the voter set counts.</summary>
-    public void OnCome(BondView bond) => _knowsOnlyRosters |= bond is { IsVoter: true, FoundsAmongMany: false };
+    public void OnBondUp(BondView bond) => _knowsOnlyRosters |= bond is { IsVoter: true, SupportsBootstrapQuorum: false };
 
     /// <summary>Chooses the first voter set: the leader, then voters with a disk, then those in the least crowded zone, then by id.</summary>
     public VoterSet Choose(Election election, BondTable bonds)

@@ -28,7 +28,7 @@ internal sealed class ElectionTimer(
     public bool Yields { get; set; }
 
     /// <summary>Whether this node joined less than the bootstrap delay ago, so that it may not have met all members.</summary>
-    public bool IsYoung => step.Now < _joinedAt + settings.BootstrapDelay;
+    public bool IsRecentlyJoined => step.Now < _joinedAt + settings.BootstrapDelay;
 
     /// <summary>Whether a candidacy is allowed yet. The first one waits for the bootstrap delay.</summary>
     public bool IsOpen => step.Now >= Earliest;
@@ -99,13 +99,13 @@ internal sealed class ElectionTimer(
     public void OnCandidacy() => _hasCampaigned = true;
 
     /// <summary>Increases the backoff after this node was elected from outside the voter set and stepped down.</summary>
-    public void OnVainLead() => _vainLeads = Math.Min(_vainLeads + 1, MostVainLeads);
+    public void OnOutsiderStepDown() => _vainLeads = Math.Min(_vainLeads + 1, MostVainLeads);
 
     /// <summary>Resets that backoff, because a member of the voter set leads.</summary>
     public void OnMemberLeads() => _vainLeads = 0;
 
     /// <summary>Increases the backoff after an aborted catch-up. A lagging node would only depose the leader that the others still follow.</summary>
-    public void OnVainCatchUp() => _vainCatchUps = Math.Min(_vainCatchUps + 1, MostVainCatchUps);
+    public void OnCatchUpAborted() => _vainCatchUps = Math.Min(_vainCatchUps + 1, MostVainCatchUps);
 
     /// <summary>Drops the bootstrap delay once this node has a leader's log, unless the delay was configured explicitly.</summary>
     public void OnFound()

@@ -54,7 +54,7 @@ internal sealed class MajorityQuorumPolicy(
         get
         {
             if (configs.Current is not { } roster || _rule.IsInForce)
-                return new QuorumStatus(0, _rule.Founders, BondedVoters + (_isVoter ? 1 : 0), 0, settings.MayFound || configs.Current is not null);
+                return new QuorumStatus(0, _rule.BootstrapQuorumSize, BondedVoters + (_isVoter ? 1 : 0), 0, settings.MayFound || configs.Current is not null);
             var (present, forgetful) = (0, 0);
             foreach (var member in roster.Members)
             {
@@ -74,7 +74,7 @@ internal sealed class MajorityQuorumPolicy(
     /// <summary>The graceful departures of this node and its peers.</summary>
     public Departure Departure => departure;
 
-    public override bool KeepsLeader => true;
+    public override bool HasLeaderStickiness => true;
 
     protected override bool StandsInAtNeed => true;
 
@@ -95,16 +95,16 @@ internal sealed class MajorityQuorumPolicy(
 
     /// <inheritdoc/>
     /// <remarks>A node with an empty log may campaign only as <see cref="BootstrapQuorum"/> allows. Any node with a voter set may campaign.</remarks>
-    public override bool MayAsk(LogCursor last)
+    public override bool MayRequestVotes(LogCursor last)
     {
         if (!last.Index.IsZero)
             return configs.Current is not null;
         if (_rule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse)
             return false;
         var voters = BondedVoters + 1;
-        if (voters > _rule.MostFounding)
-            ReportTooManyVoters(voters, _rule.MostFounding);
-        return settings.MayFound && voters >= _rule.Founders && voters <= _rule.MostFounding && !IsFoundedAround();
+        if (voters > _rule.MaxBootstrapVoters)
+            ReportTooManyVoters(voters, _rule.MaxBootstrapVoters);
+        return settings.MayFound && voters >= _rule.BootstrapQuorumSize && voters <= _rule.MaxBootstrapVoters && !IsFoundedAround();
     }
 
     public override bool HoldsBack(LogCursor last) => last.Index.IsZero && (!settings.MayFound || _rule.Permit == BootstrapPermit.Refuse);
@@ -123,7 +123,7 @@ internal sealed class MajorityQuorumPolicy(
 
     public override bool IsElected(Election election)
     {
-        if (_rule.IsInForce && election.Granted.Count < _rule.Founders)
+        if (_rule.IsInForce && election.Granted.Count < _rule.BootstrapQuorumSize)
             return false;
         if (configs.Current is { } roster)
             return roster.Members.Count(election.IsGranted) >= roster.Quorum;
@@ -168,13 +168,13 @@ internal sealed class MajorityQuorumPolicy(
             ReportTooManyVoters(voters, limit);
     }
 
-    public override void OnCome(BondView bond)
+    public override void OnBondUp(BondView bond)
     {
-        _rule.OnCome(bond);
+        _rule.OnBondUp(bond);
         _absences.Forget(bond.Member);
     }
 
-    public override void OnGone(GroupMember member, bool departed) => _absences.Note(member, departed);
+    public override void OnBondDown(GroupMember member, bool departed) => _absences.Note(member, departed);
 
     private bool IsPresent(GroupMember member) => member == settings.Member ? _isVoter : bonds.HasVoter(member);
 

@@ -32,14 +32,14 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     }
 
     /// <summary>Describes this node's side for a heartbeat or a vote request; null if no bond is new, or the tie-break does not apply.</summary>
-    public PartInfo? Describe() => Applies && Size is var size && size <= bonds.Count ? new PartInfo((ulong)size, TermHistory()) : null;
+    public PartitionSide? Describe() => Applies && Size is var size && size <= bonds.Count ? new PartitionSide((ulong)size, TermHistory()) : null;
 
     /// <summary>Compares another member's side, given its description and lineage, with this node's side.</summary>
-    public PartOrder Compare(PartInfo? other, UniqueId? lineage)
+    public PartitionSideOrder Compare(PartitionSide? other, UniqueId? lineage)
     {
         if (other is null || !Applies || other.Size == (ulong)Size || !HasDiverged(other.TermHistory, lineage))
-            return PartOrder.None;
-        return other.Size > (ulong)Size ? PartOrder.Larger : PartOrder.Smaller;
+            return PartitionSideOrder.None;
+        return other.Size > (ulong)Size ? PartitionSideOrder.Larger : PartitionSideOrder.Smaller;
     }
 
     /// <summary>Whether each side is known to have committed entries that the other lacks. Otherwise the longer history loses nothing.</summary>
@@ -54,9 +54,9 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     {
         // A partition can outlast the retained log, so prefer the term history of the state sync.
         if (provider.Terms is { } terms && terms.Last == log.Committed)
-            return [.. terms.All.TakeLast(PartInfo.MaxTerms).Reverse()];
+            return [.. terms.All.TakeLast(PartitionSide.MaxTerms).Reverse()];
         List<LogCursor> ends = [log.Committed];
-        while (ends.Count < PartInfo.MaxTerms && ends[^1] is { Term.IsZero: false } last
+        while (ends.Count < PartitionSide.MaxTerms && ends[^1] is { Term.IsZero: false } last
             && LogDivergence.LastShared(log.Store, new LogCursor(new Term(last.Term.Value - 1), last.Index)) is { } before)
             ends.Add(before);
         return ends;
@@ -64,7 +64,7 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
 }
 
 /// <summary>How another side of a partition compares with this node's side.</summary>
-internal enum PartOrder
+internal enum PartitionSideOrder
 {
     /// <summary>The sides are the same or equal in size, or their histories do not conflict. The logs decide.</summary>
     None,

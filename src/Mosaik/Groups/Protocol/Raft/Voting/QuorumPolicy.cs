@@ -33,7 +33,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     public virtual QuorumStatus QuorumStatus => default;
 
     /// <summary>Whether leader stickiness applies: a node that hears its leader ignores vote requests.</summary>
-    public virtual bool KeepsLeader => false;
+    public virtual bool HasLeaderStickiness => false;
 
     /// <summary>Whether this node never leads, even if it has the most complete log.</summary>
     public bool NeverLeads => Preference.IsObserver && !StandsInAtNeed;
@@ -65,7 +65,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     public abstract Term NextTerm(Term current);
 
     /// <summary>Whether this node may campaign now, given the bonded members and the last entry of its own log.</summary>
-    public abstract bool MayAsk(LogCursor last);
+    public abstract bool MayRequestVotes(LogCursor last);
 
     /// <summary>Whether to deny a candidate whose log, ending at <paramref name="last"/>, is up to date, because it must not lead yet.</summary>
     public abstract bool HoldsBack(LogCursor last);
@@ -103,13 +103,13 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     }
 
     /// <summary>Records a new bond.</summary>
-    public virtual void OnCome(BondView bond)
+    public virtual void OnBondUp(BondView bond)
     {
         // Only a fixed voter set tracks absences.
     }
 
     /// <summary>Records that a member's bond has closed, and whether the member sent a leave notification.</summary>
-    public virtual void OnGone(GroupMember member, bool departed)
+    public virtual void OnBondDown(GroupMember member, bool departed)
     {
         // Only a fixed voter set tracks absences.
     }

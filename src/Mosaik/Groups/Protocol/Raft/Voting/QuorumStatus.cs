@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 internal readonly record struct QuorumStatus(int Members, int Needed, int Present, int Forgetful, bool MayFound = true)
 {
     /// <summary>Whether the group is bootstrapping, so that the counts refer to the bootstrap quorum.</summary>
-    public bool IsFounding => Members == 0 && Needed > 0;
+    public bool IsBootstrapping => Members == 0 && Needed > 0;
 
     /// <summary>Whether too few voters are present to elect a leader or to commit.</summary>
     public bool LacksQuorum => Present < Needed;

@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 /// <summary>A leader's or candidate's description of its side of a network partition, sent while the partition may be healing.</summary>
 /// <param name="Size">The number of members on that side.</param>
 /// <param name="TermHistory">The last committed entry of each of the latest terms, newest first. It is never empty.</param>
-internal sealed record PartInfo(ulong Size, IReadOnlyList<LogCursor> TermHistory)
+internal sealed record PartitionSide(ulong Size, IReadOnlyList<LogCursor> TermHistory)
 {
     /// <summary>The maximum number of terms in the history.</summary>
     public const int MaxTerms = 8;
@@ -14,7 +14,7 @@ internal sealed record PartInfo(ulong Size, IReadOnlyList<LogCursor> TermHistory
     public const int MaxLength = 2 + 10 + (MaxTerms * 20);
 
     /// <summary>Reads the value of the TLV; null when it is malformed.</summary>
-    public static PartInfo? Read(ReadOnlySpan<byte> value)
+    public static PartitionSide? Read(ReadOnlySpan<byte> value)
     {
         var reader = new PostcardReader(value);
         if (!reader.TryReadUInt64(out var size))
@@ -27,7 +27,7 @@ internal sealed record PartInfo(ulong Size, IReadOnlyList<LogCursor> TermHistory
             ends.Add(end);
         }
 
-        return ends.Count > 0 ? new PartInfo(size, ends) : null;
+        return ends.Count > 0 ? new PartitionSide(size, ends) : null;
     }
 
     /// <summary>Writes the length and the value of the TLV.</summary>
