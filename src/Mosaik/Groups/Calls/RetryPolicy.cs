@@ -4,8 +4,8 @@ namespace Mosaik.Groups;
 public enum RetryPolicy
 {
     /// <summary>
-    /// The call is retried only if the new leader's log proves that it was not executed, so it is executed at most once. Otherwise it
-    /// succeeds if the log contains it, or fails with <see cref="OfflineOutcome.Unknown"/>.
+    /// The call is retried only if the new leader's log proves that it was not executed, so it is executed at most once. If the log
+    /// has an equal entry that may belong to another call, it fails with <see cref="OfflineOutcome.Unknown"/>.
     /// </summary>
     IfNotExecuted,
 

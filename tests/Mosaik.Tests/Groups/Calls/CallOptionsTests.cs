@@ -115,9 +115,10 @@ public sealed class CallOptionsTests
                             await group.ExecuteManyAsync([next, next + 1], Patient with { Retry = policy });
                             retried += group.LogPosition.Term > term ? 1 : 0;
                         }
-                        catch (GroupOfflineException error) when (error.Reason == OfflineReason.ReplyLost)
+                        catch (GroupOfflineException error)
+                            when (error.Reason == OfflineReason.ReplyLost || (policy, error.Outcome) is (RetryPolicy.IfNotExecuted, OfflineOutcome.Unknown))
                         {
-                            // The batch was executed, so it counts as acknowledged.
+                            // These commands are unique, so a batch that is not retried must be in the log.
                         }
 
                         acknowledged.AddRange([next, next + 1]);
