@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Waiting;
 
 namespace Mosaik.DistributedLock.Protocol;
 
@@ -71,6 +72,8 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
     {
         if (Now >= NextLoss)
             LoseAll();
+
+        Invariant.Always(_held == 0 || Now < _leases.ValidUntil, "no lock is held beyond the lease");
 
         // Who gets a lock has time to use it.
         if (Now >= _leases.FreshUntil)

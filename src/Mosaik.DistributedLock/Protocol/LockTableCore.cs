@@ -1,4 +1,5 @@
 using Mosaik.Postcard;
+using Mosaik.Waiting;
 using PolyType;
 
 namespace Mosaik.DistributedLock.Protocol;
@@ -49,6 +50,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
         else if (command.Verb == LockVerb.Release)
             Release(session, command);
         ForgetIfIdle(command.Session);
+        Invariant.Always(_lines.Count <= Count && _sessions.Count <= Count, "every queue and every session has a request");
     }
 
     /// <summary>The state as it is now.</summary>
@@ -152,6 +154,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
     {
         if (_lines.GetValueOrDefault(name)?.First is not { Value.Token: 0 } first)
             return;
+        Invariant.Always(first.Next is not { Value.Token: > 0 }, "only the first request of a queue holds the lock");
         first.Value = first.Value with { Token = ++_lastToken };
         observer.OnGranted(first.Value.Session, first.Value.Number, name, _lastToken);
     }
