@@ -118,6 +118,21 @@ public sealed class StreamDeliveryTests : IDisposable
     });
 
     [Fact]
+    public void An_oversized_message_is_refused_before_memory_is_allocated_for_it() => _world.Run(async () =>
+    {
+        var pair = await _world.PairAsync(new ProducerOptions<byte[]> { MaxDatumBytes = 1000 }, new ConsumerOptions<byte[]>());
+        var node = await _world.StartAsync(new StreamsOptions { MaxDatumBytes = 1000 });
+        var (broadcast, large) = (node.Streams.Broadcast<byte[]>("talk"), new byte[20_000_000]);
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        var ofStream = Assert.Throws<DatumTooLargeException>(() => pair.Producer.TrySend(large));
+        var ofBroadcast = await Assert.ThrowsAsync<DatumTooLargeException>(async () => await broadcast.SendAsync(large));
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 1_000_000);
+        Assert.All([ofStream, ofBroadcast], static error => Assert.Contains("at least 20000004 bytes", error.Message));
+        Assert.True(pair.Producer.TryWrite([7]));
+        Assert.Equal([7], (await _world.TakeAsync(pair.Consumer, 1))[0]);
+    });
+
+    [Fact]
     public void The_largest_datum_passes_and_one_byte_more_is_refused_and_leaves_nothing() => _world.Run(async () =>
     {
         var codec = new RawCodec();

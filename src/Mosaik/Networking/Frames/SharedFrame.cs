@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Networking.Frames;
@@ -13,7 +14,7 @@ namespace Mosaik.Networking.Frames;
 /// are written by the one who rented. A frame keeps its small buffer for life, so that a small message costs no buffer traffic at all;
 /// larger ones rent.
 /// </remarks>
-internal sealed class SharedFrame : IBufferWriter<byte>
+internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
 {
     /// <summary>Bytes of the length prefix.</summary>
     public const int HeaderLength = 4;
@@ -55,6 +56,8 @@ internal sealed class SharedFrame : IBufferWriter<byte>
     /// than the largest message.
     /// </summary>
     public int MaxPayload { get; set; } = int.MaxValue;
+
+    int ILimitedOutput.MaxValueBytes => MaxPayload;
 
     /// <summary>A frame of the process with room for a payload.</summary>
     /// <param name="room">The most bytes the payload will have.</param>
@@ -124,7 +127,7 @@ internal sealed class SharedFrame : IBufferWriter<byte>
         if (_buffer.Length - _length >= size)
             return;
         if (PayloadLength > MaxPayload)
-            throw new DatumTooLargeException(PayloadLength, MaxPayload);
+            throw DatumTooLargeException.AtLeast(PayloadLength, MaxPayload);
         if ((long)_length + size > Array.MaxLength)
             throw new InvalidOperationException($"A message must be at most {Array.MaxLength - HeaderLength} bytes.");
         var wanted = Math.Max((long)_buffer.Length * 2, (long)_length + size);

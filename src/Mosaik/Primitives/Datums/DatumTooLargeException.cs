@@ -6,18 +6,22 @@ public sealed class DatumTooLargeException : MosaikException
     /// <param name="size">Encoded size.</param>
     /// <param name="limit">Largest size allowed.</param>
     /// <param name="setting">Which option says so; null = no message takes more.</param>
-    internal DatumTooLargeException(int size, int limit, string? setting = "MaxDatumBytes")
+    /// <param name="qualifier">Precedes the size in the message.</param>
+    internal DatumTooLargeException(int size, int limit, string? setting = "MaxDatumBytes", string qualifier = "")
         : base(setting is null
-            ? $"The encoded value is {size} bytes, but a message is limited to {limit}. Send smaller values."
-            : $"The encoded value is {size} bytes, but {setting} is {limit}. Send smaller values, or raise the limit on all nodes.")
+            ? $"The encoded value is {qualifier}{size} bytes, but a message is limited to {limit}. Send smaller values."
+            : $"The encoded value is {qualifier}{size} bytes, but {setting} is {limit}. Send smaller values, or raise the limit on all nodes.")
     {
         Size = size;
         Limit = limit;
     }
 
-    /// <summary>The size of the serialized value in bytes.</summary>
+    /// <summary>The size of the serialized value in bytes, or a lower bound if serialization was stopped at the limit.</summary>
     public int Size { get; }
 
     /// <summary>The maximum allowed size in bytes.</summary>
     public int Limit { get; }
+
+    /// <summary>For a value whose encoding was stopped at the limit.</summary>
+    internal static DatumTooLargeException AtLeast(long size, int limit) => new((int)Math.Min(size, int.MaxValue), limit, qualifier: "at least ");
 }

@@ -219,38 +219,7 @@ internal sealed partial class ProducerDriver<T>
 
     private SharedFrame? EncodeIfWanted(T datum) => _core.ActiveCount > 0 ? Encode(datum) : null;
 
-    private SharedFrame Encode(T datum)
-    {
-        var frame = _context.Frames.Rent();
-        frame.MaxPayload = _maxDatumBytes;
-        var done = false;
-        try
-        {
-            EncodePayload(datum, frame);
-            if (frame.PayloadLength > _maxDatumBytes)
-                throw new DatumTooLargeException(frame.PayloadLength, _maxDatumBytes);
-            frame.Seal();
-            done = true;
-            return frame;
-        }
-        finally
-        {
-            if (!done)
-                frame.Release();
-        }
-    }
-
-    private void EncodePayload(T datum, SharedFrame frame)
-    {
-        try
-        {
-            _codec.Encode(datum, frame);
-        }
-        catch (Exception error) when (error is not (OutOfMemoryException or DatumTooLargeException))
-        {
-            throw new DatumEncodingException(datum, error);
-        }
-    }
+    private SharedFrame Encode(T datum) => _context.Frames.Encode(datum, _codec, _maxDatumBytes);
 
     private async ValueTask WaitInLineAsync(PendingSend<T> pending, CancellationToken cancellationToken)
     {

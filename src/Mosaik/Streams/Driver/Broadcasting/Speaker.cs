@@ -14,11 +14,6 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 /// <remarks>Lock order: this lock, then the producer's, which never calls the framing under its own.</remarks>
 internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>, ILayoutSource
 {
-    private const int KeptScratchBytes = 64 * 1024;
-
-    [ThreadStatic]
-    private static ArrayBufferWriter<byte>? Scratch;
-
     private readonly Lock _lock = new();
     private readonly StreamContext _context;
     private readonly IDatumCodec<T> _codec;
@@ -121,26 +116,10 @@ internal sealed class Speaker<T> : IConnectionFraming, IDatumCodec<byte[]>, ILay
 
     private byte[] MessageOf(T datum)
     {
-        var writer = Scratch ?? new ArrayBufferWriter<byte>();
-        Scratch = null; // where a codec fails nothing stays
-        writer.GetSpan(SpeechHeader.DatumLength);
-        writer.Advance(SpeechHeader.DatumLength);
-        try
-        {
-            _codec.Encode(datum, writer);
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            throw new DatumEncodingException(datum, error);
-        }
-
-        var (size, limit) = (writer.WrittenCount - SpeechHeader.DatumLength, _context.Options.MaxDatumBytes - SpeechHeader.RepetitionLength);
-        if (size > limit)
-            throw new DatumTooLargeException(size, limit);
-        var message = writer.WrittenSpan.ToArray();
-        writer.ResetWrittenCount();
-        if (writer.Capacity <= KeptScratchBytes)
-            Scratch = writer;
+        var frame = _context.Frames.Encode(datum, _codec, _context.Options.MaxDatumBytes - SpeechHeader.RepetitionLength);
+        var message = new byte[SpeechHeader.DatumLength + frame.PayloadLength];
+        frame.Payload.Span.CopyTo(message.AsSpan(SpeechHeader.DatumLength));
+        frame.Release();
         return message;
     }
 
