@@ -10,7 +10,7 @@ internal static class NodeWork
     private static readonly AsyncLocal<object?> Marker = new();
 
     [ThreadStatic]
-    private static List<Action>? DeferredRegistrations;
+    private static List<Action>? DeferredRegistrations, SpareRegistrations;
 
     /// <summary>
     /// Not null while a blocking call is starting its operation on this thread. Waits add their registration here, so that none resumes
@@ -37,14 +37,26 @@ internal static class NodeWork
     public static T Block<T>(Func<ValueTask<T>> operation)
     {
         using var scope = Enter();
-        return Start(() => operation().AsTask()).GetAwaiter().GetResult();
+        Task<T> task;
+        using (Deferral.Begin())
+        {
+            var started = operation();
+            if (started.IsCompletedSuccessfully)
+                return started.Result;
+            task = started.AsTask();
+        }
+
+        return task.GetAwaiter().GetResult();
     }
 
     /// <summary>Blocks on an operation without a result, like the other overload.</summary>
     public static void Block(Func<Task> operation)
     {
         using var scope = Enter();
-        Start(operation).GetAwaiter().GetResult();
+        Task task;
+        using (Deferral.Begin())
+            task = operation();
+        task.GetAwaiter().GetResult();
     }
 #pragma warning restore VSTHRD002
 
@@ -59,23 +71,28 @@ internal static class NodeWork
             source.Cancel();
     }
 
-    private static TTask Start<TTask>(Func<TTask> operation)
-    {
-        var (outer, own) = (DeferredRegistrations, DeferredRegistrations = []);
-        try
-        {
-            return operation();
-        }
-        finally
-        {
-            DeferredRegistrations = outer;
-            own.ForEach(static register => register());
-        }
-    }
-
     /// <summary>Restores the marker when it is disposed.</summary>
     public readonly struct Scope(object? previous) : IDisposable
     {
         public void Dispose() => Marker.Value = previous;
+    }
+
+    /// <summary>Collects the registrations of waits on this thread, and carries them out when it is disposed.</summary>
+    private readonly struct Deferral(List<Action>? outer, List<Action> own) : IDisposable
+    {
+        public static Deferral Begin()
+        {
+            var (outer, own) = (DeferredRegistrations, SpareRegistrations ?? []);
+            (DeferredRegistrations, SpareRegistrations) = (own, null);
+            return new Deferral(outer, own);
+        }
+
+        public void Dispose()
+        {
+            DeferredRegistrations = outer;
+            own.ForEach(static register => register());
+            own.Clear();
+            SpareRegistrations = own;
+        }
     }
 }

@@ -23,6 +23,22 @@ public sealed class NodeWorkTests
     }
 
     [Fact]
+    public void A_blocking_call_that_completes_at_once_allocates_only_the_marker()
+    {
+        var marker = AllocatedBy(static () => NodeWork.Enter().Dispose());
+        Assert.Equal(marker, AllocatedBy(static () => NodeWork.Block(static () => ValueTask.FromResult(1000L))));
+        Assert.Equal(marker, AllocatedBy(static () => NodeWork.Block(static () => Task.CompletedTask)));
+
+        static long AllocatedBy(Action call)
+        {
+            call();
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            call();
+            return GC.GetAllocatedBytesForCurrentThread() - before;
+        }
+    }
+
+    [Fact]
     public void A_blocking_call_registers_its_waits_only_after_its_operation_has_started()
     {
         var signal = new Signal();
