@@ -7,15 +7,13 @@ public sealed partial class TroubleshootingTests
 {
     private const string Page = "docs/troubleshooting.md";
 
+    /// <summary>Two warnings about the disk of a group were released with this id.</summary>
+    private const string ReleasedTwice = "4206";
+
     [Fact]
     public void Every_symptom_has_a_cause_a_cure_and_events_that_exist()
     {
-        var events = SourceText.Files
-            .Where(static file => file.StartsWith("src/", StringComparison.Ordinal) && file.EndsWith(".cs", StringComparison.Ordinal))
-            .SelectMany(SourceText.Lines)
-            .SelectMany(static line => Event().Matches(line.Line))
-            .Select(static match => match.Groups[1].Value)
-            .ToHashSet(StringComparer.Ordinal);
+        var events = Declarations().Select(static declaration => declaration.Id).ToHashSet(StringComparer.Ordinal);
         var rows = SourceText.Lines(Page).Where(static line => line.Line.StartsWith("| ", StringComparison.Ordinal)).ToList();
         Assert.True(rows.Count > 40, "the tables are not found");
         SourceText.AssertNone(
@@ -25,6 +23,24 @@ public sealed partial class TroubleshootingTests
             where problem is not null
             select $"{Page}:{row.Number}: {problem}");
     }
+
+    [Fact]
+    public void Event_ids_are_unique()
+    {
+        Assert.True(Declarations().Count() > 200, "the events are not found");
+        SourceText.AssertNone(
+            from declaration in Declarations()
+            group declaration.Place by declaration.Id into places
+            where places.Count() > (places.Key == ReleasedTwice ? 2 : 1)
+            select $"event {places.Key} is declared at {string.Join(" and ", places)}");
+    }
+
+    private static IEnumerable<(string Id, string Place)> Declarations() =>
+        from file in SourceText.Files
+        where file.StartsWith("src/", StringComparison.Ordinal) && file.EndsWith(".cs", StringComparison.Ordinal)
+        from line in SourceText.Lines(file)
+        from match in Event().Matches(line.Line)
+        select (match.Groups[1].Value, $"{file}:{line.Number}");
 
     private static string? Problem(string[] cells, HashSet<string> events)
     {

@@ -6,21 +6,21 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// <summary>The log events of <see cref="MosaikHybridCache"/>.</summary>
 internal static partial class HybridLog
 {
-    [LoggerMessage(7203, LogLevel.Warning,
+    [LoggerMessage(7231, LogLevel.Warning,
         "HybridCache failed to access its L2 (distributed) cache. A failed read counts as a miss. After a failed write, other "
         + "servers may read the previous value from that cache ({Suppressed} similar messages suppressed).")]
     public static partial void SecondLevelFailed(ILogger logger, Exception error, int suppressed);
 
-    [LoggerMessage(7204, LogLevel.Warning,
+    [LoggerMessage(7232, LogLevel.Warning,
         "HybridCache does not cache an entry, because {Reason} ({Suppressed} similar messages suppressed).")]
     public static partial void NotCached(ILogger logger, string reason, int suppressed);
 
-    [LoggerMessage(7205, LogLevel.Warning,
+    [LoggerMessage(7233, LogLevel.Warning,
         "HybridCache could not send an invalidation, because the node has stopped. Other servers may serve the old value until it "
         + "expires ({Suppressed} similar messages suppressed).")]
     public static partial void NotSent(ILogger logger, int suppressed);
 
-    [LoggerMessage(7206, LogLevel.Warning,
+    [LoggerMessage(7234, LogLevel.Warning,
         "HybridCache may have missed invalidations from peer {Peer:N}, which runs an earlier release. To avoid stale values, it "
         + "invalidates all entries in the memory of the servers.")]
     public static partial void MissedInvalidations(ILogger logger, PeerId peer);
