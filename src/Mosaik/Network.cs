@@ -256,6 +256,15 @@ public sealed partial class Network : IAsyncDisposable
         if (_metricsEndpoint is { IsListening: false })
             NetworkLog.MetricsPortTaken(_logger, _metricsEndpoint.At);
         NetworkLog.Started(_logger, NetworkId, Local.Id, string.Join(", ", Local.Address.Addresses));
+        if (_options.Scheduler == TaskScheduler.Default)
+            ReportStarvation(_logger, _termination.Token);
+    }
+
+    private static void ReportStarvation(ILogger logger, CancellationToken termination)
+    {
+        EventHandler report = (_, _) => NetworkLog.PoolStarved(logger, StarvationMonitor.StallTime);
+        StarvationMonitor.Stalled += report;
+        termination.UnsafeRegister(_ => StarvationMonitor.Stalled -= report, null);
     }
 
     /// <summary>

@@ -6,6 +6,9 @@ namespace Mosaik.Hosting.Tests;
 /// <summary>What a host logs.</summary>
 internal sealed class Lines : ConcurrentQueue<string>, ILoggerProvider, ILogger
 {
+    /// <summary>The tests of a process share the thread pool, so this event says nothing about the host under test.</summary>
+    private const int PoolStarved = 1020;
+
     private TaskCompletionSource _next = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Those that are warnings or worse.</summary>
@@ -27,7 +30,7 @@ internal sealed class Lines : ConcurrentQueue<string>, ILoggerProvider, ILogger
 
     public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
     {
-        if (logLevel >= LogLevel.Warning)
+        if (logLevel >= LogLevel.Warning && eventId.Id != PoolStarved)
             Alarms.Enqueue(formatter(state, exception));
         Enqueue(formatter(state, exception));
         Interlocked.Exchange(ref _next, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();

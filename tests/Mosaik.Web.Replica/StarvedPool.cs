@@ -42,6 +42,8 @@ internal static class StarvedPool
         other.Locks.AcquireLock("cut off").Dispose();
         Until(() => cutOff.HandleLostToken.IsCancellationRequested);
         Console.WriteLine($"kept: {!handle.HandleLostToken.IsCancellationRequested}, {other.Locks.TryAcquireLock("job") is null}");
+        Until(() => holder.Log.HasWarned);
+        Console.WriteLine("warned");
         Console.WriteLine($"application ran: {continuationThread.IsCompleted}, {callbackThread.Task.IsCompleted}");
 
         blocked.Set();
@@ -81,6 +83,30 @@ internal static class StarvedPool
             throw new TimeoutException();
     }
 
+    private sealed class StarvationLog : ILoggerProvider, ILogger
+    {
+        private volatile bool _hasWarned;
+
+        public bool HasWarned => _hasWarned;
+
+        public ILogger CreateLogger(string categoryName) => this;
+
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
+
+        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        {
+            if (eventId.Id == 1020)
+                _hasWarned = true;
+        }
+
+        public void Dispose()
+        {
+        }
+    }
+
     private sealed class Server
     {
         private readonly IServiceProvider _services;
@@ -91,11 +117,14 @@ internal static class StarvedPool
             var builder = Host.CreateEmptyApplicationBuilder(new() { Args = ["Mosaik:Replicas=3", "Mosaik:Listen=127.0.0.1:0", $"Mosaik:Peers={peer}"] });
             builder.Services.AddMosaik("starved", o => o with { SocketFactory = Bind }).AddMap<string, int>("stock");
             builder.Services.AddMosaikLocks(static o => o.Lease = Lease).AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Patience });
+            builder.Logging.AddProvider(Log);
             var host = builder.Build();
             host.Start();
             _services = host.Services;
             Sessions = Node.Collections.Cache<string, byte[]>("distributed");
         }
+
+        public StarvationLog Log { get; } = new();
 
         public string Address => $"{Node.Local.Id}@{Node.Local.Address.EndPoints.First()}";
 

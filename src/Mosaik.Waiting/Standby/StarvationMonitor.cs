@@ -15,6 +15,9 @@ internal static class StarvationMonitor
     /// <summary>Node work bypasses the pool until it has been working, or idle, for this many intervals.</summary>
     private const int LooksWhileStarved = 40;
 
+    /// <summary>A probe that has waited for this many intervals is reported. Counting intervals leaves out pauses of the whole process.</summary>
+    private const int LooksUntilReport = 200;
+
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(25);
     private static readonly ConcurrentQueue<NodeWorkItem> Added = new();
     private static readonly List<NodeWorkItem> Waiting = [];
@@ -22,6 +25,14 @@ internal static class StarvationMonitor
     private static int IsRunning;
     private static int StarvedLooksLeft;
     private static long CompletedByPool;
+    private static bool IsProbeQueued;
+    private static int ProbeLooks;
+
+    /// <summary>Raised on the standby thread when work has waited for the pool for <see cref="StallTime"/>.</summary>
+    public static event EventHandler? Stalled;
+
+    /// <summary>How long work must wait for the pool before <see cref="Stalled"/> is raised.</summary>
+    public static TimeSpan StallTime => Interval * LooksUntilReport;
 
     /// <summary>Whether node work currently bypasses the thread pool.</summary>
     public static bool IsStarved => Volatile.Read(ref StarvedLooksLeft) > 0;
@@ -51,11 +62,27 @@ internal static class StarvationMonitor
             Volatile.Write(ref StarvedLooksLeft, StarvedLooksLeft - 1);
         if (IsStarved)
             Waiting.ForEach(StandbyThread.Enqueue);
+        ProbePool();
         StandbyThread.ReplaceIfBlocked();
 
         Interlocked.Exchange(ref IsRunning, 0);
         if (IsStarved || Waiting.Count > 0 || !Added.IsEmpty || StandbyThread.HasWork)
             EnsureRunning();
+    }
+
+    /// <summary>Measures how long the application's work waits, which the node's own work no longer shows once it bypasses the pool.</summary>
+    private static void ProbePool()
+    {
+        if (Volatile.Read(ref IsProbeQueued))
+        {
+            if (++ProbeLooks == LooksUntilReport)
+                StandbyThread.Enqueue(new Report());
+        }
+        else if (IsStarved)
+        {
+            (ProbeLooks, IsProbeQueued) = (0, true);
+            ThreadPool.UnsafeQueueUserWorkItem(static _ => Volatile.Write(ref IsProbeQueued, false), null);
+        }
     }
 
     /// <summary>Drops the empty slots, and returns the number of intervals for which the oldest work has waited.</summary>
@@ -72,5 +99,11 @@ internal static class StarvationMonitor
 
         Waiting.RemoveRange(kept, Waiting.Count - kept);
         return oldest;
+    }
+
+    /// <summary>Handlers call loggers, which must not block the timer thread.</summary>
+    private sealed class Report : IThreadPoolWorkItem
+    {
+        public void Execute() => Stalled?.Invoke(null, EventArgs.Empty);
     }
 }

@@ -18,7 +18,8 @@ public sealed class StarvationTests
         process.Start();
         try
         {
-            string[] steps = ["replicated", "cache: 7, True", "elected", "kept: True, True", "application ran: False, False", "on the pool: True, True"];
+            string[] steps =
+                ["replicated", "cache: 7, True", "elected", "kept: True, True", "warned", "application ran: False, False", "on the pool: True, True"];
             foreach (var step in steps)
                 Assert.Equal(step, await process.StandardOutput.ReadLineAsync().WaitAsync(BusyMachine.Patience));
         }

@@ -56,6 +56,11 @@ internal static partial class NetworkLog
     [LoggerMessage(1014, LogLevel.Warning, "{Subsystem} failed while the network was stopping")]
     public static partial void StopFailed(ILogger logger, Exception exception, string subsystem);
 
+    [LoggerMessage(1020, LogLevel.Warning,
+        "The .NET thread pool is starved: work has waited for a thread for at least {Time}. The node continues on a standby thread, but "
+        + "your handlers and awaits are delayed. Look for blocking calls, such as Task.Result or a session that is read without LoadAsync.")]
+    public static partial void PoolStarved(ILogger logger, TimeSpan time);
+
     [LoggerMessage(1050, LogLevel.Warning,
         "Another process is using {EndPoint}. The metrics endpoint will start as soon as the port is free.")]
     public static partial void MetricsPortTaken(ILogger logger, IPEndPoint endPoint);
