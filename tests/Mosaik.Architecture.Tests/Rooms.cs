@@ -63,7 +63,7 @@ internal static class Rooms
         ["Mosaik.AspNetCore"] =
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups",
-            "Mosaik.Collections", "Mosaik", "Mosaik.Hosting",
+            "Mosaik.Collections", "Mosaik.Diagnostics", "Mosaik", "Mosaik.Hosting",
         ],
         ["Mosaik.FusionCache"] = ["Mosaik.Waiting", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Streams", "Mosaik"],
         ["Mosaik.Ui"] = ["Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Collections", "Mosaik.Monitoring", "Mosaik"],

@@ -50,20 +50,64 @@ internal sealed partial class Backplane
             throw Unanswered(owner, connection, "has crashed or is unreachable, and did not report");
         if ((question.Unconfirmed.Count > 0 ? question.Unconfirmed : _talk.UnreachablePeers) is [var absent, ..])
         {
+            _metrics.AssumedClosed();
             if (_logLimiter.TryPass(nameof(SignalRLog.Unconfirmed), out var suppressed))
-                SignalRLog.Unconfirmed(_logger, _talk.Name, HubNames.Shown(connection), absent, suppressed);
+                SignalRLog.Unconfirmed(_logger, _talk.Name, SettingText.Visible(connection), absent, suppressed);
         }
-        else if (_talk.IsIsolated && _logLimiter.TryPass(nameof(SignalRLog.UnconfirmedInIsolation), out var suppressed))
+        else if (_talk.IsIsolated)
         {
-            SignalRLog.UnconfirmedInIsolation(_logger, _talk.Name, HubNames.Shown(connection), suppressed);
+            _metrics.AssumedClosed();
+            if (_logLimiter.TryPass(nameof(SignalRLog.UnconfirmedInIsolation), out var suppressed))
+                SignalRLog.UnconfirmedInIsolation(_logger, _talk.Name, SettingText.Visible(connection), suppressed);
         }
 
         return false;
     }
 
-    private static TimeoutException Unanswered(PeerId server, string connection, string problem) => new(
-        $"Server {server:N} {problem} whether it has the connection '{HubNames.Shown(connection)}'. "
-        + "If it has the connection and becomes reachable again soon, it will still perform the operation.");
+    /// <summary>Waits for the client's result to an invocation that a server has taken. Null means that the client has disconnected.</summary>
+    /// <exception cref="IOException">The client's server has crashed or is unreachable.</exception>
+    public async Task<HubPayload?> WaitForResultAsync(Question question, string connection, CancellationToken cancellationToken)
+    {
+        _awaitsResult.Set();
+        var result = await question.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
+        if (!question.IsOwnerLost)
+            return result;
+        _metrics.Failed();
+        throw new IOException(
+            $"Connection '{SettingText.Visible(connection)}' is treated as disconnected, because its server {question.Owner:N} has crashed "
+            + "or is unreachable. The client may have run the method.");
+    }
+
+    /// <summary>One loop consults the failure detector for all pending client results, and only while there are some.</summary>
+    private async Task WatchOwnersAsync()
+    {
+        for (var hasPending = false; !Questions.IsClosed; hasPending = CheckOwners())
+        {
+            if (!hasPending)
+                await _awaitsResult.WaitAsync(CancellationToken.None).ConfigureAwait(false);
+            await _hearing.WaitAsync(CheckInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private bool CheckOwners()
+    {
+        var owners = Questions.OwnersOfPendingResults();
+        foreach (var owner in owners)
+        {
+            if (_detector.Check(owner) is PeerHealth.Suspected or PeerHealth.Disconnected)
+                Questions.OnOwnerLost(owner);
+        }
+
+        return owners.Count > 0;
+    }
+
+    private TimeoutException Unanswered(PeerId server, string connection, string problem)
+    {
+        _metrics.Failed();
+        return new TimeoutException(
+            $"Server {server:N} {problem} whether it has the connection '{SettingText.Visible(connection)}'. "
+            + "If it has the connection and becomes reachable again soon, it will still perform the operation.");
+    }
 
     /// <summary>Gives up on the servers that will not answer, and returns whether an answer may be queued behind a transfer.</summary>
     private bool CheckSilent(Question question)

@@ -20,7 +20,9 @@ internal sealed partial class Backplane : IAsyncDisposable
     private readonly Invocations _invocations;
     private readonly ILogger _logger;
     private readonly TimeSpan _responseTimeout;
-    private readonly Task _hearing;
+    private readonly SignalRMetrics _metrics;
+    private readonly Signal _awaitsResult = new();
+    private readonly Task _hearing, _watching;
 
     public Backplane(Network network, string hub, Invocations invocations, MosaikSignalROptions options, ILogger logger)
     {
@@ -31,7 +33,9 @@ internal sealed partial class Backplane : IAsyncDisposable
             $"signalr/1/{options.Prefix}{hub}",
             new BroadcastOptions { AffectsReadiness = options.AffectsReadiness, Format = DatumFormat.Postcard, HasTopics = true });
         Clients = new HubClients(_talk);
+        _metrics = new SignalRMetrics(network.Groups.Context.Meter, network.NetworkId, SettingText.Visible(options.Prefix + hub));
         _hearing = TaskScheduler.Default.StartForApplication(HearAsync);
+        _watching = TaskScheduler.Default.StartForApplication(WatchOwnersAsync);
     }
 
     public Questions Questions { get; }
@@ -54,7 +58,7 @@ internal sealed partial class Backplane : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _talk.DisposeAsync().ConfigureAwait(false);
-        await _hearing.ConfigureAwait(false);
+        await Task.WhenAll(_hearing, _watching).ConfigureAwait(false);
     }
 
     private async Task PostAsync(IReadOnlyList<PeerId> servers, HubDatum datum)
@@ -98,6 +102,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         finally
         {
             Questions.Close();
+            _awaitsResult.Set();
         }
     }
 

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
-using System.Text.Encodings.Web;
 using Mosaik.Streams.Protocol.Broadcasting;
 
 namespace Mosaik.AspNetCore.SignalR;
@@ -10,7 +9,7 @@ namespace Mosaik.AspNetCore.SignalR;
 /// <summary>Names of connections, groups and users, which may come from end users.</summary>
 internal static class HubNames
 {
-    private const int MaxLength = 32 * 1024, MaxShownLength = 100;
+    private const int MaxLength = 32 * 1024;
 
     /// <summary>
     /// The form in which a name is stored and sent: the name itself, or its digest if it is too long or has half of a surrogate pair, which
@@ -22,10 +21,6 @@ internal static class HubNames
 
     /// <summary>The topic of a canonical name. The kind is that of the messages for it.</summary>
     public static Topic TopicOf(HubDatumKind kind, string name) => Topic.Of((byte)kind, name);
-
-    /// <summary>The name for a log or an exception: shortened, and with control characters escaped.</summary>
-    public static string Shown(string name) =>
-        JavaScriptEncoder.UnsafeRelaxedJsonEscaping.Encode(name.Length <= MaxShownLength ? name : name[..MaxShownLength] + "...");
 
     private static bool IsWellFormed(ReadOnlySpan<char> text)
     {

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.AspNetCore.SignalR.Protocol;
+using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.SignalR;
@@ -25,7 +26,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         }
 
         if (answer is null)
-            throw new IOException($"Connection '{HubNames.Shown(connectionId)}' disconnected.");
+            throw new IOException($"Connection '{SettingText.Visible(connectionId)}' disconnected.");
         return answer.HasResult
             ? (T)answer.Result! // null where the client has said so
             : throw new HubException(answer.Error ?? $"The client completed '{methodName}' without a result.");
@@ -67,19 +68,22 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
     private async Task<CompletionMessage?> InvokeElsewhereAsync(
         string connectionId, Type type, string method, object?[] args, CancellationToken cancellationToken)
     {
+        if (CheckSize(args) is { } tooLarge)
+            throw tooLarge;
         var question = await Backplane.OpenQuestionAsync(connectionId, cancellationToken).ConfigureAwait(false);
         var id = Backplane.InvocationIdOf(question.Call);
         try
         {
             var datum = new HubDatum(HubDatumKind.Invoke, [connectionId, id], [], PayloadsOf(new InvocationMessage(id, method, args)));
             if (!await Backplane.AskAsync(question, datum, cancellationToken).ConfigureAwait(false))
-                throw new IOException($"Connection '{HubNames.Shown(connectionId)}' does not exist.");
-            return await question.Result.WaitAsync(cancellationToken).ConfigureAwait(false) is { } result ? Parse(result, type) : null;
+                throw new IOException($"Connection '{SettingText.Visible(connectionId)}' does not exist.");
+            var result = await Backplane.WaitForResultAsync(question, connectionId, cancellationToken).ConfigureAwait(false);
+            return result is { } payload ? Parse(payload, type) : null;
         }
         finally
         {
             Backplane.Questions.Remove(question);
-            if (!question.Result.IsCompleted && question.Asked.Count > 0)
+            if ((!question.Result.IsCompleted || question.IsOwnerLost) && question.Asked.Count > 0)
                 Backplane.Post(question.Asked, new HubDatum(HubDatumKind.Withdraw, [id], [], []));
         }
     }
@@ -97,7 +101,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         }
         catch (InvalidDataException error)
         {
-            throw new HubException($"The client's result cannot be deserialized as {type.Name}.", error);
+            throw new HubException($"Error trying to deserialize result to {type.Name}. The client returned another type.", error);
         }
     }
 

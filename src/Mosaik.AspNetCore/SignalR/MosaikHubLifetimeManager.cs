@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.SignalR.Protocol;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using Mosaik.Primitives;
 
 namespace Mosaik.AspNetCore.SignalR;
 
@@ -16,6 +17,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
     private readonly Invocations _invocations = new();
     private readonly IHubProtocol[] _protocols;
     private readonly long _maxBytesPerClient;
+    private readonly int _maxDatumBytes;
     private readonly ILogger _logger;
 
     public MosaikHubLifetimeManager(
@@ -36,6 +38,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         string[] names = [.. thisHub.Value.SupportedProtocols ?? allHubs.Value.SupportedProtocols ?? []];
         _protocols = [.. names.Select(name => protocols.GetProtocol(name, names)).OfType<IHubProtocol>().Distinct()];
         (_maxBytesPerClient, _logger) = (settings.MaxBytesPerClient, loggers.CreateLogger("Mosaik.SignalR"));
+        _maxDatumBytes = network.Streams.Options.MaxDatumBytes;
         Backplane = new Backplane(network, typeof(THub).ToString(), _invocations, settings, _logger);
     }
 
@@ -105,6 +108,20 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
     private static IReadOnlyList<string> Names(IReadOnlyList<string?> names) =>
         names.Count == 0 ? [] : [.. names.OfType<string>().Select(HubNames.Canonical).Distinct(StringComparer.Ordinal)];
 
+    /// <summary>
+    /// The error for a message whose strings and byte arrays alone exceed the limit. The built-in hub protocols would allocate several times
+    /// its size before it could be measured. Another protocol may compress, so its messages are only measured afterwards.
+    /// </summary>
+    private DatumTooLargeException? CheckSize(object?[] args)
+    {
+        var least = 0L;
+        foreach (var argument in args.AsSpan())
+            least += argument switch { string text => text.Length, byte[] bytes => bytes.Length, _ => 0 };
+        return least > _maxDatumBytes && Array.Exists(_protocols, static protocol => protocol.Name is "json" or "messagepack")
+            ? DatumTooLargeException.AtLeast(least, _maxDatumBytes)
+            : null;
+    }
+
     private HubPayload[] PayloadsOf(HubMessage message)
     {
         var payloads = new HubPayload[_protocols.Length];
@@ -118,6 +135,8 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
     {
         if (cancellationToken.IsCancellationRequested)
             return Task.FromCanceled(cancellationToken);
+        if (CheckSize(args) is { } tooLarge)
+            return Task.FromException(tooLarge);
         var datum = new HubDatum(kind, targets, excluded, PayloadsOf(new InvocationMessage(method, args)));
         var telling = Backplane.TellAsync(datum, cancellationToken);
         if (!telling.IsFaulted)

@@ -12,7 +12,10 @@ internal sealed class Questions(ulong lastCall)
     private readonly Lock _lock = new();
     private readonly Dictionary<ulong, Question> _open = [];
     private ulong _lastCall = lastCall;
-    private bool _isClosed;
+    private volatile bool _isClosed;
+
+    /// <summary>Whether <see cref="Close"/> was called.</summary>
+    public bool IsClosed => _isClosed;
 
     /// <summary>A number that no question and no invocation of this node has had.</summary>
     public ulong NextCall() => Interlocked.Increment(ref _lastCall);
@@ -46,6 +49,23 @@ internal sealed class Questions(ulong lastCall)
     {
         lock (_lock)
             return [.. question.Silent];
+    }
+
+    /// <summary>The servers that have taken a question and have not sent its result.</summary>
+    public HashSet<PeerId> OwnersOfPendingResults()
+    {
+        lock (_lock)
+            return [.. _open.Values.Where(static open => open.Owner is not null && !open.Result.IsCompleted).Select(static open => open.Owner.GetValueOrDefault())];
+    }
+
+    /// <summary>Ends the waits for the results that a server owes, because it has crashed or is unreachable.</summary>
+    public void OnOwnerLost(PeerId server)
+    {
+        lock (_lock)
+        {
+            foreach (var question in _open.Values)
+                LoseResult(server, question);
+        }
     }
 
     /// <summary>Stops waiting for a server, which has left with its connections or is unreachable.</summary>
@@ -106,8 +126,15 @@ internal sealed class Questions(ulong lastCall)
             question.Unconfirmed.Add(server);
         if (question.Silent.Remove(server) && question.Silent.Count == 0)
             question.IsTaken.TrySetResult(false);
-        if (question.Owner == server)
-            question.Result.TrySetResult(null);
+        LoseResult(server, question);
+    }
+
+    private static void LoseResult(PeerId server, Question question)
+    {
+        if (question.Owner != server || question.Result.IsCompleted)
+            return;
+        question.IsOwnerLost = true;
+        question.Result.TrySetResult(null);
     }
 }
 
@@ -127,6 +154,9 @@ internal sealed class Question(ulong call, List<(PeerId Peer, bool IsLikely)> se
 
     /// <summary>The one that has it; as above.</summary>
     public PeerId? Owner { get; set; }
+
+    /// <summary>Whether <see cref="Result"/> is null because the owner became unreachable. It is set before the result.</summary>
+    public bool IsOwnerLost { get; set; }
 
     /// <summary>Whether a server has the connection, and has done what was asked.</summary>
     public Completion<bool> IsTaken { get; } = new();

@@ -1,4 +1,8 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
 using Microsoft.AspNetCore.SignalR;
+using Microsoft.AspNetCore.SignalR.Client;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Mosaik.Hosting.Tests.Web;
 
@@ -78,17 +82,41 @@ public sealed class HubTroubleTests
             await using var client = await ChatClient.ConnectAsync(servers[2].Url);
             await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.ServersOf(client.Id).Contains((servers[2].NodeId, true)));
             await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.ServersOf("gone").Count == 0); // it holds leases
+            using var listener = CountUnconfirmed(servers[0], out var unconfirmed);
             servers[2].Socket!.IsCut = true;
             await BusyMachine.UntilAsync(() => servers[0].Manager.Backplane.ServersOf("gone\nforged").Contains((servers[2].NodeId, false)));
             await servers[0].Hub.Groups.RemoveFromGroupAsync("gone\nforged", "room");
-            await servers[0].Log.UntilAsync("no reachable server has the connection 'gone\\nforged'");
+            await servers[0].Log.UntilAsync("no reachable server has the connection 'gone\\u000Aforged'");
             await Assert.ThrowsAsync<TimeoutException>(() => servers[0].Hub.Groups.RemoveFromGroupAsync(client.Id, "room"));
+            Assert.Equal([$"{typeof(ChatHub)} assumed_closed 1", $"{typeof(ChatHub)} failed 1"], unconfirmed);
             servers[2].Socket!.IsCut = false;
         }
         finally
         {
             await Task.WhenAll(servers.Select(static server => server.DisposeAsync().AsTask()));
         }
+    }
+
+    [Fact]
+    public async Task A_pending_client_result_fails_when_the_failure_detector_loses_its_server_and_is_counted()
+    {
+        await using var asker = await ChatServer.StartAsync("");
+        await using var owner = await ChatServer.StartAsync(asker.NodeAddress, canBeCut: true);
+        await Task.WhenAll(asker.MeetAsync(1), owner.MeetAsync(1));
+        await using var client = await ChatClient.ConnectAsync(owner.Url);
+        using var listener = CountUnconfirmed(asker, out var unconfirmed);
+        var never = new TaskCompletionSource<int>();
+        client.Connection.On("wait", () => never.Task);
+        var result = asker.Hub.Clients.Client(client.Id).InvokeAsync<int>("wait", default);
+        await BusyMachine.UntilAsync(() => asker.Manager.Backplane.Questions.OwnersOfPendingResults().Count == 1);
+
+        owner.Socket!.IsCut = true;
+        var error = await Assert.ThrowsAsync<IOException>(() => result.WaitAsync(BusyMachine.Patience));
+        Assert.Contains("has crashed or is unreachable", error.Message);
+        Assert.DoesNotContain(asker.Log, static line => line.Contains("may have missed messages", StringComparison.Ordinal)); // no connection has timed out
+        Assert.Equal([$"{typeof(ChatHub)} failed 1"], unconfirmed);
+        owner.Socket.IsCut = false;
+        never.SetResult(0);
     }
 
     [Fact]
@@ -120,5 +148,25 @@ public sealed class HubTroubleTests
         await server.Log.UntilAsync("does not support its hub protocol messagepack");
         await client.SayAsync("still here");
         Assert.Equal("still here", await client.NextAsync());
+    }
+
+    private static MeterListener CountUnconfirmed(ChatServer server, out ConcurrentQueue<string> measurements)
+    {
+        var (factory, seen) = (server.Services.GetRequiredService<IMeterFactory>(), measurements = new());
+        var listener = new MeterListener
+        {
+            InstrumentPublished = (instrument, self) =>
+            {
+                if (instrument.Name == "mosaik.signalr.unconfirmed" && instrument.Meter.Scope == factory)
+                    self.EnableMeasurementEvents(instrument);
+            },
+        };
+        listener.SetMeasurementEventCallback<long>((_, count, tags, _) =>
+        {
+            var labels = tags.ToArray().ToDictionary();
+            seen.Enqueue($"{labels["hub"]} {labels["result"]} {count}");
+        });
+        listener.Start();
+        return listener;
     }
 }

@@ -58,6 +58,17 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
     }
 
     [Fact]
+    public async Task An_oversized_message_is_refused_before_it_is_serialized()
+    {
+        var (to, large) = (Servers[0].Hub.Clients, new byte[70_000_000]);
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        Task[] calls = [to.All.SendAsync("said", large), to.Client("elsewhere").InvokeAsync<int>("said", large, default)];
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 1_000_000);
+        foreach (var call in calls)
+            Assert.Equal(large.Length, (await Assert.ThrowsAsync<Primitives.DatumTooLargeException>(() => call)).Size);
+    }
+
+    [Fact]
     public async Task A_connection_that_ends_leaves_nothing_behind()
     {
         var client = await ConnectAsync(1, "carl");

@@ -61,6 +61,7 @@ public sealed class CatalogueTests : IDisposable
         await group.ExecuteAsync(GroupWorld.Increment(1));
 
         var listed = MetricTable.Read();
+        Assert.True(listed.Remove("mosaik.signalr.unconfirmed")); // another package records it, which HubTroubleTests checks
         Assert.Equal(made.Select(static m => $"{m.Key}: {m.Value}"), listed.Select(static m => $"{m.Key}: {m.Value.Kind}"));
         Assert.True(labels.Count > 25, $"only {labels.Count} were recorded");
         Assert.Equal(
