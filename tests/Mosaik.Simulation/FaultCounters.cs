@@ -64,6 +64,8 @@ internal enum FaultKind
     Rollback,
     ForgottenReplicas,
     FullDisk,
+    IncompatibleRelease,
+    UnreadableValue,
 }
 
 /// <summary>How often each fault really happened, so that a clean run can be told from an idle one.</summary>

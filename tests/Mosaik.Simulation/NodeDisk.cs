@@ -1,8 +1,10 @@
+using System.Security.Cryptography;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver.Keeping;
 using Mosaik.Groups.Protocol.Journal;
 using Mosaik.Quic;
 using Mosaik.Simulation.Disks;
+using Mosaik.Storage;
 
 namespace Mosaik.Simulation;
 
@@ -51,6 +53,23 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
 
     /// <summary>The files can grow again.</summary>
     public void Free() => _disk!.Capacity = long.MaxValue; // it was mounted
+
+    /// <summary>The name and a digest of each file of each group, while no process runs.</summary>
+    public string DescribeGroups()
+    {
+        _disk!.OperationsLeft = int.MaxValue; // it was mounted
+        var groups = _disk.Root.Open("groups");
+        return string.Join(' ', groups.ListFolders().Order(StringComparer.Ordinal).Select(groups.Open)
+            .SelectMany(static folder => folder.List().Order(StringComparer.Ordinal).Select(name => $"{folder.Path}/{name}={DigestOf(folder, name)}")));
+    }
+
+    private static string DigestOf(IDisk folder, string name)
+    {
+        using var file = folder.OpenFile(name);
+        var bytes = new byte[file.Length];
+        file.Read(0, bytes);
+        return Convert.ToHexString(SHA256.HashData(bytes), 0, 4);
+    }
 
     private Task WaitAsync(TimeProvider clock) => world.IsQuiet || _isDying
         ? Task.CompletedTask

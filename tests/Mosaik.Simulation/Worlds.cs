@@ -1,6 +1,7 @@
 using Mosaik.Simulation.Broadcasts;
 using Mosaik.Simulation.Caching;
 using Mosaik.Simulation.Collections;
+using Mosaik.Simulation.Collections.Releases;
 using Mosaik.Simulation.Collections.Splits;
 using Mosaik.Simulation.Deployments;
 using Mosaik.Simulation.Discovery;
@@ -21,7 +22,7 @@ internal static class Worlds
     public static IReadOnlyList<IWorld> All { get; } =
         [new QuicWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
         new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
-        new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind()];
+        new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind()];
 
     private static readonly IWorld[] Variants =
     [
