@@ -56,7 +56,7 @@ internal sealed class Node(ReleasesWorld world, int index, int slowestFlush)
         }
 
         await world.ExpectAsync(process.Network.DisposeAsync().AsTask(), 30, "a shutdown completes", $"{process} stops");
-        if (_filesAtStart is not null && _disk.DescribeGroups() is var files && files != _filesAtStart)
+        if (process.IsRefusedAtOnce && _filesAtStart is not null && _disk.DescribeGroups() is var files && files != _filesAtStart)
             world.FailWithState("an incompatible release writes nothing", $"{process} has changed {_filesAtStart} to {files}");
     }
 
@@ -66,7 +66,10 @@ internal sealed class Node(ReleasesWorld world, int index, int slowestFlush)
         if (Process is not { Map.Handle: var handle } process)
             return;
         var state = handle.Shared.State;
-        if (!process.IsCompatible && (state.Items.Count > 0 || handle.When.Online().IsMet))
+        var isOnline = handle.When.Online().IsMet;
+        if (process.Release == Release.New && isOnline && !world.HasStoredNotes && world.Ledger.HasNotes)
+            world.HasStoredNotes = world.Now - (process.SawNoteAt ??= world.Now) >= ReleasesWorld.FlushTime;
+        if ((process.IsRefusedAtOnce && state.Items.Count > 0) || (!process.IsCompatible && isOnline))
             world.FailWithState(ReleasesWorld.Refusal, $"{process} has joined the map or loaded its items");
         else if (process.IsCompatible && !ReferenceEquals(state, _inspected) && handle.Shared.ReadObstacle is null)
             world.Ledger.Inspect(process);

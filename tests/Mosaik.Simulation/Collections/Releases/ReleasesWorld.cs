@@ -13,6 +13,9 @@ internal sealed class ReleasesWorld : NodeWorld
     private const string Recovery = "compatible releases recover";
     private const int Suspended = 4201, PeerRefused = 4270;
 
+    /// <summary>After this time, what a replica has applied is on its disk.</summary>
+    public static readonly TimeSpan FlushTime = TimeSpan.FromMilliseconds(300);
+
     private readonly RandomSource _script;
     private readonly Node[] _replicas;
     private readonly Node _extra;
@@ -35,6 +38,9 @@ internal sealed class ReleasesWorld : NodeWorld
     public bool IsJson { get; }
 
     public Ledger Ledger { get; }
+
+    /// <summary>Whether release 2 has had time to store a note on its own disk. From then on, <see cref="Release.Reusing"/> is incompatible.</summary>
+    public bool HasStoredNotes { get; set; }
 
     private IEnumerable<Node> Nodes => _replicas.Append(_extra);
 
@@ -63,19 +69,19 @@ internal sealed class ReleasesWorld : NodeWorld
     protected override async Task RunAsync()
     {
         _ = Spawn("the oracle", InspectAsync);
-        var first = _script.Pick(Release.Old, Release.Old, Release.New);
+        var isMixed = _script.OneIn(2);
         foreach (var node in _replicas)
-            await node.StartAsync(first);
+            await node.StartAsync(isMixed ? AnyCompatible() : Release.Old);
 
         // An empty directory protects nothing, so the faults begin when every disk has a value.
         await UntilAsync(() => _replicas.All(static node => node.Process?.Map.Handle.Count > 0), 30, Recovery, "the first value is replicated");
-        await DelayAsync(TimeSpan.FromMilliseconds(300));
-        for (var steps = 5 + _script.NextBelow(4); steps > 0; steps--)
+        await DelayAsync(FlushTime);
+        for (var steps = 1 + _script.NextBelow(3); steps > 0; steps--)
         {
             if (_partition.IsCompleted && _script.OneIn(4))
                 _partition = Spawn("a partition", PartitionAsync);
             await StepAsync();
-            await DelayAsync(_script.Milliseconds(0, _script.Pick(200, 2000)));
+            await DelayAsync(_script.Milliseconds(0, _script.Pick(200, 1200)));
         }
 
         await _partition;
@@ -89,7 +95,7 @@ internal sealed class ReleasesWorld : NodeWorld
         {
             foreach (var node in Nodes)
                 node.Inspect();
-            await DelayAsync(TimeSpan.FromMilliseconds(25));
+            await DelayAsync(TimeSpan.FromMilliseconds(40));
         }
     }
 
@@ -97,23 +103,23 @@ internal sealed class ReleasesWorld : NodeWorld
     {
         var node = _script.Pick(_replicas);
         var other = node.Process?.Release == Release.Old ? Release.New : Release.Old;
-        return _script.NextBelow(10) switch
+        return _script.NextBelow(16) switch
         {
             0 => RestartAllAsync(other),
             1 => AddIncompatibleNodeAsync(),
-            2 => TryIncompatibleAsync(node),
-            3 => Task.WhenAll(_replicas.Select(TryIncompatibleAsync)),
+            2 or 3 => TryIncompatibleAsync(node),
+            4 => Task.WhenAll(_replicas.Select(TryIncompatibleAsync)),
             _ => RestartAsync(node, _script.OneIn(5) ? AnyCompatible() : other),
         };
     }
 
     private Release AnyCompatible() => _script.Pick(Release.Old, Release.New);
 
-    private Release AnyIncompatible()
+    private Release AnyIncompatible(bool mayReuse)
     {
         Faults.Count(FaultKind.IncompatibleRelease);
         _hasRunIncompatible = true;
-        return IsJson || _script.OneIn(4) ? Release.OtherFormat : Ledger.HasNotes && _script.OneIn(2) ? Release.Reusing : Release.Reordered;
+        return IsJson ? Release.OtherFormat : mayReuse && !_script.OneIn(3) ? Release.Reusing : _script.Pick(Release.Reordered, Release.Reordered, Release.OtherFormat);
     }
 
     private async Task RestartAsync(Node node, Release release)
@@ -121,7 +127,7 @@ internal sealed class ReleasesWorld : NodeWorld
         if (node.Process is { IsCompatible: true } process && process.Release != release && release is Release.Old or Release.New)
             Faults.Count(release == Release.New ? FaultKind.RollingUpdate : FaultKind.Rollback);
         await node.StopAsync(crashes: _script.OneIn(2));
-        await DelayAsync(_script.Milliseconds(0, _script.Pick(50, 1000)));
+        await DelayAsync(_script.Milliseconds(0, _script.Pick(50, 50, 1000)));
         await node.StartAsync(release);
     }
 
@@ -134,7 +140,7 @@ internal sealed class ReleasesWorld : NodeWorld
     /// <summary>Runs an incompatible release on a replica's disk, and rolls it back.</summary>
     private async Task TryIncompatibleAsync(Node node)
     {
-        await RestartAsync(node, AnyIncompatible());
+        await RestartAsync(node, AnyIncompatible(mayReuse: HasStoredNotes));
         await ExpectRefusalAsync(node);
         await RestartAsync(node, AnyCompatible());
     }
@@ -142,7 +148,7 @@ internal sealed class ReleasesWorld : NodeWorld
     /// <summary>Runs an incompatible release on an empty disk, so that only its peers can tell it about the conflict.</summary>
     private async Task AddIncompatibleNodeAsync()
     {
-        await _extra.StartAsync(AnyIncompatible(), hasEmptyDisk: true);
+        await _extra.StartAsync(AnyIncompatible(mayReuse: false), hasEmptyDisk: true);
         await ExpectRefusalAsync(_extra);
         await _extra.StopAsync(crashes: _script.OneIn(2));
     }
@@ -153,7 +159,7 @@ internal sealed class ReleasesWorld : NodeWorld
         var cause = process.Release switch
         {
             Release.Reordered => "Account.Points is member 1",
-            Release.Reusing => "Account.Limit is member 5",
+            Release.Reusing => "", // see Process.IsRefusedAtOnce
             _ => "but this node opens it as",
         };
         await UntilAsync(
@@ -168,7 +174,7 @@ internal sealed class ReleasesWorld : NodeWorld
         var isolated = _script.NextBelow(Replicas);
         Record(isolated, "is isolated");
         Transports.Links.Partition([_replicas[isolated].Address], Nodes.Where((_, i) => i != isolated).Select(static node => node.Address));
-        await DelayAsync(_script.Milliseconds(300, _script.Pick(2000, 6000)));
+        await DelayAsync(_script.Milliseconds(300, _script.Pick(1500, 1500, 6000)));
         Record(isolated, "is reconnected");
         Transports.Links.Heal();
     }

@@ -94,6 +94,7 @@ internal sealed class GroupKeeper
             return null;
         var opened = TakeOpened();
         Log.Flushed = Log.Last.Index;
+        _recorder?.DeferWhile(Log.Last);
         if (opened.Damage is { } damage)
             StorageLog.PutAside(_context.Logger, _id, Path, damage);
         else if (!opened.IsNew)
@@ -162,12 +163,12 @@ internal sealed class GroupKeeper
         }
 
         if (_context.Layouts is { } layouts)
-            _recorder?.Plan(layouts.Record);
+            _recorder?.Plan(layouts.Record, Log.Last);
         if (Journal.TakeSaveError() is { } failure)
             StorageLog.StateNotSaved(_context.Logger, failure, _id, Path);
         if (Journal.Writing is { } job && job != _watched.Job)
             _watched = (job, now, now + LookInterval, 0);
-        while (Journal.Jobs.TryDequeue(out var next))
+        while (_recorder is not { IsWriting: true } && Journal.Jobs.TryDequeue(out var next))
             _jobs.Start(next);
     }
 
@@ -238,7 +239,7 @@ internal sealed class GroupKeeper
             SeedConversion.Clear(disk); // a conversion was interrupted
         }
 
-        var record = _context.Layouts?.Record;
+        var record = _context.Layouts?.RecordAtOpen(disk);
         var about = _context.About with { ConvertedFrom = seed?.ToString(null, null), Layout = record?.Text };
         var folder = new GroupFolder(disk, _id, about, settings.Voters);
         _open = (folder, machine, settings);

@@ -81,6 +81,17 @@ internal sealed class LayoutGuard
         return !RefusesDirectory;
     }
 
+    /// <summary>
+    /// The record with which an admitted directory is opened. A directory with entries keeps its own until the log grows
+    /// (<see cref="LayoutRecorder.DeferWhile"/>).
+    /// </summary>
+    /// <exception cref="IOException">The directory cannot be read.</exception>
+    public LayoutRecord RecordAtOpen(IDisk directory) =>
+        GroupFile.Read(directory) is { Layout: { } text } file && LayoutRecord.Parse(text) is { } stored
+        && !stored.Equals(Record.Layout) && FolderProbe.Of(directory, file).HasEntries
+            ? new LayoutRecord(stored)
+            : Record;
+
     /// <summary>What this node says in a handshake.</summary>
     public LayoutClaim ClaimOf(LocalProgress progress, int members) => new(Record.Layout, progress, members) { Query = _own.Query, Result = _own.Result };
 

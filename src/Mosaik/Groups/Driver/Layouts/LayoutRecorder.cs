@@ -21,14 +21,29 @@ internal sealed class LayoutRecorder(GroupContext context, DiskJobs jobs, GroupF
     private readonly RejoinTimer _retry = new(context);
     private LayoutRecord _stored = stored;
     private (DiskJob Job, LayoutRecord Record)? _writing;
+    private LogCursor? _openedAt;
     private bool _isFailing;
 
     /// <summary>When a failed write is retried.</summary>
     public TimeSpan NextDeadline => _isFailing && _writing is null ? _retry.Deadline : TimeSpan.MaxValue;
 
+    /// <summary>Whether a write is in flight. The journal waits for it, so that a crash leaves no entry that the stored record does not describe.</summary>
+    public bool IsWriting => _writing is not null;
+
+    /// <summary>
+    /// Writes nothing while the log ends at a position. The group may still refuse this release, and a directory that had recorded it would
+    /// then conflict with the group even after a rollback.
+    /// </summary>
+    public void DeferWhile(LogCursor last) => _openedAt = last;
+
     /// <summary>After a turn: starts a write if the record has changed.</summary>
-    public void Plan(LayoutRecord current)
+    /// <param name="current">The member's record.</param>
+    /// <param name="last">The end of its log.</param>
+    public void Plan(LayoutRecord current, LogCursor last)
     {
+        if (last == _openedAt)
+            return;
+        _openedAt = null;
         if (_writing is ({ IsDone: true } job, var written))
             Complete(job.Error, written);
         if (_writing is not null || ReferenceEquals(current, _stored) || context.Now < _retry.Deadline)
