@@ -73,6 +73,8 @@ internal sealed class Client(ReleasesWorld world, Process process, RandomSource 
         });
         world.Record(process.Node, "updated", key);
         Ledger.Commit(process, key, result);
+        if (result?.Note is not null)
+            process.WroteNoteAt ??= world.Now;
         foreach (var (from, to) in attempts.Where(attempt => attempt.To != result))
             Ledger.Reject(key, from, to);
     }

@@ -27,9 +27,6 @@ internal sealed class Ledger(ReleasesWorld world)
     /// <summary>The keys whose first write has been acknowledged.</summary>
     public IReadOnlyList<int> Keys => _keys;
 
-    /// <summary>Whether a member that release 2 has appended is known to be stored.</summary>
-    public bool HasNotes => _keys.Exists(key => _histories[key].Notes.Latest != 0);
-
     /// <summary>The first value of a new key. The key is the value's stamp.</summary>
     public Account Create()
     {

@@ -22,6 +22,9 @@ internal sealed class Node(ReleasesWorld world, int index, int slowestFlush)
     /// <summary>Whether the running or last release is incompatible, so that its node may log that it refuses the map.</summary>
     public bool IsIncompatible { get; private set; }
 
+    /// <summary>Whether release 2 has written a note on this node, and has had time to flush it.</summary>
+    public bool KnowsNotes { get; private set; }
+
     public async Task StartAsync(Release release, bool hasEmptyDisk = false)
     {
         world.Record(index, "starts", (int)release);
@@ -37,7 +40,10 @@ internal sealed class Node(ReleasesWorld world, int index, int slowestFlush)
             PortProbe = (at, _) => Task.FromResult(world.Transports.Find(at) is null && !world.Transports.Links.IsBlocked(Address, at.Address)),
             Disk = disk,
         }, []);
-        Process = new Process(index, release, network, AccountMap.Open(network, release, world.IsJson));
+        Process = new Process(index, release, network, AccountMap.Open(network, release, world.IsJson))
+        {
+            IsRefusedAtOnce = IsIncompatible && (release != Release.Reusing || KnowsNotes),
+        };
         _ = world.Spawn($"the client of {Process}", new Client(world, Process, _calls).RunAsync);
     }
 
@@ -66,10 +72,8 @@ internal sealed class Node(ReleasesWorld world, int index, int slowestFlush)
         if (Process is not { Map.Handle: var handle } process)
             return;
         var state = handle.Shared.State;
-        var isOnline = handle.When.Online().IsMet;
-        if (process.Release == Release.New && isOnline && !world.HasStoredNotes && world.Ledger.HasNotes)
-            world.HasStoredNotes = world.Now - (process.SawNoteAt ??= world.Now) >= ReleasesWorld.FlushTime;
-        if ((process.IsRefusedAtOnce && state.Items.Count > 0) || (!process.IsCompatible && isOnline))
+        KnowsNotes |= world.Now - process.WroteNoteAt >= ReleasesWorld.FlushTime;
+        if ((process.IsRefusedAtOnce && state.Items.Count > 0) || (!process.IsCompatible && handle.When.Online().IsMet))
             world.FailWithState(ReleasesWorld.Refusal, $"{process} has joined the map or loaded its items");
         else if (process.IsCompatible && !ReferenceEquals(state, _inspected) && handle.Shared.ReadObstacle is null)
             world.Ledger.Inspect(process);

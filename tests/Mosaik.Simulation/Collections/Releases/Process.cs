@@ -14,13 +14,13 @@ internal sealed class Process(int node, Release release, Network network, Accoun
     public bool IsCompatible => release is Release.Old or Release.New;
 
     /// <summary>
-    /// Whether the release conflicts with every directory that has entries. <see cref="Release.Reusing"/> does not: a replica that has missed
-    /// release 2 opens its directory, and only its peers refuse it.
+    /// Whether the process must suspend the map before it loads anything. A replica that has missed release 2 may open its directory with
+    /// <see cref="Release.Reusing"/>, and only its peers refuse it.
     /// </summary>
-    public bool IsRefusedAtOnce => release is Release.OtherFormat or Release.Reordered;
+    public required bool IsRefusedAtOnce { get; init; }
 
-    /// <summary>When the process was first seen online after a note had been committed.</summary>
-    public TimeSpan? SawNoteAt { get; set; }
+    /// <summary>When an update of this process first stored a value with a note.</summary>
+    public TimeSpan? WroteNoteAt { get; set; }
 
     /// <summary>Whether the process is stopping or has crashed.</summary>
     public bool HasEnded { get; set; }

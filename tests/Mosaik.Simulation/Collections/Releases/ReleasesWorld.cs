@@ -39,8 +39,8 @@ internal sealed class ReleasesWorld : NodeWorld
 
     public Ledger Ledger { get; }
 
-    /// <summary>Whether release 2 has had time to store a note on its own disk. From then on, <see cref="Release.Reusing"/> is incompatible.</summary>
-    public bool HasStoredNotes { get; set; }
+    /// <summary>Whether <see cref="Release.Reusing"/> has become incompatible.</summary>
+    private bool HasStoredNotes => _replicas.Any(static node => node.KnowsNotes);
 
     private IEnumerable<Node> Nodes => _replicas.Append(_extra);
 
@@ -109,6 +109,7 @@ internal sealed class ReleasesWorld : NodeWorld
             1 => AddIncompatibleNodeAsync(),
             2 or 3 => TryIncompatibleAsync(node),
             4 => Task.WhenAll(_replicas.Select(TryIncompatibleAsync)),
+            5 when !IsJson => ReuseAfterRollbackAsync(),
             _ => RestartAsync(node, _script.OneIn(5) ? AnyCompatible() : other),
         };
     }
@@ -145,6 +146,23 @@ internal sealed class ReleasesWorld : NodeWorld
         await RestartAsync(node, AnyCompatible());
     }
 
+    /// <summary>Release 2 stores notes and is rolled back while one replica is down. The next release reuses the position of the notes.</summary>
+    private async Task ReuseAfterRollbackAsync()
+    {
+        var nodes = _script.Shuffled(_replicas);
+        var (canary, absent) = (nodes[0], nodes[1]);
+        await absent.StopAsync(crashes: _script.OneIn(2));
+        await RestartAsync(canary, Release.New);
+        await UntilAsync(() => canary.KnowsNotes, 120, Recovery, "release 2 stores a note");
+        await RestartAsync(canary, Release.Old);
+        await absent.StartAsync(Release.Reusing);
+        _hasRunIncompatible = true;
+        Faults.Count(FaultKind.IncompatibleRelease);
+        await ExpectRefusalAsync(absent);
+        await RestartAsync(absent, AnyCompatible());
+        await TryIncompatibleAsync(canary);
+    }
+
     /// <summary>Runs an incompatible release on an empty disk, so that only its peers can tell it about the conflict.</summary>
     private async Task AddIncompatibleNodeAsync()
     {
@@ -159,13 +177,13 @@ internal sealed class ReleasesWorld : NodeWorld
         var cause = process.Release switch
         {
             Release.Reordered => "Account.Points is member 1",
-            Release.Reusing => "", // see Process.IsRefusedAtOnce
+            Release.Reusing => process.IsRefusedAtOnce ? "Account.Limit is member 5" : "",
             _ => "but this node opens it as",
         };
         await UntilAsync(
             () => process.Network.CheckReadiness() is { IsReady: false } readiness && readiness.ToString().Contains(cause, StringComparison.Ordinal),
             60, Refusal, $"{process} is unready and names the cause", TimeSpan.FromMilliseconds(100));
-        await DelayAsync(_script.Milliseconds(0, 500));
+        await DelayAsync(_script.Milliseconds(0, process.IsRefusedAtOnce ? 500 : 1500));
     }
 
     private async Task PartitionAsync()
