@@ -31,7 +31,7 @@ internal static class Rooms
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Diagnostics",
             "Mosaik.Networking", "Mosaik.Discovery",
         ],
-        ["Mosaik.Protocols"] = ["Mosaik.Waiting", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery"],
+        ["Mosaik.Protocols"] = ["Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery"],
         ["Mosaik.Storage"] = [],
         ["Mosaik.Groups"] =
         [

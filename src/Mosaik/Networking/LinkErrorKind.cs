@@ -12,7 +12,7 @@ public enum LinkErrorKind
     /// <summary>The connection uses a different protocol (ALPN) than expected.</summary>
     InvalidAlpn,
 
-    /// <summary>A message could not be decoded. The link is closed.</summary>
+    /// <summary>A message could not be decoded, or the peer has incompatible message types. The link is closed.</summary>
     Decode,
 
     /// <summary>A message could not be encoded. The link stays open.</summary>

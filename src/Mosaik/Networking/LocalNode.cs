@@ -149,10 +149,14 @@ public sealed partial class LocalNode
     /// <param name="address">The peer; its addresses are tried beside the known ones.</param>
     /// <param name="owner">Ends the link with 102.</param>
     /// <param name="cancellationToken">Abandons the attempt.</param>
+    internal ValueTask<Link> OpenLinkAsync(WireProtocol protocol, EndpointAddress address, CancellationToken owner, CancellationToken cancellationToken) =>
+        OpenLinkAsync(protocol, address, null, owner, cancellationToken);
+
+    /// <summary>The same, but offers the name of a variant of the protocol first. <see cref="Link.Alpn"/> says which the peer has selected.</summary>
     internal async ValueTask<Link> OpenLinkAsync(
-        WireProtocol protocol, EndpointAddress address, CancellationToken owner, CancellationToken cancellationToken)
+        WireProtocol protocol, EndpointAddress address, WireProtocol? rather, CancellationToken owner, CancellationToken cancellationToken)
     {
-        var connection = await ConnectAsync(protocol, address, cancellationToken).ConfigureAwait(false);
+        var connection = await ConnectAsync(protocol, address, rather, cancellationToken).ConfigureAwait(false);
         return await Link.OpenAsync(_context, protocol, connection, owner, cancellationToken).ConfigureAwait(false);
     }
 

@@ -51,9 +51,11 @@ public sealed class NetworkProtocols
             $"must not start with {Reserved}, which is reserved for the library; use the name of your application as the prefix");
         var requests = new MessageCodec<TRequest>(protocol.RequestCodec);
         var responses = new MessageCodec<TResponse>(protocol.ResponseCodec);
+        var layouts = LinkLayouts.Of(protocol.Name, responses.Layout, requests.Layout);
         var acceptor = new Acceptor(
             _room,
-            WireProtocol.Own(protocol.Name, protocol.MaxMessageBytes, options.MaxLinksPerPeer, options.MaxLinks),
+            WireProtocol.Own(protocol.Name, protocol.MaxMessageBytes, options.MaxLinksPerPeer, options.MaxLinks, layouts is null ? [] : [layouts.Alpn]),
+            layouts,
             options,
             protocol.DrainTimeout,
             (link, stop) => serve(new Link<TResponse, TRequest>(link, responses, requests), stop));
@@ -73,7 +75,9 @@ public sealed class NetworkProtocols
     /// <param name="options">The requirements that the peer must meet, or null to allow any node of the network.</param>
     /// <param name="cancellationToken">A token that cancels the connection attempt.</param>
     /// <returns>The link, which the caller must dispose.</returns>
-    /// <exception cref="LinkException">The peer cannot be reached, does not serve the protocol, or does not meet the options.</exception>
+    /// <exception cref="LinkException">
+    /// The peer cannot be reached, does not serve the protocol, has incompatible message types, or does not meet the options.
+    /// </exception>
     /// <exception cref="DiscoveryException">
     /// The peer is not in the catalog, and it belongs to another network or cannot be reached.
     /// </exception>
@@ -96,6 +100,7 @@ public sealed class NetworkProtocols
         var responses = new MessageCodec<TResponse>(protocol.ResponseCodec);
         var link = await _room.DialAsync(
             WireProtocol.Own(protocol.Name, protocol.MaxMessageBytes),
+            LinkLayouts.Of(protocol.Name, requests.Layout, responses.Layout),
             peer,
             new Gate(_room, protocol.Name, options.DialIf, options.Tickets),
             protocol.DrainTimeout,

@@ -93,7 +93,8 @@ public sealed class OwnLinkTests
     public void Types_that_differ_end_the_link_with_a_question() => Run(async w =>
     {
         await using var listener = w.Listen();
-        await using var link = await w.Client.Protocols.DialAsync(new ProtocolDefinition<string, string>(Lengths.Name), w.Server.Local.Id);
+        var mistaken = new ProtocolDefinition<string, string>(Lengths.Name) { ResponseCodec = new LinkLayoutTests.Undescribed<string>() };
+        await using var link = await w.Client.Protocols.DialAsync(mistaken, w.Server.Local.Id);
         await link.SendAsync("abc");
         var error = await Assert.ThrowsAsync<LinkException>(async () => await link.ReadAllAsync().ToListAsync());
         Assert.Equal(LinkErrorKind.Decode, error.Kind);
@@ -223,14 +224,15 @@ public sealed class OwnLinkTests
         var error = await Assert.ThrowsAsync<LinkException>(async () => await client.Protocols.DialAsync(patient, server.Local.Address));
         Assert.Equal(LinkErrorKind.InvalidAlpn, error.Kind);
 
-        // The rule holds the link back until its connection has ended.
+        // The rule holds the link back until its connection has ended. Only a client without layouts sends that early.
         using var closed = new ManualResetEventSlim();
         var got = new TaskCompletionSource<List<string>>();
         await using var listener = server.Protocols.Listen(
             patient,
             async (link, stop) => got.SetResult(await link.ReadAllAsync(stop).ToListAsync(stop)),
             new ListenerOptions { AcceptIf = _ => closed.Wait(BusyMachine.Patience) });
-        await using var link = await client.Protocols.DialAsync(patient, server.Local.Address);
+        await using var link = await client.Protocols.DialAsync(
+            patient with { RequestCodec = new LinkLayoutTests.Undescribed<string>(), ResponseCodec = new LinkLayoutTests.Undescribed<int>() }, server.Local.Address);
         await link.SendAsync("one");
         await link.SendAsync("two");
         Assert.True(await link.CloseAsync(CloseCode.Success));

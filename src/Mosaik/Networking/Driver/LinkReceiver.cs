@@ -67,6 +67,28 @@ internal sealed class LinkReceiver : IDisposable
     public ValueTask<Received<T>> ReceiveAsync<T>(IFrameCodec<T> codec, Deadline deadline) =>
         ReceiveCore(codec, deadline, deadline.Token);
 
+    /// <summary>Waits for the first bytes of the next message, or for the end of the stream, and leaves them to the next receive.</summary>
+    public async ValueTask WaitForBytesAsync(CancellationToken cancellationToken)
+    {
+        Enter();
+        try
+        {
+            if (_frames.Buffered > 0)
+                return;
+            var read = await State.Stream.ReadAsync(_frames.GetMemory()[..1], cancellationToken).ConfigureAwait(false);
+            _frames.Advance(read);
+            Volatile.Write(ref _readBytes, _readBytes + read);
+        }
+        catch (Exception e) when (e is not LinkException)
+        {
+            throw State.Translate(LinkPhase.Receive, e, null, cancellationToken);
+        }
+        finally
+        {
+            Leave();
+        }
+    }
+
     /// <summary>
     /// Takes a message that has been received already. A violation found here is raised by the next ReceiveAsync.
     /// </summary>

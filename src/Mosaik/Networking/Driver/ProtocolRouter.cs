@@ -77,7 +77,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         _loop = _context.Scheduler.Start(AcceptAsync);
     }
 
-    /// <summary>Accepts one more protocol. After <see cref="Start"/>.</summary>
+    /// <summary>Accepts one more protocol, and prefers its other names to the primary one. After <see cref="Start"/>.</summary>
     /// <returns>False if its name is taken.</returns>
     /// <exception cref="NetworkClosedException">Accepting has stopped.</exception>
     public bool TryAdd(WireProtocol protocol, IProtocolHandler handler)
@@ -89,8 +89,8 @@ internal sealed class ProtocolRouter : IAsyncDisposable
             if (_routes.ContainsKey(protocol.Alpn))
                 return false;
             var route = new Route(protocol, handler, new ConnectionSlots(protocol, _context.Scheduler));
-            _routes = _routes.Append(KeyValuePair.Create(protocol.Alpn, route)).ToFrozenDictionary(StringComparer.Ordinal);
-            _names.Add(protocol.Alpn);
+            _routes = _routes.Concat(protocol.AcceptedAlpn.Select(alpn => KeyValuePair.Create(alpn, route))).ToFrozenDictionary(StringComparer.Ordinal);
+            _names.AddRange(protocol.AcceptedAlpn.Reverse()); // a peer that offers several names gets the first in this list
             _transport.SetAcceptedAlpn([.. _names]);
             return true;
         }
@@ -102,7 +102,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         lock (_lock)
         {
             _routes = _routes.Where(route => route.Value.Protocol != protocol).ToFrozenDictionary(StringComparer.Ordinal);
-            if (_names.Remove(protocol.Alpn))
+            if (_names.RemoveAll(protocol.AcceptedAlpn.Contains) > 0)
                 _transport.SetAcceptedAlpn([.. _names]);
         }
     }

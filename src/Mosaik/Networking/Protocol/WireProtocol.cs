@@ -163,8 +163,9 @@ internal sealed class WireProtocol
     public bool IsOwn { get; private init; }
 
     /// <summary>A protocol of the application, which chooses its numbers.</summary>
-    public static WireProtocol Own(string alpn, int maxPayload, int connectionsPerPeer = 0, int connectionsInTotal = 0) =>
-        new(alpn, alpn)
+    public static WireProtocol Own(
+        string alpn, int maxPayload, int connectionsPerPeer = 0, int connectionsInTotal = 0, params ImmutableArray<string> alsoAccepted) =>
+        new(alpn, alpn, alsoAccepted)
         {
             IsOwn = true,
             MaxInboundPayload = maxPayload,

@@ -14,6 +14,7 @@ namespace Mosaik.Protocols.Driver;
 internal sealed class Acceptor(
     ProtocolsSubsystem room,
     WireProtocol protocol,
+    LinkLayouts? layouts,
     ListenerOptions options,
     TimeSpan drainTimeout,
     Func<OpenLink, CancellationToken, Task> serve) : IProtocolHandler
@@ -126,16 +127,42 @@ internal sealed class Acceptor(
                     connection.Abort(CloseCode.GracefulShutdown, CloseCode.GracefulShutdown.Name);
             },
             null);
+        Link? link = null;
         try
         {
-            var link = await inbound.AcceptLinkAsync(never, termination).ConfigureAwait(false);
-            return new OpenLink(room, link, protocol.MaxInboundPayload, drainTimeout);
+            link = await inbound.AcceptLinkAsync(never, termination).ConfigureAwait(false);
+            if (link.Alpn == layouts?.Alpn)
+            {
+                if (await layouts.ExchangeAsync(link, never).ConfigureAwait(false) is { } conflict)
+                {
+                    await RefuseTypesAsync(link, conflict).ConfigureAwait(false);
+                    return null;
+                }
+
+                await link.Receiver.WaitForBytesAsync(termination).ConfigureAwait(false);
+            }
+
+            (var open, link) = (new OpenLink(room, link, protocol.MaxInboundPayload, drainTimeout), null);
+            return open;
         }
         catch (LinkException e)
         {
             ProtocolsLog.LinkEnded(room.Logger, protocol.Alpn, inbound.RemoteId, e.Message);
             return null;
         }
+        finally
+        {
+            if (link is not null)
+                await link.DisposeAsync().ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Closes the link once the peer has this node's layouts, from which it derives the same explanation.</summary>
+    private ValueTask RefuseTypesAsync(Link link, string conflict)
+    {
+        if (room.LogLimiter.TryPass(nameof(ProtocolsLog.TypesRefused), out var suppressed))
+            ProtocolsLog.TypesRefused(room.Logger, protocol.Alpn, link.RemoteId, conflict, suppressed);
+        return link.CloseAsync(CloseCode.ProtocolViolation, options.FirstMessageTimeout);
     }
 
     private async Task HandleAsync(OpenLink link)

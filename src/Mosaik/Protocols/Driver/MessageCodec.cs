@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Networking.Protocol;
+using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
 namespace Mosaik.Protocols.Driver;
@@ -10,6 +11,9 @@ namespace Mosaik.Protocols.Driver;
 internal sealed class MessageCodec<T>(IDatumCodec<T>? codec) : IFrameCodec<T>
 {
     private readonly IDatumCodec<T> _codec = codec ?? DatumCodec.Default<T>();
+
+    /// <summary>The layout of the messages; null if the codec does not describe its bytes.</summary>
+    public Layout? Layout => (_codec as ILayoutSource)?.Layout;
 
     /// <inheritdoc/>
     public void Encode(T value, IBufferWriter<byte> destination) => _codec.Encode(value, destination);

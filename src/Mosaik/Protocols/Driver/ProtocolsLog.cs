@@ -29,4 +29,8 @@ internal static partial class ProtocolsLog
     [LoggerMessage(1306, LogLevel.Warning,
         "Protocol {Protocol}: a callback registered on a handler's cancellation token threw an exception.")]
     public static partial void CancellingFailed(ILogger logger, Exception error, string protocol);
+
+    [LoggerMessage(1307, LogLevel.Error,
+        "Protocol {Protocol}: rejected {Peer:N}, because its message types are incompatible. {Conflict} ({Suppressed} similar messages suppressed)")]
+    public static partial void TypesRefused(ILogger logger, string protocol, PeerId peer, string conflict, int suppressed);
 }

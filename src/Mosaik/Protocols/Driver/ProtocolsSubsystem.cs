@@ -17,6 +17,9 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     /// <summary>The alert no_application_protocol as an error of QUIC (RFC 9001 §8.1).</summary>
     private const ulong NoApplicationProtocol = 0x178;
 
+    /// <summary>The peer answers after it has authorized this node, which may take a ping of up to 5 s.</summary>
+    private static readonly TimeSpan ExchangeTimeout = TimeSpan.FromSeconds(15);
+
     private readonly Lock _lock = new();
     private readonly List<Acceptor> _acceptors = [];
     private readonly LinkedList<OpenLink> _dialled = [];
@@ -65,7 +68,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
 
     /// <summary>Opens a link to a peer that the gate lets through.</summary>
     public async ValueTask<OpenLink> DialAsync(
-        WireProtocol protocol, EndpointAddress peer, Gate gate, TimeSpan drainTimeout, CancellationToken cancellationToken)
+        WireProtocol protocol, LinkLayouts? layouts, EndpointAddress peer, Gate gate, TimeSpan drainTimeout, CancellationToken cancellationToken)
     {
         if (Volatile.Read(ref _isLeaving))
             throw new NetworkClosedException(node.Failure);
@@ -77,7 +80,10 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         if (verdict.Refusal is { } refusal)
             throw new LinkException(LinkPhase.Open, LinkErrorKind.Unknown, peer.Id,
                 $"Did not connect to {peer.Id:N}, because the dial options reject it: {refusal}.");
-        var link = new OpenLink(this, await OpenAsync(protocol, peer, cancellationToken).ConfigureAwait(false), protocol.MaxInboundPayload, drainTimeout);
+        var opened = await OpenAsync(protocol, layouts, peer, cancellationToken).ConfigureAwait(false);
+        if (opened.Alpn == layouts?.Alpn)
+            await CheckTypesAsync(opened, protocol, layouts, cancellationToken).ConfigureAwait(false);
+        var link = new OpenLink(this, opened, protocol.MaxInboundPayload, drainTimeout);
         lock (_lock)
         {
             if (!_isLeaving)
@@ -134,11 +140,12 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         }
     }
 
-    private async ValueTask<Link> OpenAsync(WireProtocol protocol, EndpointAddress peer, CancellationToken cancellationToken)
+    private async ValueTask<Link> OpenAsync(WireProtocol protocol, LinkLayouts? layouts, EndpointAddress peer, CancellationToken cancellationToken)
     {
         try
         {
-            return await node.OpenLinkAsync(protocol, peer, node.Termination, cancellationToken).ConfigureAwait(false);
+            var checking = layouts is null ? null : WireProtocol.Own(layouts.Alpn, protocol.MaxInboundPayload);
+            return await node.OpenLinkAsync(protocol, peer, checking, node.Termination, cancellationToken).ConfigureAwait(false);
         }
         catch (LinkException e) when (
             e.InnerException is TransportException { CloseInfo: { Kind: TransportCloseKind.Protocol, Code.Value: NoApplicationProtocol } })
@@ -146,6 +153,31 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
             var message =
                 $"{peer.Id:N} does not serve {protocol.Alpn}. Check that its listener has started and uses the same protocol name.";
             throw new LinkException(LinkPhase.Open, LinkErrorKind.InvalidAlpn, peer.Id, message, null, e) { ExpectedAlpn = protocol.Alpn };
+        }
+    }
+
+    /// <summary>Exchanges the layouts. If it throws, it has disposed the link.</summary>
+    private async ValueTask CheckTypesAsync(Link link, WireProtocol protocol, LinkLayouts layouts, CancellationToken cancellationToken)
+    {
+        using var deadline = new Deadline(Time, ExchangeTimeout, "Comparing the message types", link.RemoteId, null, cancellationToken);
+        try
+        {
+            if (await layouts.ExchangeAsync(link, deadline).ConfigureAwait(false) is not { } conflict)
+                return;
+
+            // The peer logs the conflict too if it gets this node's layouts before the link is closed.
+            await ((Task)link.Connection.WaitClosedAsync(deadline.Token).AsTask()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw new LinkException(
+                LinkPhase.Open, LinkErrorKind.Decode, link.RemoteId, $"{link.RemoteId:N} serves {protocol.Alpn} with incompatible message types. {conflict}");
+        }
+        catch (LinkException e) when (e.Kind == LinkErrorKind.Io && link.Connection.CloseInfo is { IsRemote: true, Kind: TransportCloseKind.Application })
+        {
+            // The peer has rejected this node. The first call on the closed link reports that, as it does without an exchange.
+        }
+        catch
+        {
+            await link.DisposeAsync().ConfigureAwait(false);
+            throw;
         }
     }
 

@@ -1,0 +1,67 @@
+using System.Security.Cryptography;
+using System.Text;
+using Mosaik.Networking.Driver;
+using Mosaik.Postcard;
+using Mosaik.Postcard.Layouts;
+
+namespace Mosaik.Protocols.Driver;
+
+/// <summary>The layouts of the messages at one end of a link, which the ends exchange before the first message (docs/protocol/layouts.md#links).</summary>
+internal sealed class LinkLayouts
+{
+    private const int MaxFrameBytes = 128 * 1024, NameBytes = 16;
+
+    private readonly Layout? _sent;
+    private readonly Layout? _received;
+
+    private LinkLayouts(string protocol, Layout? sent, Layout? received)
+    {
+        Alpn = $"/mosaik/layouts/1/{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(protocol)), 0, NameBytes)}";
+        (_sent, _received) = (sent, received);
+    }
+
+    /// <summary>The name under which both ends agree to the exchange. Under the protocol's own name there is none.</summary>
+    public string Alpn { get; }
+
+    /// <summary>The layouts of an end; null if neither of its codecs has one.</summary>
+    public static LinkLayouts? Of(string protocol, Layout? sent, Layout? received) =>
+        sent is null && received is null ? null : new LinkLayouts(protocol, sent, received);
+
+    /// <summary>Sends these layouts and compares them with the peer's. Both ends reach the same verdict.</summary>
+    /// <returns>The type, the member and the fix if either end would misread the other; otherwise null.</returns>
+    /// <exception cref="Networking.LinkException">The link was closed, or the peer's frame is malformed.</exception>
+    public async ValueTask<string?> ExchangeAsync(Link link, Deadline deadline)
+    {
+        await link.SendRawAsync(Encode(), deadline).ConfigureAwait(false);
+        var limit = link.Receiver.MaxPayload;
+        link.Receiver.MaxPayload = MaxFrameBytes;
+        var frame = await link.ReceiveAsync(deadline).ConfigureAwait(false);
+        link.Receiver.MaxPayload = limit;
+        var reader = new PostcardReader(frame.Span);
+        if (!reader.TryReadBytes(out var sent) || !reader.TryReadBytes(out var received))
+            throw link.Receiver.Undecodable(new("The layouts of the message types are malformed.", reader.Position));
+        return FindConflict(Layout.Decode(sent), Layout.Decode(received));
+    }
+
+    private static ReadOnlySpan<byte> BytesOf(Layout? layout) => layout is { Encoded.Length: <= LayoutCodec.MaxBytes } ? layout.Encoded.Span : [];
+
+    private string? FindConflict(Layout? peerSends, Layout? peerReceives) =>
+        peerSends is not null && !BytesOf(_received).IsEmpty && _received?.FindConflict(peerSends) is { } incoming ? incoming
+        : _sent is not null && !BytesOf(_sent).IsEmpty && peerReceives?.FindConflict(_sent) is { } outgoing ? $"As seen by the peer: {outgoing}"
+        : null;
+
+    private byte[] Encode()
+    {
+        var writer = new PostcardWriter([]);
+        try
+        {
+            writer.WriteBytes(BytesOf(_sent));
+            writer.WriteBytes(BytesOf(_received));
+            return writer.Written.ToArray();
+        }
+        finally
+        {
+            writer.Dispose();
+        }
+    }
+}
