@@ -120,6 +120,26 @@ public sealed class ChangedTypeTests : IDisposable
     });
 
     [Fact]
+    public void A_replica_that_has_missed_a_release_recovers_from_one_that_only_its_peers_refuse() => _stored.Run(async () =>
+    {
+        var hosts = await _stored.StartAsync(3);
+        var options = new CollectionOptions { Safety = Safety.Majority(3) };
+        var first = await RestartAsync<First>(hosts, options);
+        await first[0].SetAsync("ann", Ann);
+        await HasAsync(first, "ann", Ann);
+        await _stored.StopAsync(hosts[2]);
+        await (await RestartAsync<NullableAppended>(hosts[..2], options))[0].SetAsync("bob", new("Ann", Tier.Gold, 500, 7, "bob@example.org"));
+        await HasAsync(await RestartAsync<First>(hosts[..2], options), "bob", Ann);
+
+        var reusing = (await RestartAsync<DefaultedAppended>(hosts[2..], options))[0];
+        await World.DelayAsync(30);
+        Assert.False(reusing.When.Online().IsMet);
+        Assert.Contains(hosts[2].Log.Lines, static line => line.Id == 4270 && line.Text.Contains("Level takes the place of Email", StringComparison.Ordinal));
+
+        await HasAsync(await RestartAsync<First>(hosts[2..], options), "bob", Ann);
+    });
+
+    [Fact]
     public void A_layout_that_cannot_be_written_is_retried_while_the_collection_works() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(2);
@@ -166,14 +186,14 @@ public sealed class ChangedTypeTests : IDisposable
     });
 
     [Fact]
-    public void A_directory_without_entries_forgets_the_releases_that_it_has_met() => _stored.Run(async () =>
+    public void A_directory_without_entries_forgets_the_release_that_created_it() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(3);
         var options = new CollectionOptions { Safety = Safety.Majority(3) };
         var maps = new[] { Open<First>(hosts[0], options) };
         _ = Open<NullableAppended>(hosts[1], options);
         await World.DelayAsync(10);
-        Assert.Contains("Email", LayoutRecord.Parse(LayoutOf(hosts[0], maps[0].GroupId)!)!.ToString(), StringComparison.Ordinal);
+        Assert.Contains("Email", LayoutRecord.Parse(LayoutOf(hosts[1], maps[0].GroupId)!)!.ToString(), StringComparison.Ordinal);
         foreach (var host in hosts)
             await _stored.StopAsync(host);
 

@@ -71,7 +71,7 @@ internal sealed class LayoutGuard
             return true;
         }
 
-        // A directory without entries has nothing to protect, and may remember a release that the group has never admitted.
+        // A directory without entries has nothing to protect, and may come from a release that the group has never admitted.
         if (stored.Equals(Record.Layout) || !FolderProbe.Of(directory, file).HasEntries)
             return true;
         if (Record.Layout.FindConflict(stored) is { } conflict)
