@@ -23,6 +23,9 @@ namespace Mosaik.Collections;
 /// </example>
 public sealed class CollectionMigration
 {
+    /// <summary>What to do if the source exists with other types or in another format.</summary>
+    internal const string SourceFix = "give the old type the members, the [WireName] and the Format of the previous release";
+
     private CollectionMigration(StoreId source, Type itemType) => (Source, ItemType) = (source, itemType);
 
     /// <summary>Gets the id of the collection that the items come from.</summary>
@@ -90,7 +93,12 @@ public sealed class CollectionMigration
             OpenSource = (collections, settings, isWriter) => source.Open(collections, isWriter, own =>
             {
                 var options = own ?? settings ?? new CollectionOptions();
-                return (configure?.Invoke(options) ?? options) with { AffectsReadiness = false, AllowEmptyStart = false }; // or nothing would be copied
+                return (configure?.Invoke(options) ?? options) with
+                {
+                    AffectsReadiness = false,
+                    AllowEmptyStart = false, // or nothing would be copied
+                    ConflictFix = SourceFix,
+                };
             }),
             Convert = reader => convert((TReader)reader),
         };

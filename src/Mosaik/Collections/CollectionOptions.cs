@@ -81,6 +81,9 @@ public sealed record CollectionOptions
     /// </summary>
     public bool AllowEmptyStart { get; init; }
 
+    /// <inheritdoc cref="GroupOptions.ConflictFix"/>
+    internal string? ConflictFix { get; init; }
+
     /// <summary>
     /// How long a restarted member waits before it becomes leader without a majority of the members that were present
     /// at its last write, which may have newer data. This applies to <see cref="Safety.Available"/> with a data

@@ -9,15 +9,14 @@ namespace Mosaik.Collections;
 public sealed partial class NetworkCollections
 {
     /// <summary>Opens the source and the record. They come before the target, so that no peer sees the target without them.</summary>
+    /// <param name="migration">The declaration.</param>
     /// <param name="store">The target's name.</param>
     /// <param name="baseId">The target's id without its safety mode.</param>
     /// <param name="options">The target's options.</param>
     /// <param name="plan">How the target is written.</param>
     /// <param name="isWriter">Whether this node can lead the target.</param>
-    private MigrationParts? OpenMigration(StoreId store, GroupId baseId, CollectionOptions options, MigrationPlan plan, bool isWriter)
+    private MigrationParts OpenMigration(CollectionMigration migration, StoreId store, GroupId baseId, CollectionOptions options, MigrationPlan plan, bool isWriter)
     {
-        if (options.Migration is not { } migration)
-            return null;
         OptionCheck.Require(
             options.Safety.Digest is not null, nameof(options.Migration),
             "needs a quorum, or both sides of a network partition would copy. Set Replicas first, to 1 for a single process");

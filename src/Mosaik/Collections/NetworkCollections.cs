@@ -100,14 +100,15 @@ public sealed partial class NetworkCollections
             AllowBootstrap = options.AllowBootstrap,
             AffectsReadiness = options.AffectsReadiness,
             AllowEmptyStart = options.AllowEmptyStart,
+            ConflictFix = options.ConflictFix,
             RejoinTimeout = options.RejoinTimeout,
             Label = $"{kind.Name} {store} of {string.Join(", ", names)}",
             Collection = (store.Name, IsTold: options.Secret is null),
         };
         group.Validate();
         var id = GroupIdentity.IdOf(key, group.Consensus, signature, sync, group.Tickets, group.Safety);
-        var unused = options.Migration is null ? null : OpenMigration(
-            store, GroupIdentity.IdOf(key, group.Consensus, signature, sync, group.Tickets, Safety.Available), options, plan, wish is not null);
+        var unused = options.Migration is not { } declared ? null : OpenMigration(
+            declared, store, GroupIdentity.IdOf(key, group.Consensus, signature, sync, group.Tickets, Safety.Available), options, plan, wish is not null);
         try
         {
             lock (_lock)

@@ -80,6 +80,9 @@ public sealed record GroupOptions
     /// </summary>
     public bool AllowEmptyStart { get; init; }
 
+    /// <summary>What to do if the name exists with another definition, where <see cref="AllowEmptyStart"/> is no option; null gives the usual advice.</summary>
+    internal string? ConflictFix { get; init; }
+
     /// <summary>
     /// How long a restarted member waits before it becomes leader without a majority of the members that were present
     /// at its last write, which may have newer data. This applies to <see cref="Safety.Available"/> with a data

@@ -116,7 +116,7 @@ internal sealed class FiguresSource(
 
     private SuspendedGroup? SuspensionOf(GroupDriver group)
     {
-        if (group.Status.Current.Suspension is not var (kind, reason) || Describe(group.GroupId) is not { } figures)
+        if (group.Status.Current.Suspension is not { Kind: var kind, Reason: var reason } || Describe(group.GroupId) is not { } figures)
             return null;
         return new SuspendedGroup(group.GroupId, kind == SuspensionKind.Rejoining ? SuspensionCause.Rejoining : SuspensionCause.DefinitionConflict, reason)
         {

@@ -95,7 +95,29 @@ public sealed class MigrationTests : IDisposable
 
         var maps = await DeployAsync(hosts, Quorum with { Migration = mistaken });
 
-        await RefusedAsync(hosts[0], maps[0], "[WireName]");
+        await RefusedAsync(hosts[0], maps[0], "its source cannot be opened");
+        Assert.True(Mentions(hosts[0], "[WireName]"));
+        var suspended = Assert.Single(hosts[0].Log.Lines, static line => line.Id == 4201).Text;
+        Assert.Contains("[WireName]", suspended, StringComparison.Ordinal);
+        Assert.DoesNotContain("AllowEmptyStart", suspended, StringComparison.Ordinal);
+    });
+
+    [Theory, InlineData(1), InlineData(3)]
+    public void A_misspelled_source_that_may_not_be_bootstrapped_stops_the_update(int updated) => _stored.Run(async () =>
+    {
+        var (hosts, _) = await FirstReleaseAsync();
+
+        var maps = await DeployAsync(hosts[..updated], Required("odl"));
+        await World.DelayAsync(60);
+        await RefusedAsync(hosts[0], maps[0], "its source odl");
+        Assert.True(Mentions(hosts[0], "not allowed to bootstrap"));
+
+        await HasAsync(await DeployAsync(hosts, Required("old")), 10);
+
+        static CollectionOptions Required(string source) => Quorum with
+        {
+            Migration = CollectionMigration.FromMap<string, int, string>(source, static n => $"{n}", static _ => Quorum with { AllowBootstrap = false }),
+        };
     });
 
     [Fact]

@@ -36,16 +36,15 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
             return null;
         await source.CatchUpAsync(stop).ConfigureAwait(false);
         var state = source.State;
-        var digest = MigrationPlan.DigestOf(state);
         if (record is not { IsComplete: false } && target.State.Items.Count > 0)
         {
             if (state.Items.Count > 0)
                 throw new MigrationFailure("both collections have items, and a migration needs an empty target; migrate to a new name, or remove the declaration");
-            await TryRecordAsync(new MigrationRecord(IsComplete: true, term.Value, digest, state.Revision, target.State.Revision)).ConfigureAwait(false);
+            await CompleteWithoutCopyAsync(state, register, seen, stop).ConfigureAwait(false);
             return null;
         }
 
-        var commands = Convert(source);
+        var (commands, digest) = (Convert(source), MigrationPlan.DigestOf(state));
         var copied = record is { IsComplete: false } ? record.Digest : MigrationRecord.NoDigest;
 
         // The claim keeps earlier leaders from completing. The check after it keeps this node from overriding the claim of a later one.
@@ -76,19 +75,21 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         }
     }
 
-    /// <summary>
-    /// Completes the record for a target that is in use although the record was lost. If the source has items, nothing is known about them,
-    /// so they count as late writes.
-    /// </summary>
+    /// <summary>Completes the record for a target that is in use although the record was lost.</summary>
     public async Task AdoptAsync(CollectionReader source, Register<string> register, CancellationToken stop)
     {
         var seen = await register.GetAsync(stop).ConfigureAwait(false);
         if (seen.HasValue && MigrationRecord.Parse(seen.Value).IsComplete)
             return;
         await source.CatchUpAsync(stop).ConfigureAwait(false);
-        var state = source.State;
-        var digest = state.Items.Count == 0 ? MigrationPlan.DigestOf(state) : MigrationRecord.NoDigest;
-        var record = new MigrationRecord(IsComplete: true, Term: 0, digest, state.Revision, target.State.Revision);
+        await CompleteWithoutCopyAsync(source.State, register, seen, stop).ConfigureAwait(false);
+    }
+
+    /// <summary>Keeps the target as it is. If the source has items, nothing is known about them, so they count as late writes.</summary>
+    private async Task CompleteWithoutCopyAsync(CollectionState source, Register<string> register, Optional<string> seen, CancellationToken stop)
+    {
+        var digest = source.Items.Count == 0 ? MigrationPlan.DigestOf(source) : MigrationRecord.NoDigest;
+        var record = new MigrationRecord(IsComplete: true, Term: 0, digest, source.Revision, target.State.Revision);
         await register.CompareExchangeAsync(seen, record.Encode(), stop).ConfigureAwait(false);
     }
 

@@ -32,7 +32,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationPar
             return PartVerdict.NotReady($"has stopped: {gate.Reason}");
         if (_hasSettled)
             return Warning is { } warning ? new PartVerdict(PartState.AwaitingReplicas, $"needs attention: {warning}") : PartVerdict.Ready;
-        var source = Of(parts.Source.Shared, "its source", node);
+        var source = Of(parts.Source.Shared, $"its source {parts.Source.StoreId:N}", node);
         var record = Of(parts.Record.Shared, "the register with its progress", node);
         var worst = source.State >= record.State ? source : record;
         var awaited = step switch

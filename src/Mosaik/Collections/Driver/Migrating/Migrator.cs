@@ -33,7 +33,7 @@ internal sealed class Migrator : IAsyncDisposable
     private readonly TimeSpan _startedAt;
     private volatile MigrationParts _parts;
     private (CollectionState Source, MigrationRecord Record, bool HasChanged)? _compared;
-    private (CollectionState Source, string? Failure)? _tried;
+    private (CollectionState Source, bool HasFailed)? _tried;
     private TimeSpan _nextRehearsal;
 
     public Migrator(CollectionInstance target, MigrationParts parts, MigrationCopier copier, GroupsContext context, ILogger logger)
@@ -95,7 +95,7 @@ internal sealed class Migrator : IAsyncDisposable
         }
         catch (MigrationFailure failure)
         {
-            _tried = (_parts.Source.Shared.State, failure.Message);
+            _tried = (_parts.Source.Shared.State, HasFailed: true);
             Refuse(failure.Message, failure.InnerException);
         }
         catch (InvalidDataException error)
@@ -124,8 +124,7 @@ internal sealed class Migrator : IAsyncDisposable
 
         if (parts.Source.Shared.ReadObstacle is { Kind: SuspensionKind.DefinitionConflict } conflict)
         {
-            var difference = conflict.Reason.Split("; restore the earlier definition")[0].TrimEnd('.');
-            Refuse($"its source cannot be opened, because {difference}; give the old type the members, the [WireName] and the Format of the previous release", null);
+            Refuse($"its source cannot be opened, because {conflict.Cause}; {conflict.Fix ?? CollectionMigration.SourceFix}", null);
             return;
         }
 
@@ -149,7 +148,7 @@ internal sealed class Migrator : IAsyncDisposable
 
     private async Task TakeAsync(MigrationStep step, MigrationParts parts, List<PeerId> strangers)
     {
-        if (step is MigrationStep.AwaitRollout or MigrationStep.Copy && _tried is (var tried, not null) && parts.Source.State.HasItemsOf(tried))
+        if (step is MigrationStep.AwaitRollout or MigrationStep.Copy && _tried is (var tried, HasFailed: true) && parts.Source.State.HasItemsOf(tried))
             return; // the same data would fail in the same way
         switch (step)
         {
@@ -190,10 +189,10 @@ internal sealed class Migrator : IAsyncDisposable
     private void Rehearse(CollectionReader source)
     {
         var (state, began) = (source.State, _context.Now);
-        if (_tried is (var tried, null) && (began < _nextRehearsal || state.HasItemsOf(tried)))
+        if (_tried is (var tried, HasFailed: false) && (began < _nextRehearsal || state.HasItemsOf(tried)))
             return;
         _copier.Convert(source);
-        _tried = (state, null);
+        _tried = (state, HasFailed: false);
         _nextRehearsal = _context.Now + IdlePoll + (10 * (_context.Now - began)); // the old release keeps writing; spend a tenth of a core at most
     }
 

@@ -124,6 +124,6 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
             _peers = _holders.Complete(_peers);
         var before = Resolution;
         if (_resolver.Resolve(Survey?.Groups ?? [], _peers, progress) is var after && after.Conflict != before.Conflict)
-            Conflict = after.Conflict is { } other ? new GroupSuspension(SuspensionKind.DefinitionConflict, ConflictText.Of(listing.Definition, other)) : null;
+            Conflict = after.Conflict is { } other ? ConflictText.Of(listing.Definition, other, context.Options.ConflictFix) : null;
     }
 }

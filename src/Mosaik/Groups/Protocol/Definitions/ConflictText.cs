@@ -5,24 +5,25 @@ internal static class ConflictText
 {
     private const string Setting = "Mosaik:Replicas (NetworkOptions.Replicas)";
 
-    /// <summary>The conflict as a clause.</summary>
-    public static string Of(GroupDefinition own, GroupSighting other)
+    /// <summary>The suspension that a conflict causes.</summary>
+    /// <param name="own">This node's definition.</param>
+    /// <param name="other">The existing group.</param>
+    /// <param name="fix">Replaces the usual fix for a changed definition; null keeps it.</param>
+    public static GroupSuspension Of(GroupDefinition own, GroupSighting other, string? fix = null)
     {
         var place = other.Peer is { } peer ? $"on {peer:N}" : "in the data directory";
         if (own.IsVariant(other) && own.Safety.RosterSize == 0)
-        {
-            return $"it exists {place} with a quorum ({other.Safety?.Text}), but Replicas is not set on this node; "
-                + $"set {Setting} as on the other replicas";
-        }
-
+            return Exists($"with a quorum ({other.Safety?.Text}), but Replicas is not set on this node", $"set {Setting} as on the other replicas");
         if (other.Id == own.BaseId && own.Safety is Safety.MajorityProfile)
         {
-            return $"it exists {place} without a quorum (Available), but this node opens it with {own.Safety.Text}; remove {Setting}, "
-                + "or stop all replicas and then start all of them with that setting and their data directories";
+            return Exists(
+                $"without a quorum (Available), but this node opens it with {own.Safety.Text}",
+                $"remove {Setting}, or stop all replicas and then start all of them with that setting and their data directories");
         }
 
-        return $"it exists {place} {Difference(own, other)}; restore the earlier definition, use another name, "
-            + "or set AllowEmptyStart to start it empty";
+        return Exists(Difference(own, other), fix ?? "restore the earlier definition, use another name, or set AllowEmptyStart to start it empty");
+
+        GroupSuspension Exists(string difference, string remedy) => new(SuspensionKind.DefinitionConflict, $"it exists {place} {difference}", remedy);
     }
 
     private static string Difference(GroupDefinition own, GroupSighting other)

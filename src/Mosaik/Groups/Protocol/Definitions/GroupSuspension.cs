@@ -2,8 +2,13 @@ namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>Why a node takes no part in a group that it has open. The group has no bonds and no leader there until the cause is gone.</summary>
 /// <param name="Kind">The kind of cause.</param>
-/// <param name="Reason">The cause and the fix as a clause, without paths.</param>
-internal sealed record GroupSuspension(SuspensionKind Kind, string Reason);
+/// <param name="Cause">The cause as a clause, without paths.</param>
+/// <param name="Fix">What an operator has to do, as a clause; null if the cause says it, or if there is nothing to do.</param>
+internal sealed record GroupSuspension(SuspensionKind Kind, string Cause, string? Fix = null)
+{
+    /// <summary>The cause and the fix as one clause.</summary>
+    public string Reason => Fix is null ? Cause : $"{Cause}; {Fix}";
+}
 
 /// <summary>The kinds of cause for a <see cref="GroupSuspension"/>.</summary>
 internal enum SuspensionKind
