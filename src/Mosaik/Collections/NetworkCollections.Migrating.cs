@@ -15,7 +15,8 @@ public sealed partial class NetworkCollections
     /// <param name="options">The target's options.</param>
     /// <param name="plan">How the target is written.</param>
     /// <param name="isWriter">Whether this node can lead the target.</param>
-    private MigrationParts OpenMigration(CollectionMigration migration, StoreId store, GroupId baseId, CollectionOptions options, MigrationPlan plan, bool isWriter)
+    private MigrationParts OpenMigration(
+        CollectionMigration migration, StoreId store, GroupId baseId, CollectionOptions options, MigrationPlan plan, bool isWriter)
     {
         OptionCheck.Require(
             options.Safety.Digest is not null, nameof(options.Migration),

@@ -73,7 +73,8 @@ public sealed class LinkLayoutTests
     [Fact]
     public void A_server_without_layouts_is_trusted() => Run(async w =>
     {
-        await using var listener = w.Server.Protocols.Listen(Echo with { RequestCodec = new Undescribed<First>(), ResponseCodec = new Undescribed<First>() }, EchoAsync);
+        await using var listener = w.Server.Protocols.Listen(
+            Echo with { RequestCodec = new Undescribed<First>(), ResponseCodec = new Undescribed<First>() }, EchoAsync);
         await Assert.ThrowsAsync<LinkException>(async () => await OpenCheckedAsync(w));
         await using var link = await w.Client.Protocols.DialAsync(Echo, w.Server.Local.Id);
 

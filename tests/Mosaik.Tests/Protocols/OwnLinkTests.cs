@@ -232,7 +232,8 @@ public sealed class OwnLinkTests
             async (link, stop) => got.SetResult(await link.ReadAllAsync(stop).ToListAsync(stop)),
             new ListenerOptions { AcceptIf = _ => closed.Wait(BusyMachine.Patience) });
         await using var link = await client.Protocols.DialAsync(
-            patient with { RequestCodec = new LinkLayoutTests.Undescribed<string>(), ResponseCodec = new LinkLayoutTests.Undescribed<int>() }, server.Local.Address);
+            patient with { RequestCodec = new LinkLayoutTests.Undescribed<string>(), ResponseCodec = new LinkLayoutTests.Undescribed<int>() },
+            server.Local.Address);
         await link.SendAsync("one");
         await link.SendAsync("two");
         Assert.True(await link.CloseAsync(CloseCode.Success));

@@ -106,8 +106,8 @@ internal sealed class Ledger(ReleasesWorld world)
         }
 
         var bytes = string.Join(' ', items);
-        if (!_bytesAt.TryAdd(state.Revision, bytes) && _bytesAt[state.Revision] != bytes)
-            world.FailWithState("replicas store identical bytes", $"at revision {state.Revision}, {process} has {bytes}, and another had {_bytesAt[state.Revision]}");
+        if (!_bytesAt.TryAdd(state.Revision, bytes) && _bytesAt[state.Revision] is var other && other != bytes)
+            world.FailWithState("replicas store identical bytes", $"at revision {state.Revision}, {process} has {bytes}, and another had {other}");
     }
 
     private static int LimitOf(int? note) => note is { } version ? 1000 + version : 5;

@@ -120,7 +120,9 @@ internal sealed class ReleasesWorld : NodeWorld
     {
         Faults.Count(FaultKind.IncompatibleRelease);
         _hasRunIncompatible = true;
-        return IsJson ? Release.OtherFormat : mayReuse && !_script.OneIn(3) ? Release.Reusing : _script.Pick(Release.Reordered, Release.Reordered, Release.OtherFormat);
+        return IsJson ? Release.OtherFormat
+            : mayReuse && !_script.OneIn(3) ? Release.Reusing
+            : _script.Pick(Release.Reordered, Release.Reordered, Release.OtherFormat);
     }
 
     private async Task RestartAsync(Node node, Release release)
