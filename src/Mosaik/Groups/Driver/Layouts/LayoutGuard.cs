@@ -71,7 +71,7 @@ internal sealed class LayoutGuard
             return true;
         }
 
-        // A directory without entries has nothing to protect, and may remember a release that the group has never admitted.
+        // A directory without entries has nothing to protect, and may come from a release that the group has never admitted.
         if (stored.Equals(Record.Layout) || !FolderProbe.Of(directory, file).HasEntries)
             return true;
         if (Record.Layout.FindConflict(stored) is { } conflict)
@@ -80,6 +80,17 @@ internal sealed class LayoutGuard
             Record = Record.With(stored);
         return !RefusesDirectory;
     }
+
+    /// <summary>
+    /// The record with which an admitted directory is opened. A directory with entries keeps its own until the log grows
+    /// (<see cref="LayoutRecorder.DeferWhile"/>).
+    /// </summary>
+    /// <exception cref="IOException">The directory cannot be read.</exception>
+    public LayoutRecord RecordAtOpen(IDisk directory) =>
+        GroupFile.Read(directory) is { Layout: { } text } file && LayoutRecord.Parse(text) is { } stored
+        && !stored.Equals(Record.Layout) && FolderProbe.Of(directory, file).HasEntries
+            ? new LayoutRecord(stored)
+            : Record;
 
     /// <summary>What this node says in a handshake.</summary>
     public LayoutClaim ClaimOf(LocalProgress progress, int members) => new(Record.Layout, progress, members) { Query = _own.Query, Result = _own.Result };

@@ -111,6 +111,7 @@ internal sealed class JournalDriver
         if (TakeOpened() is not { } opened)
             return null;
         _journal = (new JournalCore(opened, machine, settings.IsDurable, _data.Limits), new JournalWriter(opened));
+        _recorder?.DeferWhile(_log.Last);
         if (opened.Damage is { } damage)
             StorageLog.PutAside(_context.Logger, _id, Path, damage);
         else if (!opened.IsNew)
@@ -156,7 +157,10 @@ internal sealed class JournalDriver
             return;
         try
         {
+            var wasWriting = Journal.IsWriting;
             Journal.Plan(_context.Now);
+            if (Journal.IsWriting && !wasWriting)
+                _watched = (null, _context.Now, _context.Now + PollInterval, 0);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -165,10 +169,10 @@ internal sealed class JournalDriver
         }
 
         if (_context.Layouts is { } layouts)
-            _recorder?.Plan(layouts.Record);
+            _recorder?.Plan(layouts.Record, _log.Last);
         if (Journal.TakeSnapshotError() is { } failure)
             StorageLog.StateNotSaved(_context.Logger, failure, _id, Path);
-        while (Journal.Jobs.TryDequeue(out var job))
+        while (_recorder is not { IsWriting: true } && Journal.Jobs.TryDequeue(out var job))
             Start(job);
     }
 
@@ -240,7 +244,7 @@ internal sealed class JournalDriver
             SeedConversion.Clear(disk); // a conversion was interrupted
         }
 
-        var record = _context.Layouts?.Record;
+        var record = _context.Layouts?.RecordAtOpen(disk);
         var about = _context.About with { ConvertedFrom = seed?.ToString(null, null), Layout = record?.Text };
         var folder = new GroupFolder(disk, _id, about, settings.Voters);
         _folder = folder;
@@ -263,7 +267,7 @@ internal sealed class JournalDriver
         var writer = Opened.Writer;
         var work = new DiskJob(() => writer.Execute(job));
         if (job is JournalJob.Batch)
-            _watched = (work, _context.Now, _context.Now + PollInterval, 0);
+            _watched.Job = work;
         _running.Add((job, work));
         _jobs.Start(work);
     }
