@@ -115,7 +115,12 @@ public abstract record Safety
     /// <summary>The safety mode that <see cref="Safety.Majority(int)"/> creates.</summary>
     public sealed record MajorityProfile : Safety
     {
-        internal MajorityProfile(int size, int? members) => (Size, Members) = (size, members);
+        internal MajorityProfile(int size, int? members)
+        {
+            (Size, Members) = (size, members);
+            var digest = DigestOf(1, size, 0, []);
+            Digest = members is null ? digest : digest.Derive(FormattableString.Invariant($"members/{members}"));
+        }
 
         /// <summary>Gets the number of voters.</summary>
         public int Size { get; }
@@ -125,9 +130,7 @@ public abstract record Safety
         /// </summary>
         public int? Members { get; }
 
-        internal override UniqueId? Digest => Members is { } members
-            ? DigestOf(1, Size, 0, []).Derive(FormattableString.Invariant($"members/{members}"))
-            : DigestOf(1, Size, 0, []);
+        internal override UniqueId? Digest { get; }
 
         internal override int RosterSize => Size;
 
@@ -145,12 +148,16 @@ public abstract record Safety
     /// <summary>The safety mode that <see cref="Safety.Strict"/> creates.</summary>
     public sealed record StrictProfile : Safety
     {
-        internal StrictProfile(IEnumerable<PeerId> voters) => Voters = [.. voters.Distinct().Order()];
+        internal StrictProfile(IEnumerable<PeerId> voters)
+        {
+            Voters = [.. voters.Distinct().Order()];
+            Digest = DigestOf(2, Voters.Length, 1, Voters);
+        }
 
         /// <summary>Gets the ids of the voters in ascending order.</summary>
         public ImmutableArray<PeerId> Voters { get; }
 
-        internal override UniqueId? Digest => DigestOf(2, Voters.Length, 1, Voters);
+        internal override UniqueId? Digest { get; }
 
         internal override int RosterSize => Voters.Length;
 

@@ -8,12 +8,16 @@ namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>The groups that are open on this node, and what its peer entry says about them. Thread-safe.</summary>
 /// <remarks>The list of ids and the announced definitions change in one step, so a peer never sees one without the other.</remarks>
-internal sealed class DefinitionRegistry(NetworkDiscovery discovery)
+internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvider time)
 {
     /// <summary>The number of closed groups that the peer entry announces.</summary>
     public const int MaxClosedGroups = 16;
 
     private const int MaxFormerIds = 4096;
+
+    // Each new peer entry wakes all groups of all peers. Above this number of groups, their progress is therefore announced in batches.
+    private const int MaxUnbatchedGroups = 64;
+    private static readonly TimeSpan BatchDelayPerGroup = TimeSpan.FromMilliseconds(0.5);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<GroupId, GroupListing> _byId = [];
@@ -24,6 +28,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery)
     private readonly SortedDictionary<GroupId, GroupListing> _anchors = [];
     private readonly HashSet<GroupId> _formerIds = [];
     private readonly Queue<GroupId> _formerOrder = [];
+    private ITimer? _batchTimer;
     private bool _isStopped;
 
     /// <summary>What peers announce.</summary>
@@ -115,7 +120,10 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery)
     public void Stop()
     {
         lock (_lock)
+        {
             _isStopped = true;
+            _batchTimer?.Dispose();
+        }
     }
 
     /// <inheritdoc cref="GroupListing.TryMove"/>
@@ -180,7 +188,9 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery)
             _announced[key] = (listing.Definition.Family, group);
         try
         {
-            if (!_isStopped)
+            if (!_isStopped && id is not null && id == listing.Listed && _announced.Count > MaxUnbatchedGroups)
+                _batchTimer ??= time.CreateTimer(_ => PublishBatch(), null, BatchDelayPerGroup * _announced.Count, Timeout.InfiniteTimeSpan);
+            else if (!_isStopped)
                 Publish(listing.Listed, id);
             listing.Listed = id;
         }
@@ -191,6 +201,17 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery)
                 throw;
 
             // Members find a running group through their bonds as well, so it continues without being listed.
+        }
+    }
+
+    private void PublishBatch()
+    {
+        lock (_lock)
+        {
+            _batchTimer?.Dispose();
+            _batchTimer = null;
+            if (!_isStopped)
+                Publish(null, null);
         }
     }
 

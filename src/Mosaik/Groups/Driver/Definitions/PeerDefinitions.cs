@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Protocol.Catalog;
 using Mosaik.Discovery.Protocol.Entries;
@@ -15,6 +16,9 @@ internal sealed class PeerDefinitions
 
     private readonly Lock _lock = new();
     private readonly SortedDictionary<PeerId, Announcer> _peers = [];
+
+    // Hashing the ids again for each change of the catalog would dominate the startup of a node with many groups.
+    private readonly ConditionalWeakTable<GroupDefinition, List<GroupSighting>> _variants = [];
     private object? _catalog;
     private long _version;
 
@@ -57,14 +61,15 @@ internal sealed class PeerDefinitions
     {
         var key = DefinitionCodec.KeyOf(definition.Family);
         List<GroupSighting> found = [];
-        List<GroupSighting>? variants = null;
+        if (!infers)
+            _variants.Remove(definition);
         lock (_lock)
         {
             foreach (var (id, peer) in _peers)
             {
                 found.AddRange(peer.Groups[key]);
                 if (infers && peer.Unexplained.Count > 0)
-                    found.AddRange((variants ??= VariantsOf(definition)).Where(v => peer.Unexplained.Contains(v.Id)).Select(v => v with { Peer = id }));
+                    found.AddRange(_variants.GetValue(definition, VariantsOf).Where(v => peer.Unexplained.Contains(v.Id)).Select(v => v with { Peer = id }));
             }
         }
 
