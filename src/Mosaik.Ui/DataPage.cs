@@ -1,10 +1,10 @@
 using System.Globalization;
-using System.Security.Cryptography;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Unicode;
 using Mosaik.Collections.Json;
 using Mosaik.Collections.Protocol;
+using Mosaik.Monitoring.Driver;
 
 namespace Mosaik.Ui;
 
@@ -24,8 +24,7 @@ internal sealed class DataPage(IReadOnlyList<string> names, string name, string 
     private static readonly HtmlEncoder Html = HtmlEncoder.Create(UnicodeRanges.All);
 
     /// <summary>The content security policy, which allows nothing but the page's own style and form.</summary>
-    public static string Policy { get; } = "default-src 'none'; img-src data:; base-uri 'none'; form-action 'self'; frame-ancestors 'none'; "
-        + $"style-src 'sha256-{Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes(Style)))}'";
+    public static string Policy { get; } = Page.PolicyOf(Style, "form-action 'self'");
 
     /// <summary>The page with a message in place of rows.</summary>
     public string Of(string message) => Frame($"<p>{Html.Encode(message)}</p>");
@@ -35,7 +34,7 @@ internal sealed class DataPage(IReadOnlyList<string> names, string name, string 
     {
         var (rows, next) = table.Read(state, start, search);
         var html = new StringBuilder();
-        html.Append(CultureInfo.InvariantCulture, $"<p>{state.Items.Count:N0} items at revision {state.Revision} on this replica.");
+        html.Append(CultureInfo.InvariantCulture, $"<p>{state.Items.Count:N0} {(state.Items.Count == 1 ? "item" : "items")} at revision {state.Revision} on this replica.");
         if (search.Length > 0)
             html.Append(CultureInfo.InvariantCulture, $" Matches on this page: {rows.Count}. Searched up to item {next ?? state.Items.Count:N0}.");
         html.Append("</p><table><tr><th>#</th>").AppendJoin("", table.Columns.Select(static column => $"<th>{column}</th>")).Append("</tr>");
@@ -61,7 +60,7 @@ internal sealed class DataPage(IReadOnlyList<string> names, string name, string 
         <body><header><nav aria-label="Collections">{string.Concat(names.Select(other => Link(other, other, "", 0, other == name)))}</nav>
         <h1>{Html.Encode(name)}</h1>
         <form><input type="hidden" name="collection" value="{Html.Encode(name)}">
-        <input type="search" name="search" value="{Html.Encode(search)}" aria-label="Search keys and values" placeholder="Search keys and values">
+        <input type="search" name="search" size="30" value="{Html.Encode(search)}" aria-label="Search keys and values" placeholder="Search keys and values">
         <button>Search</button></form></header><main>{content}</main></body></html>
         """;
 }

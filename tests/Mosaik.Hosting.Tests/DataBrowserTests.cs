@@ -1,4 +1,6 @@
 using System.Net;
+using System.Security.Cryptography;
+using System.Text;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.TestHost;
 using Microsoft.Extensions.Configuration;
@@ -65,6 +67,20 @@ public sealed class DataBrowserTests
         Assert.DoesNotContain("<b>", page, StringComparison.Ordinal);
         Assert.Equal(3, page.Split("&lt;b&gt;x").Length - 1);
         Assert.Contains("yyy…</td>", page, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_policy_allows_the_style_of_the_page_and_no_script()
+    {
+        await using var app = await StartAsync();
+        using var client = app.GetTestClient();
+        using var response = await client.GetAsync(new Uri("/data?collection=misspelled", UriKind.Relative), TestContext.Current.CancellationToken);
+
+        var style = (await response.Content.ReadAsStringAsync(TestContext.Current.CancellationToken)).Split("<style>")[1].Split("</style>")[0];
+        var hash = Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes(style)));
+        Assert.Equal(
+            $"default-src 'none'; img-src data:; base-uri 'none'; frame-ancestors 'none'; form-action 'self'; style-src 'sha256-{hash}'",
+            response.Headers.GetValues("Content-Security-Policy").Single());
     }
 
     [Fact]

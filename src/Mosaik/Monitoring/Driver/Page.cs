@@ -16,14 +16,17 @@ internal sealed class Page
         using var reader = new StreamReader(owner.GetManifestResourceStream("page.html")!); // it is built in
         var text = reader.ReadToEnd().ReplaceLineEndings("\n"); // as browsers do before they hash
         Bytes = Encoding.UTF8.GetBytes(text);
-        Policy = "default-src 'none'; img-src data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
-            + $"script-src {HashOf(text, "script")}; style-src {HashOf(text, "style")}";
+        Policy = PolicyOf(ContentOf(text, "style"), $"connect-src 'self'; form-action 'none'; script-src {HashOf(ContentOf(text, "script"))}");
     }
 
     public byte[] Bytes { get; }
 
     /// <summary>Its Content-Security-Policy.</summary>
     public string Policy { get; }
+
+    /// <summary>Returns a Content-Security-Policy that allows only one inline style, inline images and the given directives.</summary>
+    public static string PolicyOf(string style, string directives) =>
+        $"default-src 'none'; img-src data:; base-uri 'none'; frame-ancestors 'none'; {directives}; style-src {HashOf(style)}";
 
     /// <summary>Whether a request names this machine. A page of somebody else, whose name was made to lead here, does not.</summary>
     /// <param name="host">The header, with or without a port.</param>
@@ -37,11 +40,13 @@ internal sealed class Page
     /// <summary>A message as a server-sent event.</summary>
     public static byte[] EventOf(string message) => Encoding.UTF8.GetBytes($"data: {message}\n\n");
 
-    /// <summary>Allows the one element of a kind that the page has.</summary>
-    private static string HashOf(string page, string element)
+    private static string HashOf(string content) => $"'sha256-{Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes(content)))}'";
+
+    /// <summary>The text inside the page's only element of a kind.</summary>
+    private static string ContentOf(string page, string element)
     {
         var start = page.IndexOf($"<{element}>", StringComparison.Ordinal) + element.Length + 2;
         var end = page.IndexOf($"</{element}>", StringComparison.Ordinal);
-        return $"'sha256-{Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes(page[start..end])))}'";
+        return page[start..end];
     }
 }
