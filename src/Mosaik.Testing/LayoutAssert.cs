@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
+using Mosaik.Primitives;
 
 namespace Mosaik.Testing;
 
@@ -10,13 +11,14 @@ namespace Mosaik.Testing;
 /// </summary>
 public static class LayoutAssert
 {
-    private const string Header = "# Written by Mosaik.Testing.LayoutAssert. Commit this file; only its last line is compared.\n";
+    private const string Header = "# Written by Mosaik.Testing.LayoutAssert. Commit this file; only its last two lines are compared.\n";
     private const string Marker = "layout:";
+    private const string NameMarker = "wire name: ";
 
     /// <summary>
-    /// Checks the type of a collection's values, of commands or of stream messages against a layout file. A compatible
-    /// change is added to the file. If the file does not exist, it is created and the call fails once, so that a file
-    /// that was never committed fails in CI.
+    /// Checks the type of a collection's values, of commands or of stream messages against a layout file, which also records
+    /// the type's wire name. A compatible change is added to the file. If the file does not exist, it is created and the call
+    /// fails once, so that a file that was never committed fails in CI.
     /// </summary>
     /// <typeparam name="T">The type.</typeparam>
     /// <param name="path">The layout file. A relative path starts at the directory of the calling source file.</param>
@@ -36,9 +38,10 @@ public static class LayoutAssert
         ArgumentException.ThrowIfNullOrWhiteSpace(path);
         path = Resolve(path, sourceFile);
         var current = Layout.Of(("value", use, (serializer ?? PostcardSerializer.Default).GetConverter<T>()));
+        var name = WireNames.Of<T>();
         if (!File.Exists(path))
         {
-            Write(path, current);
+            Write(path, current, name);
             throw new InvalidOperationException($"The layout file '{path}' did not exist and has been created. Commit it, and run the test again.");
         }
 
@@ -46,9 +49,18 @@ public static class LayoutAssert
         if (current.FindConflict(recorded) is { } conflict)
             throw new InvalidOperationException($"{typeof(T).Name} is incompatible with the release recorded in '{path}'. {conflict}");
 
+        var recordedName = File.ReadLines(path).LastOrDefault(static line => line.StartsWith(NameMarker, StringComparison.Ordinal))?[NameMarker.Length..].Trim();
+        if (recordedName is not null && recordedName != name)
+        {
+            throw new InvalidOperationException(
+                $"{typeof(T).Name} has the wire name \"{name}\", but '{path}' records \"{recordedName}\", so a collection of this type could not open its data. "
+                + "Give the renamed type a [WireName] with its earlier name. If no collection and no stream without a name uses the type, "
+                + "delete the line with the wire name from the file instead.");
+        }
+
         // The text leaves out the numbering of types, which is no reason to touch a committed file.
-        if (current.Remember(recorded) is var updated && updated.ToString() != recorded.ToString())
-            Write(path, updated);
+        if (current.Remember(recorded) is var updated && (recordedName is null || updated.ToString() != recorded.ToString()))
+            Write(path, updated, name);
     }
 
     private static string Resolve(string path, string sourceFile)
@@ -70,9 +82,9 @@ public static class LayoutAssert
             : throw new InvalidOperationException($"'{path}' is not a layout file, or it is damaged. Restore it from version control.");
     }
 
-    private static void Write(string path, Layout layout)
+    private static void Write(string path, Layout layout, string name)
     {
         Directory.CreateDirectory(Path.GetDirectoryName(path) ?? ".");
-        File.WriteAllText(path, $"{Header}{layout}{Marker} {Convert.ToBase64String(layout.Encoded.Span)}\n");
+        File.WriteAllText(path, $"{Header}{layout}{NameMarker}{name}\n{Marker} {Convert.ToBase64String(layout.Encoded.Span)}\n");
     }
 }

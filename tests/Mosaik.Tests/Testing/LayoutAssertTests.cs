@@ -1,3 +1,4 @@
+using Mosaik.Primitives;
 using Mosaik.Testing;
 
 namespace Mosaik.Tests.Testing;
@@ -38,13 +39,28 @@ public sealed class LayoutAssertTests : IDisposable
         Fails("damaged", () => LayoutAssert.Compatible<WithEmail>(FilePath));
     }
 
+    [Fact]
+    public void A_changed_wire_name_fails_until_its_line_is_deleted()
+    {
+        Fails("has been created", () => LayoutAssert.Compatible<Customer>(FilePath));
+        Fails("records \"Shop::Customer\"", () => LayoutAssert.Compatible<Client>(FilePath));
+
+        File.WriteAllLines(FilePath, [.. File.ReadAllLines(FilePath).Where(static line => !line.StartsWith("wire name:", StringComparison.Ordinal))]);
+        LayoutAssert.Compatible<Client>(FilePath);
+        Fails("[WireName]", () => LayoutAssert.Compatible<Customer>(FilePath));
+    }
+
     private static void Fails(string part, Action check) =>
         Assert.Contains(part, Assert.Throws<InvalidOperationException>(check).Message, StringComparison.Ordinal);
 
+    public sealed record Client(int Credit, int Points);
+
+    [WireName("Shop::Customer")]
     public sealed record Customer(int Credit, int Points);
 
     public sealed record Swapped(int Points, int Credit);
 
+    [WireName("Shop::Customer")]
     public sealed record WithEmail(int Credit, int Points, string? Email);
 
     public sealed record WithPhone(int Credit, int Points, string? Phone);
