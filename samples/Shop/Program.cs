@@ -1,3 +1,5 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.Extensions.Caching.Hybrid;
 using Mosaik;
@@ -14,9 +16,12 @@ builder.Configuration.AddCommandLine(args, new Dictionary<string, string> { ["--
 // The startup log ends with the URL, instead of the host's notes about the environment and the content root.
 builder.Services.Configure<ConsoleLifetimeOptions>(options => options.SuppressStatusMessages = builder.Environment.IsDevelopment());
 
+// Values are JSON with enums as names, so their types can change from release to release.
+var json = new JsonSerializerOptions { IncludeFields = true, Converters = { new JsonStringEnumConverter() } };
+
 // The configuration section "Mosaik" has the peers, the number of replicas and the network key. See Properties/launchSettings.json.
 builder.Services.AddMosaik(builder.Environment.ApplicationName)
-    .UseFormat(DatumFormat.Json()) // values are JSON, so their types can change from release to release
+    .UseFormat(DatumFormat.Json(json))
     .AddMap<string, int>("stock")
     .AddRateLimits(answerTimeout: TimeSpan.FromSeconds(10)) // an order waits for the other replicas anyway
     .AddGroup("jobs", key: GroupKey.FromSecret("jobs")) // this need not be secret, because Mosaik:Key protects the network

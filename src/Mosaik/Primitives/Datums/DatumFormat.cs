@@ -49,7 +49,8 @@ public abstract class DatumFormat
 
     /// <summary>
     /// JSON through System.Text.Json, with its default options plus <see cref="JsonSerializerOptions.IncludeFields"/>, so that tuples keep
-    /// their items. It uses reflection; a trimmed or Native AOT application must pass a <see cref="JsonSerializerContext"/> instead.
+    /// their items. Enums are written as numbers, and read from numbers or names. It uses reflection; a trimmed or Native AOT application
+    /// must pass a <see cref="JsonSerializerContext"/> instead.
     /// </summary>
     /// <returns>The format, whose name is <c>json</c>.</returns>
     public static DatumFormat Json() => JsonFormat.Default;

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
@@ -8,7 +9,7 @@ namespace Mosaik.Primitives;
 internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("json")
 {
     /// <summary>The format for callers that pass no options.</summary>
-    public static JsonFormat Default { get; } = new(new JsonSerializerOptions { IncludeFields = true });
+    public static JsonFormat Default { get; } = new(CreateDefaultOptions());
 
     private JsonSerializerOptions Options => options;
 
@@ -42,4 +43,12 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
 
     /// <inheritdoc/>
     public override int GetHashCode() => options.GetHashCode();
+
+    private static JsonSerializerOptions CreateDefaultOptions()
+    {
+        var defaults = new JsonSerializerOptions { IncludeFields = true };
+        if (RuntimeFeature.IsDynamicCodeSupported)
+            defaults.Converters.Add(new EnumNameReading());
+        return defaults;
+    }
 }
