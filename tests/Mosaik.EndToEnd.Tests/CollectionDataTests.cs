@@ -148,6 +148,8 @@ public sealed class CollectionDataTests : IAsyncLifetime
             ("{\"key\":\"b\""u8.ToArray(), "the text is not valid JSON"),
             ("{\"key\":\"b\",\"Value\":1}"u8.ToArray(), "the field 'Value' is unknown"),
             ([(byte)'"', 0xe4, (byte)'"'], "the text is not valid UTF-8"),
+            (" ["u8.ToArray(), "expected one JSON object per line, not an array"),
+            ("{\"key\":\"b\",}"u8.ToArray(), "the text is not valid JSON: The JSON object contains a trailing comma at the end; nothing"),
         ];
         foreach (var (line, problem) in bad)
         {
@@ -164,6 +166,10 @@ public sealed class CollectionDataTests : IAsyncLifetime
             Assert.Equal(Ann, (await map.GetAsync("ä")).Value);
             await map.ClearAsync();
         }
+
+        await File.WriteAllTextAsync(PathOf("in"), (good + good.Replace('ä', 'b')).ReplaceLineEndings("\r"));
+        await SucceedAsync("map", "import", "customers", PathOf("in"));
+        Assert.Equal(Ann, (await map.GetAsync("b")).Value);
     }
 
     [Fact]

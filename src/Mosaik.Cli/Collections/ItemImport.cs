@@ -87,6 +87,8 @@ internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, Te
     {
         if (line.Length > MaxLineBytes)
             throw new FormatException("the line is longer than 32 MiB");
+        if (line.Span.TrimStart(" \t"u8) is [(byte)'[', ..])
+            throw new FormatException("expected one JSON object per line, not an array; convert an array with jq -c '.[]'");
         using var json = JsonText.Parse(line);
         if (json.RootElement.ValueKind != JsonValueKind.Object)
             throw new FormatException($"expected a JSON object with the fields {string.Join(", ", fields)}");
@@ -103,7 +105,7 @@ internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, Te
     {
         List<(int Line, List<TItem> Items)> batches = [];
         var (number, room) = (0, 0);
-        foreach (var range in content.Span.Split((byte)'\n'))
+        foreach (var range in content.Span.Split(content.Span.Contains((byte)'\n') ? (byte)'\n' : (byte)'\r'))
         {
             cancellation.ThrowIfCancellationRequested();
             var line = content[range];

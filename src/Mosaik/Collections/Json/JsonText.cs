@@ -37,7 +37,9 @@ internal static class JsonText
         }
         catch (Exception error) when (error is JsonException or InvalidOperationException)
         {
-            throw new FormatException($"the text is not valid JSON: {error.Message.Split(" LineNumber:")[0].TrimEnd('.')}", error);
+            // The rest of the parser's message is about its own options and line numbers.
+            var reason = error.Message.Split([" LineNumber:", " which is not supported in this mode"], StringSplitOptions.None)[0];
+            throw new FormatException($"the text is not valid JSON: {reason.TrimEnd('.')}", error);
         }
     }
 
