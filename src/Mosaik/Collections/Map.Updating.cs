@@ -34,7 +34,7 @@ public sealed partial class Map<TKey, TValue>
     /// <param name="cancellationToken">
     /// Cancels the wait. An update that is already in flight may still be applied.
     /// </param>
-    /// <returns>The new value.</returns>
+    /// <returns>The new value, which is null only if the function has returned null.</returns>
     /// <exception cref="CollectionOfflineException{TArguments}">
     /// The update was not applied, or its outcome is unknown. The exception contains the key.
     /// </exception>
@@ -43,11 +43,13 @@ public sealed partial class Map<TKey, TValue>
     /// The write cannot be serialized or is too large.
     /// </exception>
     /// <exception cref="NetworkClosedException">The collection was closed, or the node is shutting down.</exception>
-    public async ValueTask<TValue> UpdateAsync(TKey key, Func<TValue?, TValue> update, CancellationToken cancellationToken = default)
+    public async ValueTask<TValue> UpdateAsync(TKey key, Func<TValue?, TValue?> update, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(update);
-        var made = await _updates.UpdateAsync(key, old => EncodeValue(key, update(ValueOf(key, old)), old), cancellationToken).ConfigureAwait(false);
+
+        // EncodeValue turns null into a removal.
+        var made = await _updates.UpdateAsync(key, old => EncodeValue(key, update(ValueOf(key, old))!, old), cancellationToken).ConfigureAwait(false);
         return ValueOf(key, made)!; // null only where the caller has returned that
     }
 

@@ -45,10 +45,10 @@ public sealed class UpdateTests : IDisposable
     [Fact]
     public void An_update_may_change_its_copy_remove_the_key_or_fail_alone() => _world.Run(async () =>
     {
-        var map = (await OpenAsync<List<int>?>(1))[0];
+        var map = (await OpenAsync<List<int>>(1))[0];
         await map.SetAsync("cart", [1]);
         var shared = map["cart"];
-        Task<List<int>?>[] updates = [Append(2), map.UpdateAsync("cart", static _ => throw new InvalidDataException()).AsTask(), Append(3)];
+        Task<List<int>>[] updates = [Append(2), map.UpdateAsync("cart", static _ => throw new InvalidDataException()).AsTask(), Append(3)];
 
         await Assert.ThrowsAsync<InvalidDataException>(() => updates[1]);
         Assert.Equal([1, 2], await updates[0]);
@@ -57,7 +57,7 @@ public sealed class UpdateTests : IDisposable
         Assert.Null(await map.UpdateAsync("cart", static _ => null));
         Assert.Empty(map);
 
-        Task<List<int>?> Append(int item) => map.UpdateAsync("cart", cart =>
+        Task<List<int>> Append(int item) => map.UpdateAsync("cart", cart =>
         {
             cart?.Add(item);
             return cart;
