@@ -156,6 +156,10 @@ public sealed class ShapeTests
     }
 
     [Fact]
+    public void A_refusal_names_the_option_that_selects_JSON() =>
+        Assert.Contains("DatumFormat.Json()", Assert.Throws<NotSupportedException>(() => Serializer.GetConverter<object>()).Message, StringComparison.Ordinal);
+
+    [Fact]
     public void An_enum_has_its_own_converter_wherever_it_stands()
     {
         Assert.Equal("07", Hex(new HasLevel(Level.High)));

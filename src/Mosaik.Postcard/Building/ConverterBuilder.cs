@@ -91,6 +91,6 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
     private string Place() => _path.Count == 0 ? "" : $" (reached through {string.Join(" → ", _path.Reverse())})";
 
     private NotSupportedException Refuse<T>(string reason) => new(
-        $"{typeof(T)} cannot be encoded as postcard{Place()}: {reason}. Use a JSON codec instead, register a "
+        $"{typeof(T)} cannot be encoded as postcard{Place()}: {reason}. Set Format to DatumFormat.Json(), register a "
         + "PostcardConverter for the type with the serializer, or use your own type with a PostcardConverterAttribute.");
 }

@@ -51,6 +51,7 @@ public sealed class DataDirectoryTests : IDisposable
         await RefusedAsync($"belongs to node {key.PeerId}, but this node", StartAsync(SecretKey.FromText("another")));
         await RefusedAsync("does not contain its key", StartAsync());
         await RefusedAsync("belongs to network", StartAsync(key, "another"));
+        await RefusedAsync("restore it (Mosaik:Network)", StartAsync(key, "another"));
         await (await StartAsync(key)).DisposeAsync();
     });
 

@@ -133,6 +133,7 @@ public sealed class DefinitionTests : IDisposable
         Assert.All(groups, static group => Assert.Contains("as \"Lines\", but this node opens it as \"Lines (json)\"", group.MissingVoters, StringComparison.Ordinal));
         foreach (var map in maps)
             await IsSuspendedAsync(map, "format::json");
+        Assert.Contains("[WireName]", groups[0].MissingVoters, StringComparison.Ordinal);
 
         var watching = maps[1].WatchAsync().FirstAsync().AsTask();
         await maps[0].DisposeAsync();

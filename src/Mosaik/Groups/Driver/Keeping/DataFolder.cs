@@ -136,7 +136,8 @@ internal sealed class DataFolder : IDisposable
                 + $"but this node is {key.PeerId}; use that node's SecretKey or another data directory");
         else if (node["network"] != $"{network}")
             throw Refused(disk, $"belongs to network {node["network"]}, "
-                + $"but this node is in network {network}; give each network its own data directory");
+                + $"but this node is in network {network}; if the network's name has changed, for example with the name of the application, "
+                + "restore it (Mosaik:Network), and otherwise give each network its own data directory");
         return key;
     }
 

@@ -21,14 +21,17 @@ internal static class ConflictText
                 $"remove {Setting}, or stop all replicas and then start all of them with that setting and their data directories");
         }
 
-        return Exists(Difference(own, other), fix ?? "restore the earlier definition, use another name, or set AllowEmptyStart to start it empty");
+        var renaming = HasOtherTypes(own, other) ? " (if a type was renamed, give it a [WireName] with its earlier name)" : "";
+        return Exists(Difference(own, other), fix ?? $"restore the earlier definition{renaming}, use another name, or set AllowEmptyStart to start it empty");
 
         GroupSuspension Exists(string difference, string remedy) => new(SuspensionKind.DefinitionConflict, $"it exists {place} {difference}", remedy);
     }
 
+    private static bool HasOtherTypes(GroupDefinition own, GroupSighting other) => other.Description.Length > 0 && other.Description != own.Description;
+
     private static string Difference(GroupDefinition own, GroupSighting other)
     {
-        if (other.Description.Length > 0 && other.Description != own.Description)
+        if (HasOtherTypes(own, other))
             return $"as \"{other.Description}\", but this node opens it as \"{own.Description}\"";
         if (own.IsVariant(other) || other.Safety is null || own.Safety is Safety.StrictProfile)
             return $"with another safety mode or other voters ({other.Safety?.Text ?? "Strict"})";
