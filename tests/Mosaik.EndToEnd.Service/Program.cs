@@ -11,7 +11,8 @@ var builder = WebApplication.CreateSlimBuilder(args);
 builder.Logging.AddSimpleConsole(static o => o.SingleLine = true).SetMinimumLevel(LogLevel.Warning).AddFilter("Mosaik.Groups", LogLevel.Information);
 builder.Services.AddMosaik("deployed")
     .AddMap<int, string>("items")
-    .AddGroup("ledger", static _ => new Ledger());
+    .AddGroup("ledger", static _ => new Ledger())
+    .AddAccounts(builder.Configuration["AccountRelease"]);
 builder.Services.AddMosaikLocks();
 builder.Services.AddDataProtection().SetApplicationName("deployed").PersistKeysToMosaik();
 
@@ -20,6 +21,7 @@ app.UseMosaikExceptionHandler();
 app.MapMosaikHealthChecks();
 app.MapData();
 app.MapLocks();
+app.MapAccounts(builder.Configuration["AccountRelease"]);
 
 var node = app.Services.GetRequiredService<Network>().Local;
 Console.WriteLine($"node {node.Id}@{node.Address.EndPoints.First()}");

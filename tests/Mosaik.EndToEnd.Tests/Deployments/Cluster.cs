@@ -26,6 +26,9 @@ internal sealed class Cluster(Findings findings) : IDisposable
         }
     }
 
+    /// <summary>Further settings for the pods that start from now on, as <c>NAME=VALUE</c>.</summary>
+    public string[] Settings { get; set; } = [];
+
     public int Requests { get; private set; }
 
     public TimeSpan LongestRequest { get; private set; }
@@ -41,7 +44,7 @@ internal sealed class Cluster(Findings findings) : IDisposable
         {
             var name = $"pod-{++_started}";
             var peers = await Task.WhenAll(_running.Select(static pod => pod.Node));
-            _running.Add(new Pod(name, program, volume ?? Path.Combine(_volumes.FullName, name), peers, findings));
+            _running.Add(new Pod(name, program, volume ?? Path.Combine(_volumes.FullName, name), peers, Settings, findings));
             starts.Add(AdmitAsync(_running[^1]));
         }
 
@@ -64,6 +67,16 @@ internal sealed class Cluster(Findings findings) : IDisposable
         await Task.WhenAll(pods.Select(static pod => pod.TerminateAsync()));
         _running.RemoveAll(pods.Contains);
         Array.ForEach(pods, static pod => pod.Dispose());
+    }
+
+    /// <summary>Replaces each pod on its volume, and stops the next one as soon as the replacement is ready.</summary>
+    public async Task RollAsync(string program)
+    {
+        foreach (var pod in Serving)
+        {
+            await StopAsync(pod);
+            await StartAsync(program, pod.Volume);
+        }
     }
 
     /// <summary>Sends a request to the next pod in turn. Returns null if it fails.</summary>

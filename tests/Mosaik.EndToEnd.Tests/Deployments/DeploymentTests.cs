@@ -39,7 +39,7 @@ public sealed class DeploymentTests : IDisposable
     [Fact(Explicit = true, Skip = "needs SIGTERM", SkipUnless = nameof(HasSignals))]
     public async Task One_round_of_each_operation_fails_no_request()
     {
-        await RunAsync(Current, ScaleDownAsync, BlueGreenAsync, () => RollAsync(Current));
+        await RunAsync(Current, ScaleDownAsync, BlueGreenAsync, () => _cluster.RollAsync(Current));
 
         // With the default timeouts, a replica that gets no CPU time for seconds counts as failed.
         Assert.True(_findings.Unexplained.Length == 0, string.Join('\n', _findings.Unexplained));
@@ -53,7 +53,28 @@ public sealed class DeploymentTests : IDisposable
     public Task Blue_green() => RepeatAsync(BlueGreenAsync);
 
     [Fact(Explicit = true)]
-    public Task Rolling_update() => RepeatAsync(() => RollAsync(Current));
+    public Task Rolling_update() => RepeatAsync(() => _cluster.RollAsync(Current));
+
+    /// <summary>The second release appends a member to a stored record and widens another. The rate is reported, and not asserted.</summary>
+    [Theory(Explicit = true)]
+    [InlineData("Postcard"), InlineData("Json")]
+    public async Task A_value_type_is_upgraded_rolled_back_and_upgraded_under_load(string format)
+    {
+        string[] Release(int number) => [$"AccountRelease={number}", $"Mosaik:Collections:accounts:Format={format}"];
+        _cluster.Settings = Release(1);
+        await _cluster.StartAsync(Current, null, null, null);
+        await using var traffic = new AccountTraffic(_cluster);
+        foreach (var release in (int[])[2, 1, 2])
+        {
+            _cluster.Settings = Release(release);
+            await _cluster.RollAsync(Current);
+        }
+
+        await traffic.StopAsync();
+        Report($"{traffic}; the longest request took {_cluster.LongestRequest.TotalSeconds:F1} s; {_findings.Failures.Length} failures; {_findings.Stalls} stalls");
+        await traffic.VerifyAsync();
+        Assert.True(_findings.Failures.Length == 0, string.Join('\n', _findings.Failures));
+    }
 
     /// <summary>Released replicas may fail the requests that are open when their leader stops, so only acknowledged writes are checked.</summary>
     [Theory(Skip = "see eng/compat", SkipUnless = nameof(HasRelease))]
@@ -61,7 +82,7 @@ public sealed class DeploymentTests : IDisposable
     public Task An_upgrade_and_a_rollback_lose_no_write(bool startsReleased)
     {
         var (first, second) = startsReleased ? (Released!, Current) : (Current, Released!); // skipped without it
-        return RunAsync(first, () => RollAsync(second), () => RollAsync(first));
+        return RunAsync(first, () => _cluster.RollAsync(second), () => _cluster.RollAsync(first));
     }
 
     private static void Report(string line) => TestContext.Current.TestOutputHelper?.WriteLine(line);
@@ -108,16 +129,6 @@ public sealed class DeploymentTests : IDisposable
         var blue = _cluster.Serving;
         await _cluster.StartAsync(Current, null, null, null);
         await _cluster.StopAsync(blue);
-    }
-
-    /// <summary>Replaces each pod on its volume, and stops the next one as soon as the replacement is ready.</summary>
-    private async Task RollAsync(string program)
-    {
-        foreach (var pod in _cluster.Serving)
-        {
-            await _cluster.StopAsync(pod);
-            await _cluster.StartAsync(program, pod.Volume);
-        }
     }
 
     private async Task<List<Pod>> VotersAsync()

@@ -17,14 +17,15 @@ internal sealed partial class Pod : IDisposable
     /// <param name="program">The assembly of the service.</param>
     /// <param name="volume">Its data directory.</param>
     /// <param name="peers">The addresses of the other nodes.</param>
+    /// <param name="settings">Further settings, as <c>NAME=VALUE</c>.</param>
     /// <param name="findings">Receives its output.</param>
-    public Pod(string name, string program, string volume, IEnumerable<string> peers, Findings findings)
+    public Pod(string name, string program, string volume, IEnumerable<string> peers, string[] settings, Findings findings)
     {
         (Name, Volume, _findings) = (name, volume, findings);
         string[] arguments =
         [
             program, "Urls=http://127.0.0.1:0", "Mosaik:Key=a key that only these tests have", "Mosaik:Replicas=3", "Mosaik:Listen=127.0.0.1:0",
-            $"Mosaik:Peers={string.Join(',', peers)}", $"Mosaik:DataDirectory={volume}",
+            $"Mosaik:Peers={string.Join(',', peers)}", $"Mosaik:DataDirectory={volume}", .. settings,
         ];
         _process = new Process
         {
