@@ -1,5 +1,6 @@
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver.Calls;
 using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -100,6 +101,38 @@ public sealed class LostLeaderTests : IDisposable
         await _world.ReachAsync(await lists[0].PushBackAsync(8), lists);
         Assert.All(lists, static list => Assert.Equal([7, 8], list));
     });
+
+    [Fact]
+    public void Conditional_writes_that_the_next_leader_commits_keep_their_results() => _world.Run(async () =>
+    {
+        var maps = await OpenAsync(static (node, options) => node.Collections.Map<int, int>("map", options), isMajority: true);
+        Block(1, 0);
+        Block(2, 0);
+        Task<bool>[] adds = [Add(1, 10), Add(1, 20), Add(2, 30)];
+        var update = maps[0].UpdateAsync(3, static count => count + 1).AsTask();
+        await _world.DelayAsync(0.1);
+        _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
+        await _world.DelayAsync(8);
+        await maps[1].SetAsync(4, 40);
+        _world.Nodes.Transports.Links.Heal();
+
+        var results = await Task.WhenAll(adds);
+        Assert.Equal([true, false, true], results);
+        Assert.Equal((1, 10, 1), (await update, maps[0][1], maps[0][3]));
+
+        Task<bool> Add(int key, int value) => maps[0].TryCompareExchangeAsync(key, default, value).AsTask();
+    });
+
+    [Fact]
+    public void A_recent_reply_is_found_only_at_its_own_index()
+    {
+        var recent = new RecentReplies();
+        recent.Add(5, [true, false]);
+        recent.Add(5 + RecentReplies.Capacity, [false]);
+
+        bool?[] found = [recent.Find(4), recent.Find(5), recent.Find(6), recent.Find(5 + RecentReplies.Capacity), recent.Find(6 + RecentReplies.Capacity)];
+        Assert.Equal([null, null, false, false, null], found);
+    }
 
     // Sent again it would come back after what another member has written since.
     [Fact]

@@ -43,6 +43,8 @@ internal sealed class AnsweringMachine<TCommand, TQuery, TResult, TReply>(
     {
         MakeRoom(count);
         Keep(_replies.AsSpan(0, count), first, awaited);
+        if (RecentReplies is { } recent && _replies is bool[] outcomes)
+            recent.Add(first, outcomes.AsSpan(0, count));
         Array.Clear(_replies, 0, count);
     }
 

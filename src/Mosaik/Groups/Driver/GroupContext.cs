@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
+using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Telling;
 using Mosaik.Groups.Protocol.Definitions;
@@ -69,6 +70,9 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     /// <summary>Runs on the loop before the machine is used.</summary>
     public Action? Prepare { get; set; }
+
+    /// <summary>Exists from the first conditional write of a collection with a quorum on this node. Belongs to the loop.</summary>
+    public RecentReplies? RecentReplies { get; set; }
 
     /// <summary>Looks after the machine.</summary>
     public ApplyWatch ApplyWatch { get; } = new(node.TimeProvider, node.Logger, definition.Id);

@@ -115,6 +115,9 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>What tells machines of one type apart.</summary>
     public UniqueId Signature => Machine.Signature;
 
+    /// <summary>Where replies are recorded, if calls of this node may look for them later.</summary>
+    private protected RecentReplies? RecentReplies => _context?.RecentReplies;
+
     /// <summary>The user's machine; another one after a rebuild.</summary>
     private protected IStateMachine<TCommand, TQuery, TResult> Machine { get; private set; }
 

@@ -91,6 +91,8 @@ internal sealed class GroupCalls
         Open(call);
         if (call.Mode == SubmitMode.Execute)
             _context.Account.OnWriteBegun(call);
+        if (call is ReplyCall<bool> { Repetition: not null } && _context.CountsVoters)
+            _context.RecentReplies ??= new RecentReplies();
         if (call.Repetition is { } repetition)
             _repeated.Submit(repetition, _context.Now, effects);
         else
@@ -191,6 +193,12 @@ internal sealed class GroupCalls
         if (!_open.Remove(call))
             return null;
         call.ReleaseCommands();
+        if (call is ReplyCall<bool> { Repetition: not null, Replies: null } unanswered && completion is { IsDone: true, Assigned: { } found }
+            && _context.RecentReplies?.Find(found.Start.Value) is { } reply)
+        {
+            unanswered.Replies = [reply];
+        }
+
         _context.Account.OnWriteEnded(call, completion.IsDone);
         if (call is { Mode: SubmitMode.Feed, Trace: { } trace } && completion is { IsDone: true, Assigned: { } fed })
             traces.Fed(trace, fed, status.Term);
