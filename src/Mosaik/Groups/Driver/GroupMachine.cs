@@ -113,6 +113,9 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>Distinguishes state machines of the same type.</summary>
     public UniqueId Signature => Machine.Signature;
 
+    /// <summary>Where replies are recorded, if calls of this node may look for them later.</summary>
+    private protected RecentReplies? RecentReplies => _context?.RecentReplies;
+
     /// <summary>The user's state machine. A rebuild may replace it with a new instance.</summary>
     private protected IStateMachine<TCommand, TQuery, TResult> Machine { get; private set; }
 

@@ -92,6 +92,8 @@ internal sealed class GroupCalls
         Open(call);
         if (call.Mode == SubmitMode.Execute)
             _context.Account.OnWriteBegun(call);
+        if (call is ReplyCall<bool> { Retry: not null, CommandCount: 1 } && _context.CountsVoters)
+            _context.RecentReplies ??= new RecentReplies();
         if (call.Retry is { } retry)
             _retrier.Submit(retry, _context.Now, effects);
         else
@@ -192,6 +194,12 @@ internal sealed class GroupCalls
         if (!_open.Remove(call))
             return null;
         call.ReleaseCommands();
+        if (call is ReplyCall<bool> { Retry: not null, CommandCount: 1, Replies: null } unanswered && completion is { IsDone: true, Assigned: { } found }
+            && _context.RecentReplies?.Find(found.Start.Value) is { } reply)
+        {
+            unanswered.Replies = [reply];
+        }
+
         _context.Account.OnWriteEnded(call, completion.IsDone);
         if (call is { Mode: SubmitMode.Feed, Trace: { } trace } && completion is { IsDone: true, Assigned: { } fed })
             traces.Fed(trace, fed, status.Term);
