@@ -130,7 +130,7 @@ public sealed class SharedLimiterTests : IDisposable
         {
             var node = await _world.StartAsync("shop");
             var group = node.Groups.Join(GroupKey.FromSecret("limits"), static () => new BucketTable(), new GroupOptions { AgreesOnTime = true });
-            var limits = new MosaikRateLimits(new Arbiter(group, TimeSpan.FromSeconds(answerTimeout), _world.Time, new WorldScheduler(_world.Time), _log), _log);
+            var limits = new MosaikRateLimits(new PermitBatcher(group, TimeSpan.FromSeconds(answerTimeout), _world.Time, new WorldScheduler(_world.Time), _log), _log);
             servers.Add(new Server(node, group, limits.CreateFixedWindowLimiter("ann", TenAMinute)));
         }
 

@@ -42,7 +42,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public Pulses Pulses { get; set; } = null!; // see the summary
 
     /// <summary>The open groups, and the groups that peers announce.</summary>
-    public DefinitionRegistry Definitions { get; } = new(discovery, discovery.Driver.Node.TimeProvider);
+    public DefinitionRegistry Definitions { get; } = new(discovery, discovery.Driver.TimeProvider);
 
     /// <summary>What peers have been told by some group, and need not hear from all.</summary>
     public ToldEntries Told { get; } = new();
