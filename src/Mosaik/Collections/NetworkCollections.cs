@@ -134,7 +134,7 @@ public sealed partial class NetworkCollections
                 instance.Barrier = new ReadBarrier(instance, _context);
                 instance.Count(wish, 1);
                 instance.Group = _groups.Join(key, MachineOf(instance, rules, signature, sync, capacity), group with { Layouts = LayoutsOf(keys, values) });
-                instance.Notice = new OfflineNotice(instance, _logger, _context.TimeProvider);
+                instance.Notice = new OfflineNotice(instance, _logger, _context);
                 instance.Merger.Start();
                 if (unused is not null && options.Migration is { } migration)
                     (instance.Migrator, unused) = (new Migrator(instance, unused, new MigrationCopier(instance, migration, plan, rules), _context, _logger), null);

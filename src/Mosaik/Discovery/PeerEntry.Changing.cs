@@ -149,8 +149,24 @@ public sealed partial class PeerEntry
         }
     }
 
-    private PeerEntry WithTickets(ImmutableSortedDictionary<UniqueId, Ticket> tickets, DateTimeOffset now) =>
-        Encode(Decode() with { Tickets = tickets, Version = Advanced(now) });
+    private PeerEntry WithTickets(ImmutableSortedDictionary<UniqueId, Ticket> tickets, DateTimeOffset now)
+    {
+        // The lists are copied as bytes, because a node with thousands of groups changes a ticket whenever it opens one.
+        var bytes = _bytes.Span;
+        var writer = new PostcardWriter(stackalloc byte[1024]);
+        try
+        {
+            writer.WriteRaw(bytes[.._layout.VersionStart]);
+            Advanced(now).Write(ref writer);
+            writer.WriteRaw(bytes[_layout.AddressStart..(_layout.Groups.Start + (_layout.Groups.Count * UniqueId.Length))]);
+            WriteTickets(ref writer, tickets);
+            return OfCanonical(writer.Written.ToArray());
+        }
+        finally
+        {
+            writer.Dispose();
+        }
+    }
 
     private PeerVersion Advanced(DateTimeOffset now) => Version.Next(now.ToUnixTimeMilliseconds());
 }

@@ -31,8 +31,13 @@ internal static partial class CollectionsLog
 
     [LoggerMessage(5004, LogLevel.Warning,
         "Collection {Store:N} is still offline, and no other node has it open so far. This is expected while a release that adds it is "
-        + "rolled out, or while hundreds of collections start on a slow disk. Otherwise, other nodes may have opened it with different types or options: compare the group id in their log event 5000 with {Group}.")]
+        + "rolled out. Otherwise, other nodes may have opened it with different types or options: compare the group id in their log event 5000 with {Group}.")]
     public static partial void Alone(ILogger logger, StoreId store, GroupId group);
+
+    [LoggerMessage(5014, LogLevel.Warning,
+        "Collection {Store:N} is still offline, because the disk has yet to open or create {Backlog} groups and collections. They come "
+        + "online one after another. To start faster, use a faster disk or fewer collections.")]
+    public static partial void WaitsForDisk(ILogger logger, StoreId store, int backlog);
 
     [LoggerMessage(5005, LogLevel.Warning,
         "Collection {Store:N} is still offline: none of its {Members} members is the leader. If only readers are "

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Mosaik.Groups.Driver;
 
 namespace Mosaik.Collections.Driver;
 
@@ -13,13 +14,14 @@ internal sealed class OfflineNotice : IDisposable
 
     private readonly CollectionInstance _instance;
     private readonly ILogger _logger;
+    private readonly GroupsContext _context;
     private readonly ITimer _timer;
     private int _isTold;
 
-    public OfflineNotice(CollectionInstance instance, ILogger logger, TimeProvider time)
+    public OfflineNotice(CollectionInstance instance, ILogger logger, GroupsContext context)
     {
-        (_instance, _logger) = (instance, logger);
-        _timer = time.CreateTimer(
+        (_instance, _logger, _context) = (instance, logger, context);
+        _timer = context.TimeProvider.CreateTimer(
             static notice => ((OfflineNotice)notice!).OnTime(), this, Patience, Timeout.InfiniteTimeSpan); // given here
     }
 
@@ -37,9 +39,19 @@ internal sealed class OfflineNotice : IDisposable
         var group = _instance.Group;
         if (group.HasBeenOnline || !group.When.Authorized().IsMet || group.When.Status.Current.Suspension is not null)
             return; // it was opened rightly; or the group says why, or has ended
-        if (group.Bonds.Count == 0)
+        if (_context.Data?.Workers.Backlog is > 0 and var backlog)
+        {
+            if (_context.LogLimiter.TryPass(nameof(CollectionsLog.WaitsForDisk), out _))
+                CollectionsLog.WaitsForDisk(_logger, _instance.StoreId, backlog);
+            _timer.Change(Patience, Timeout.InfiniteTimeSpan);
+        }
+        else if (group.Bonds.Count == 0)
+        {
             CollectionsLog.Alone(_logger, _instance.StoreId, group.Id);
+        }
         else if (group.Leader is null)
+        {
             CollectionsLog.Leaderless(_logger, _instance.StoreId, group.Bonds.Count + 1);
+        }
     }
 }

@@ -3,6 +3,9 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// <summary>Work that blocks on the disk, and therefore runs on a thread of <see cref="DiskWorkers"/>.</summary>
 internal sealed class DiskJob(Action body)
 {
+    /// <summary>Whether it opens or creates the directory of a group. Only a few such jobs run at once.</summary>
+    public bool OpensGroup { get; init; }
+
     /// <summary>The exception that the work threw, if any.</summary>
     public Exception? Error { get; private set; }
 

@@ -46,9 +46,9 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
 
     /// <summary>Runs a job between two steps of the loop, and rethrows its exception.</summary>
     /// <exception cref="DiskHangsException">The group is being left, and the disk does not respond.</exception>
-    public async Task RunAsync(Action body)
+    public async Task RunAsync(Action body, bool opensGroup = false)
     {
-        var job = new DiskJob(body);
+        var job = new DiskJob(body) { OpensGroup = opensGroup };
         Start(job);
         for (TakeDone(); !job.IsDone; TakeDone())
             await WaitAsync(Timeout.InfiniteTimeSpan).ConfigureAwait(false);

@@ -12,40 +12,51 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// <param name="before">For simulations: a delay that is awaited before each job.</param>
 internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? before)
 {
-    private const int MostThreads = 16;
+    private const int MaxThreads = 16;
+
+    // Creating a group takes several fsyncs. The other threads stay free for the writes of the groups that are already running.
+    private const int MaxOpening = 4;
     private static readonly TimeSpan LongestIdle = TimeSpan.FromSeconds(10);
 
     // Also the monitor that idle threads wait on.
     private readonly Queue<(DiskJob Job, Action<DiskJob> Done)> _queue = new();
+    private readonly Queue<(DiskJob Job, Action<DiskJob> Done)> _waitingToOpen = new();
+    private int _opening;
     private int _threads;
     private int _idle;
     private bool _isClosed;
 
+    /// <summary>The number of groups whose directory waits to be opened or created.</summary>
+    public int Backlog
+    {
+        get
+        {
+            lock (_queue)
+                return _waitingToOpen.Count;
+        }
+    }
+
     /// <summary>Starts a job. The callback runs on the job's thread when the job has finished.</summary>
     public void Start(DiskJob job, Action<DiskJob> done)
     {
-        if (scheduler != TaskScheduler.Default)
+        if (!job.OpensGroup)
         {
-            scheduler.Post(async () =>
-            {
-                await (before?.Invoke() ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext);
-                job.Run();
-                done(job);
-            });
+            Run(job, done);
             return;
         }
 
         lock (_queue)
         {
-            _queue.Enqueue((job, done));
-            Monitor.Pulse(_queue);
-            if (_queue.Count <= _idle || _threads == MostThreads)
+            if (_opening == MaxOpening)
+            {
+                _waitingToOpen.Enqueue((job, done));
                 return;
-            _threads++;
+            }
+
+            _opening++;
         }
 
-        using (CallerContext.Leave())
-            _ = Task.Factory.StartNew(Work, CancellationToken.None, TaskCreationOptions.LongRunning, scheduler); // never fails
+        RunOpening(job, done);
     }
 
     /// <summary>Runs an action as a job, and rethrows its exception.</summary>
@@ -64,6 +75,48 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? before)
             _isClosed = true;
             Monitor.PulseAll(_queue);
         }
+    }
+
+    private void RunOpening(DiskJob job, Action<DiskJob> done) => Run(job, _ =>
+    {
+        done(job);
+        (DiskJob Job, Action<DiskJob> Done) next;
+        lock (_queue)
+        {
+            if (!_waitingToOpen.TryDequeue(out next))
+            {
+                _opening--;
+                return;
+            }
+        }
+
+        RunOpening(next.Job, next.Done);
+    });
+
+    private void Run(DiskJob job, Action<DiskJob> done)
+    {
+        if (scheduler != TaskScheduler.Default)
+        {
+            scheduler.Post(async () =>
+            {
+                await (before?.Invoke() ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext);
+                job.Run();
+                done(job);
+            });
+            return;
+        }
+
+        lock (_queue)
+        {
+            _queue.Enqueue((job, done));
+            Monitor.Pulse(_queue);
+            if (_queue.Count <= _idle || _threads == MaxThreads)
+                return;
+            _threads++;
+        }
+
+        using (CallerContext.Leave())
+            _ = Task.Factory.StartNew(Work, CancellationToken.None, TaskCreationOptions.LongRunning, scheduler); // never fails
     }
 
     private void Work()

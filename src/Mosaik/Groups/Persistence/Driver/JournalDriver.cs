@@ -101,7 +101,7 @@ internal sealed class JournalDriver
         await _jobs.WaitForAsync(_lease.Free).ConfigureAwait(false);
         try
         {
-            await _jobs.RunAsync(() => _reopened = Open(settings, seed, converts)).ConfigureAwait(false);
+            await _jobs.RunAsync(() => _reopened = Open(settings, seed, converts), opensGroup: true).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
