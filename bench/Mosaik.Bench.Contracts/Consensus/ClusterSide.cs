@@ -15,6 +15,9 @@ public sealed class ClusterSide(
 
     public string? Missing { get; init; }
 
+    /// <summary>Whether the warm-up lasts until the JIT compiler has finished in all processes, for which a few seconds may not be enough.</summary>
+    public bool HasLongWarmUp { get; init; }
+
     public async ValueTask StartAsync(RunPlan plan)
     {
         ArgumentNullException.ThrowIfNull(plan);
@@ -35,6 +38,8 @@ public sealed class ClusterSide(
     {
         ArgumentNullException.ThrowIfNull(plan);
         await AllAsync(new NodeMeasure(plan.WarmUp.TotalSeconds, 0, 0));
+        if (HasLongWarmUp)
+            await CompilerRest.RehearseAsync(async work => (await AllAsync(work)).Select(static m => m.Resources).Aggregate(static (a, b) => a.Plus(b)));
         var measured = await AllAsync(new NodeMeasure(0, plan.Window.TotalSeconds, 0));
         var leader = measured.MaxBy(static m => m.Operations)!; // there is at least one node
         if (leader.Operations == 0)

@@ -85,7 +85,11 @@ internal static class CollectionWorkloads
         Peers = static variant =>
         [
             () => MapOfThree("postcard", variant, ""),
-            () => new ClusterSide("etcd", "etcd-client", PlanOf(variant), 1, "1/s", Catalog.CreateRole) { Missing = Brokers.WhyMissing("etcd") },
+            () => new ClusterSide("etcd", "etcd-client", PlanOf(variant), 1, "1/s", Catalog.CreateRole)
+            {
+                Missing = Brokers.WhyMissing("etcd"),
+                HasLongWarmUp = true,
+            },
         ],
         Targets = static (variant, peer) => (variant, peer) switch
         {
@@ -96,7 +100,7 @@ internal static class CollectionWorkloads
     };
 
     private static ClusterSide MapOfThree(string name, string variant, string format) =>
-        new(name, "map-member", PlanOf(variant) + format, 3, "1/s", Catalog.CreateRole) { IsEncrypted = true };
+        new(name, "map-member", PlanOf(variant) + format, 3, "1/s", Catalog.CreateRole) { IsEncrypted = true, HasLongWarmUp = true };
 
     private static string PlanOf(string variant) => variant == "read" ? "inflight=128,read" : "inflight=128";
 
