@@ -35,9 +35,9 @@ internal static partial class CollectionsLog
     public static partial void Alone(ILogger logger, StoreId store, GroupId group);
 
     [LoggerMessage(5014, LogLevel.Warning,
-        "Collection {Store:N} is still offline, because the disk has yet to open or create {Backlog} groups and collections. They come "
-        + "online one after another. To start faster, use a faster disk or fewer collections.")]
-    public static partial void WaitsForDisk(ILogger logger, StoreId store, int backlog);
+        "Collection {Store:N} is still offline while this node starts {Count} groups and collections, of which {Backlog} wait for the "
+        + "disk. They come online one after another. To start faster, use fewer collections, a faster disk or more cores.")]
+    public static partial void ManyStarting(ILogger logger, StoreId store, int count, int backlog);
 
     [LoggerMessage(5005, LogLevel.Warning,
         "Collection {Store:N} is still offline: none of its {Members} members is the leader. If only readers are "

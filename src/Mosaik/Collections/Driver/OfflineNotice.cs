@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Definitions;
 
 namespace Mosaik.Collections.Driver;
 
@@ -12,11 +13,15 @@ internal sealed class OfflineNotice : IDisposable
     /// <summary>Longer than a first member waits for others, and than an election.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(15);
 
+    /// <summary>Hundreds of groups that start together share the disk and the CPU, so their delay says nothing about the other nodes.</summary>
+    private static readonly TimeSpan PatiencePerGroup = TimeSpan.FromMilliseconds(100);
+
     private readonly CollectionInstance _instance;
     private readonly ILogger _logger;
     private readonly GroupsContext _context;
     private readonly ITimer _timer;
     private int _isTold;
+    private bool _isExtended;
 
     public OfflineNotice(CollectionInstance instance, ILogger logger, GroupsContext context)
     {
@@ -39,11 +44,12 @@ internal sealed class OfflineNotice : IDisposable
         var group = _instance.Group;
         if (group.HasBeenOnline || !group.When.Authorized().IsMet || group.When.Status.Current.Suspension is not null)
             return; // it was opened rightly; or the group says why, or has ended
-        if (_context.Data?.Workers.Backlog is > 0 and var backlog)
+        if (!_isExtended && _context.Definitions.Count is > DefinitionRegistry.MaxUnbatchedGroups and var count)
         {
-            if (_context.LogLimiter.TryPass(nameof(CollectionsLog.WaitsForDisk), out _))
-                CollectionsLog.WaitsForDisk(_logger, _instance.StoreId, backlog);
-            _timer.Change(Patience, Timeout.InfiniteTimeSpan);
+            _isExtended = true;
+            if (_context.LogLimiter.TryPass(nameof(CollectionsLog.ManyStarting), out _))
+                CollectionsLog.ManyStarting(_logger, _instance.StoreId, count, _context.Data?.Workers.Backlog ?? 0);
+            _timer.Change(count * PatiencePerGroup, Timeout.InfiniteTimeSpan);
         }
         else if (group.Bonds.Count == 0)
         {

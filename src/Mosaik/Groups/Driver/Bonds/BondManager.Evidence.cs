@@ -19,11 +19,13 @@ internal sealed partial class BondManager
     {
         if (_stopped)
             return;
-        var catalog = _context.Discovery.Catalog;
+
+        // Discovery.Catalog would sign this node's entry, which changes with each group that is opened.
+        var discovery = _context.Discovery.Driver;
         foreach (var peer in peers)
         {
             if (peer != _context.LocalId)
-                OnEntryChanged(peer, catalog.GetSigned(peer));
+                OnEntryChanged(peer, discovery.State.GetSigned(peer, discovery.WallMs));
         }
 
         CarryOut();

@@ -99,7 +99,7 @@ internal sealed partial class BondManager : IBondOwner
             _observer.OnShutOut(isShutOut: true);
         if (_isKeptOut)
             _observer.OnAuthorized(isAuthorized: false);
-        var state = _context.Discovery.Catalog.State;
+        var state = _context.Discovery.Driver.State;
         OnCatalogChanged(state.ByGroup.TryGetValue(_context.GroupId, out var listed) ? listed : []);
         _ownTickets.Evaluate();
     }

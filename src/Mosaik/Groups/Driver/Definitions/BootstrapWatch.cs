@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Driver.Definitions;
 internal sealed class BootstrapWatch(GroupContext context)
 {
     // Neither another group's status nor a timeout wakes this loop.
-    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100), PollIntervalPerGroup = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan SyncRetry = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan WarnAfter = TimeSpan.FromSeconds(30);
 
@@ -21,6 +21,9 @@ internal sealed class BootstrapWatch(GroupContext context)
 
     /// <summary>When the census is due again.</summary>
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
+
+    // All groups of a node together poll at most a thousand times per second.
+    private TimeSpan PollDelay => context.Node.Definitions.Count * PollIntervalPerGroup is var delay && delay > PollInterval ? delay : PollInterval;
 
     /// <summary>Decides what the voter may do now.</summary>
     /// <param name="group">The group that the node has joined.</param>
@@ -46,7 +49,7 @@ internal sealed class BootstrapWatch(GroupContext context)
         var verdict = census.Judge();
         if (verdict.Converts && (!context.Options.AllowBootstrap || (age < context.Options.Consensus.BootstrapDelay && !bonds.ExpectsNobody())))
             verdict = verdict with { Converts = false };
-        NextDeadline = verdict.Reason is null ? TimeSpan.MaxValue : context.Now + PollInterval;
+        NextDeadline = verdict.Reason is null ? TimeSpan.MaxValue : context.Now + PollDelay;
         WarnIfStuck(verdict);
         return verdict;
     }

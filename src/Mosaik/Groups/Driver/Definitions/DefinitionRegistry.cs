@@ -16,7 +16,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private const int MaxFormerIds = 4096;
 
     // Each new peer entry wakes all groups of all peers. Above this number of groups, their progress is therefore announced in batches.
-    private const int MaxUnbatchedGroups = 64;
+    public const int MaxUnbatchedGroups = 64;
     private static readonly TimeSpan BatchDelayPerGroup = TimeSpan.FromMilliseconds(0.5);
 
     private readonly Lock _lock = new();
@@ -29,6 +29,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private readonly HashSet<GroupId> _formerIds = [];
     private readonly Queue<GroupId> _formerOrder = [];
     private ITimer? _batchTimer;
+    private Ticket? _ticket;
     private bool _isStopped;
 
     /// <summary>What peers announce.</summary>
@@ -41,6 +42,16 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         {
             lock (_lock)
                 return _anchors.Count == 0 ? null : _anchors.First().Value.Driver;
+        }
+    }
+
+    /// <summary>The number of open groups.</summary>
+    public int Count
+    {
+        get
+        {
+            lock (_lock)
+                return _byDefinition.Count;
         }
     }
 
@@ -218,7 +229,9 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private void Publish(GroupId? before, GroupId? after)
     {
         var records = DefinitionCodec.Encode(_announced.Values.Concat(_closed.Values));
-        var ticket = records.Length == 0 ? null : new Ticket(Descriptions.GroupDefinitions, records);
+        if (_ticket is null || !_ticket.Data.Span.SequenceEqual(records))
+            _ticket = records.Length == 0 ? null : new Ticket(Descriptions.GroupDefinitions, records);
+        var ticket = _ticket;
         try
         {
             discovery.ReplaceGroup(before, after, ticket);
