@@ -91,19 +91,27 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     public IEnumerable<XElement> GetLocalElements() => HasKeys ? Read(Entries).Select(static e => e.Element) : [];
 
     /// <summary>Copies the elements that the map lacks, in the background and as soon as the map is online.</summary>
-    public void Import(IEnumerable<XElement> elements)
+    /// <param name="elements">The elements.</param>
+    /// <param name="areNew">Whether this server has just created them. Logging their copy would suggest that existing keys were migrated.</param>
+    public void Import(IEnumerable<XElement> elements, bool areNew)
     {
         var (map, copies) = (Map, elements.Select(static element => new XElement(element)).ToArray());
-        lock (_lock)
-        {
-            var earlier = _importing;
-            _importing = TaskScheduler.Default.StartForApplication(async () =>
-            {
-                await earlier.ConfigureAwait(false);
-                await ImportAsync(map, copies).ConfigureAwait(false);
-            });
-        }
+        AfterEarlierImports(() => ImportAsync(map, copies, areNew));
     }
+
+    /// <summary>Warns in the background unless the map has keys. The check precedes the import of the key that Data Protection creates next.</summary>
+    public void WarnIfNothingWasImported(IXmlRepository previous) => AfterEarlierImports(async () =>
+    {
+        try
+        {
+            if (!await FindsKeysAsync().ConfigureAwait(false))
+                NothingToImport(_logger, Describe(previous), name);
+        }
+        catch (Exception error) when (error is MosaikException or ObjectDisposedException)
+        {
+            // The host stops, or the map has failed or is suspended, which it logs.
+        }
+    });
 
     /// <summary>The old source is not disposed: key rings hold its token, and it has no timer.</summary>
     public void TellChange() => Interlocked.Exchange(ref _changed, new CancellationTokenSource()).Cancel();
@@ -135,6 +143,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     public Task StartingAsync(CancellationToken cancellationToken)
     {
         _ = Map;
+        if (Management.XmlRepository is { } used and not (KeyRepository or MigratingKeyRepository))
+            Overridden(_logger, Describe(used), name);
         return Task.CompletedTask;
     }
 
@@ -201,6 +211,33 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
     }
 
+    /// <summary>Does not wait for a roll-out to reach a quorum, because users are signed out in the meantime.</summary>
+    private async Task<bool> FindsKeysAsync()
+    {
+        try
+        {
+            await WaitForKeysAsync().ConfigureAwait(false);
+            return HasKeys;
+        }
+        catch (Exception error) when (error is KeysUnavailableException or TimeoutException)
+        {
+            return false;
+        }
+    }
+
+    private void AfterEarlierImports(Func<Task> step)
+    {
+        lock (_lock)
+        {
+            var earlier = _importing;
+            _importing = TaskScheduler.Default.StartForApplication(async () =>
+            {
+                await earlier.ConfigureAwait(false);
+                await step().ConfigureAwait(false);
+            });
+        }
+    }
+
     private async Task StoreAsync(string text, bool isFirst)
     {
         if (!isFirst || await Map.TryCompareExchangeAsync(First, default, text).ConfigureAwait(false))
@@ -242,7 +279,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
     }
 
-    private async Task ImportAsync(Map<string, string> map, XElement[] elements)
+    private async Task ImportAsync(Map<string, string> map, XElement[] elements, bool areNew)
     {
         while (true)
         {
@@ -256,7 +293,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
                 // One write, so that no server sees a key without its revocation.
                 await map.SetManyAsync(missing.Select(static text => KeyValuePair.Create(HashOf(text), text))).ConfigureAwait(false);
-                Imported(_logger, missing.Count, name);
+                if (!areNew)
+                    Imported(_logger, missing.Count, name);
                 return;
             }
             catch (Exception error) when (error is NetworkClosedException or ObjectDisposedException)
@@ -273,6 +311,9 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
     }
 
+    private static string Describe(IXmlRepository repository) =>
+        repository is FileSystemXmlRepository files ? $"the directory {files.Directory.FullName}" : repository.GetType().Name;
+
     private static string HashOf(string text) => Convert.ToHexStringLower(Primitives.UniqueId.Hash(Encoding.UTF8.GetBytes(text)).AsSpan());
 
     [LoggerMessage(7303, LogLevel.Information, "Copied {Count} Data Protection keys and revocations from the previous repository to the map \"{Map}\".")]
@@ -281,6 +322,18 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     [LoggerMessage(7304, LogLevel.Warning,
         "Data Protection keys could not be copied to the map \"{Map}\". They remain in use from the previous repository, so keep ImportExistingKeys.")]
     private static partial void ImportFailed(ILogger logger, Exception error, string map);
+
+    [LoggerMessage(7305, LogLevel.Warning,
+        "ImportExistingKeys found no Data Protection keys in {Repository}, and this server has none in the map \"{Map}\". Data that was protected "
+        + "with earlier keys, such as cookies, cannot be read. Check the location of the previous repository, or remove ImportExistingKeys if "
+        + "there are no earlier keys.")]
+    private static partial void NothingToImport(ILogger logger, string repository, string map);
+
+    [LoggerMessage(7306, LogLevel.Warning,
+        "Data Protection keeps its keys in {Repository} and not in the map \"{Map}\", because that repository was configured after "
+        + "PersistKeysToMosaik. Removing it would make existing cookies and other protected data unreadable. Add ImportExistingKeys() to copy "
+        + "its keys to the map.")]
+    private static partial void Overridden(ILogger logger, string repository, string map);
 
     [LoggerMessage(7203, LogLevel.Warning,
         "Entry {Key} of the map \"{Map}\" is not valid XML (error at position {Position}). "

@@ -8,6 +8,8 @@ namespace Mosaik.AspNetCore.Keys;
 /// <remarks>New elements are written to both, because replicas of the previous release, and a rollback to it, read only the previous repository.</remarks>
 internal sealed partial class MigratingKeyRepository(IXmlRepository previous, KeyRepository keys, ILogger logger) : IXmlRepository
 {
+    private int _hasRead;
+
     public IReadOnlyCollection<XElement> GetAllElements()
     {
         IReadOnlyCollection<XElement> elements;
@@ -24,14 +26,16 @@ internal sealed partial class MigratingKeyRepository(IXmlRepository previous, Ke
             return own;
         }
 
-        keys.Import(elements);
+        if (Interlocked.Exchange(ref _hasRead, 1) == 0 && !elements.Any(static element => element.Name == "key"))
+            keys.WarnIfNothingWasImported(previous);
+        keys.Import(elements, areNew: false);
         return [.. elements.Concat(keys.GetLocalElements()).DistinctBy(IdentityOf, StringComparer.Ordinal)];
     }
 
     public void StoreElement(XElement element, string friendlyName)
     {
         previous.StoreElement(element, friendlyName);
-        keys.Import([element]);
+        keys.Import([element], areNew: true);
         keys.TellChange();
     }
 

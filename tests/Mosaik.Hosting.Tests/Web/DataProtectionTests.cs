@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Hosting.Tests.Web;
 
@@ -73,6 +74,52 @@ public sealed class DataProtectionTests : IDisposable
     {
         using var host = Server("a", static protection => protection.ImportExistingKeys());
         Assert.Contains("no previous key repository", (await Assert.ThrowsAsync<InvalidOperationException>(() => host.StartAsync())).Message);
+    }
+
+    [Fact]
+    public async Task An_import_that_finds_no_keys_warns_and_does_not_report_the_new_key_as_copied()
+    {
+        var mistyped = new DirectoryInfo(Path.Combine(_folder.FullName, "mistyped"));
+        var log = await LogOfRunAsync(protection => protection.PersistKeysToFileSystem(mistyped).ImportExistingKeys());
+        Assert.Contains(mistyped.FullName, Assert.Single(log.Alarms, static line => line.Contains("ImportExistingKeys found no")));
+        Assert.DoesNotContain(log, static line => line.Contains("Copied"));
+    }
+
+    [Fact]
+    public async Task A_completed_import_does_not_warn_when_the_previous_repository_is_emptied()
+    {
+        WithPreviousRelease(static protector => protector.Protect("before"));
+        var first = await LogOfRunAsync(protection => protection.PersistKeysToFileSystem(Previous).ImportExistingKeys());
+        Previous.Delete(recursive: true);
+        var second = await LogOfRunAsync(protection => protection.PersistKeysToFileSystem(Previous).ImportExistingKeys());
+        Assert.Contains(first, static line => line.Contains("Copied 1"));
+        Assert.DoesNotContain(first.Concat(second), static line => line.Contains("ImportExistingKeys"));
+    }
+
+    [Fact]
+    public async Task A_repository_that_overrides_the_map_stays_in_use_with_a_warning()
+    {
+        var log = await LogOfRunAsync(protection => protection.PersistKeysToFileSystem(Previous), storesInMap: false);
+        Assert.Contains(Previous.FullName, Assert.Single(log.Alarms, static line => line.Contains("Add ImportExistingKeys()")));
+        Assert.NotEmpty(Previous.GetFiles());
+        Assert.DoesNotContain(await LogOfRunAsync(static _ => { }), static line => line.Contains("ImportExistingKeys"));
+    }
+
+    /// <summary>Disposing the host waits for its imports, so the log is complete.</summary>
+    private async Task<Lines> LogOfRunAsync(Action<IDataProtectionBuilder> configure, bool storesInMap = true)
+    {
+        var log = new Lines();
+        using var host = Server("a", protection =>
+        {
+            protection.Services.AddSingleton<ILoggerProvider>(log);
+            configure(protection);
+        });
+        await host.StartAsync();
+        ProtectorOf(host.Services).Protect("ann");
+        await using (var map = host.Services.GetRequiredService<Network>().Collections.Map<string, string>("data-protection"))
+            await BusyMachine.UntilAsync(() => !storesInMap || (map.When.Online().IsMet && map.Count > 0));
+        await host.StopAsync();
+        return log;
     }
 
     private static IDataProtector ProtectorOf(IServiceProvider services) => services.GetDataProtector("login");
