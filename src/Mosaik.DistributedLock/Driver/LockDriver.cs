@@ -76,7 +76,7 @@ internal sealed class LockDriver : IAsyncDisposable
         // A simulation runs on one thread and must not depend on the garbage collector.
         if (_node.Scheduler is IContinuationScheduler || Volatile.Read(ref _end) is not null)
             return;
-        _node.Scheduler.Post(() => TellLostAsync(caller, isAbandoned: true));
+        _node.Scheduler.Post(() => TellLostAsync(caller, Loss.Abandoned));
         Close(claim);
     }
 
@@ -127,7 +127,7 @@ internal sealed class LockDriver : IAsyncDisposable
                     break;
                 _session.Now = Now;
                 _session.Advance();
-                Tell();
+                Tell(Loss.LeaseExpired);
                 sends = !_isSending && _session.NextCommand <= _session.Now;
                 _isSending |= sends;
                 next = _isSending || _session.NextLoss < _session.NextCommand ? _session.NextLoss : _session.NextCommand;
@@ -140,8 +140,9 @@ internal sealed class LockDriver : IAsyncDisposable
 
         lock (_lock)
         {
+            Tell(Loss.LeaseExpired); // these locks were lost before the group ended
             var open = _session.End();
-            Tell();
+            Tell(Loss.LeftGroup);
             foreach (var caller in open.Select(static claim => claim.Caller).OfType<LockCaller>())
             {
                 caller.Answer.TrySetException(Ended());
@@ -182,14 +183,14 @@ internal sealed class LockDriver : IAsyncDisposable
     }
 
     /// <summary>Under the lock: nothing of the application runs here.</summary>
-    private void Tell()
+    private void Tell(Loss loss)
     {
         while (_session.News.TryDequeue(out var item))
         {
             if (item.Claim.Caller is not LockCaller caller)
                 continue;
             if (item.News == ClaimNews.Lost)
-                _node.Scheduler.Post(() => TellLostAsync(caller, isAbandoned: false));
+                _node.Scheduler.Post(() => TellLostAsync(caller, loss));
             else if (item.News != ClaimNews.Released)
                 caller.Answer.TrySetResult(item.News);
             if (item.Claim.Phase == ClaimPhase.Gone)
@@ -197,7 +198,7 @@ internal sealed class LockDriver : IAsyncDisposable
         }
     }
 
-    private async Task TellLostAsync(LockCaller caller, bool isAbandoned)
+    private async Task TellLostAsync(LockCaller caller, Loss loss)
     {
         try
         {
@@ -208,10 +209,20 @@ internal sealed class LockDriver : IAsyncDisposable
             LocksLog.CallbackFailed(Logger, error, caller.Label);
         }
 
-        if (isAbandoned)
+        if (loss == Loss.Abandoned)
             LocksLog.Abandoned(Logger, caller.Label);
+        else if (loss == Loss.LeftGroup)
+            LocksLog.LostByLeaving(Logger, caller.Label);
         else
             LocksLog.Lost(Logger, caller.Label, Lease);
+    }
+
+    /// <summary>Why a holder has lost its lock.</summary>
+    private enum Loss
+    {
+        LeaseExpired,
+        LeftGroup,
+        Abandoned,
     }
 
     /// <summary>The table as the group sees it. A query tells the number of requests.</summary>

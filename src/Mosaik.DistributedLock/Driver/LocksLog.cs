@@ -27,4 +27,9 @@ internal static partial class LocksLog
     [LoggerMessage(7806, LogLevel.Warning,
         "Released the lock {Name} because its handle was garbage-collected. Keep each handle until the work is done, and then dispose it.")]
     public static partial void Abandoned(ILogger logger, string name);
+
+    [LoggerMessage(7807, LogLevel.Warning,
+        "Lost the lock {Name} because this server shut down or left the lock group while the lock was held. "
+        + "Another server can acquire the lock when its lease expires. Dispose each handle before the server stops.")]
+    public static partial void LostByLeaving(ILogger logger, string name);
 }

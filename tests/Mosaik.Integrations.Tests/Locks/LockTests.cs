@@ -1,5 +1,7 @@
 using Medallion.Threading;
+using Microsoft.Extensions.Logging;
 using Mosaik.DistributedLock;
+using Mosaik.Hosting.Tests;
 using Mosaik.Networking;
 using Mosaik.Testing;
 
@@ -159,6 +161,27 @@ public sealed class LockTests : IDisposable
         Assert.True(held.HandleLostToken.IsCancellationRequested);
         await held.DisposeAsync();
         await server.Locks.DisposeAsync();
+    });
+
+    [Theory]
+    [InlineData("node", "shut down or left"), InlineData("provider", "shut down or left"), InlineData("partition", "could not reach a quorum")]
+    public void The_warning_for_a_lost_lock_names_its_cause(string cause, string expected) => _world.Run(async () =>
+    {
+        using var log = new Lines();
+        using var loggers = new LoggerFactory([log]);
+        await JoinAsync();
+        await JoinAsync();
+        var node = await _world.StartAsync("shop", Three);
+        var locks = new MosaikLockProvider(node, logger: loggers.CreateLogger<MosaikLockProvider>());
+        await locks.When.RosterComplete();
+        var held = await locks.AcquireLockAsync("job");
+        if (cause == "partition")
+            _world.Isolate(node);
+        else
+            await (cause == "node" ? node.DisposeAsync() : locks.DisposeAsync());
+        await WaitAsync(20);
+        Assert.Contains(expected, Assert.Single(log.Alarms));
+        await held.DisposeAsync();
     });
 
     [Fact]
