@@ -13,13 +13,16 @@ namespace Mosaik.AspNetCore.SignalR;
 /// <remarks>The loop that hears them never waits for anything else, so that no client and no server can hold up the rest.</remarks>
 internal sealed partial class Backplane : IAsyncDisposable
 {
+    /// <summary>Closing the broadcast waits 2 s for peers before it drains. An outer limit lets the process exit even if the node cannot run.</summary>
+    private static readonly TimeSpan ExitMargin = TimeSpan.FromSeconds(3);
+
     private readonly Broadcast<HubDatum> _talk;
     private readonly PeerId _self;
     private readonly FailureDetector _detector;
     private readonly LogLimiter _logLimiter = new(TimeProvider.System, TimeSpan.FromMinutes(1));
     private readonly Invocations _invocations;
     private readonly ILogger _logger;
-    private readonly TimeSpan _responseTimeout;
+    private readonly TimeSpan _responseTimeout, _maxExitDelay;
     private readonly SignalRMetrics _metrics;
     private readonly Signal _awaitsResult = new();
     private readonly Task _hearing, _watching;
@@ -36,6 +39,8 @@ internal sealed partial class Backplane : IAsyncDisposable
         _metrics = new SignalRMetrics(network.Groups.Context.Meter, network.NetworkId, SettingText.Visible(options.Prefix + hub));
         _hearing = TaskScheduler.Default.StartForApplication(HearAsync);
         _watching = TaskScheduler.Default.StartForApplication(WatchOwnersAsync);
+        _maxExitDelay = network.Streams.Options.DrainTimeout + ExitMargin;
+        AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
     }
 
     public Questions Questions { get; }
@@ -57,8 +62,22 @@ internal sealed partial class Backplane : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
+        AppDomain.CurrentDomain.ProcessExit -= OnProcessExit;
         await _talk.DisposeAsync().ConfigureAwait(false);
         await Task.WhenAll(_hearing, _watching).ConfigureAwait(false);
+    }
+
+    /// <summary>Delivers the queued messages of a process that exits without disposing its host, as a short job may.</summary>
+    private void OnProcessExit(object? sender, EventArgs e)
+    {
+        try
+        {
+            NodeWork.Block(() => _talk.DisposeAsync().AsTask().WaitAsync(_maxExitDelay, TimeProvider.System));
+        }
+        catch (TimeoutException)
+        {
+            SignalRLog.ExitedBeforeDelivery(_logger, _talk.Name, _maxExitDelay);
+        }
     }
 
     private async Task PostAsync(IReadOnlyList<PeerId> servers, HubDatum datum)

@@ -41,4 +41,9 @@ internal static partial class SignalRLog
         "{Hub}: the connection '{Connection}' is treated as closed, because this server has not reached any other server. "
         + "Check the addresses in Peers and the network key. ({Suppressed} similar messages suppressed)")]
     public static partial void UnconfirmedInIsolation(ILogger logger, string hub, string connection, int suppressed);
+
+    [LoggerMessage(7509, LogLevel.Warning,
+        "{Hub}: the process is exiting without having disposed its host, and its last messages were not delivered within {Time}. "
+        + "Other servers may miss them. Stop or dispose the host before the process exits.")]
+    public static partial void ExitedBeforeDelivery(ILogger logger, string hub, TimeSpan time);
 }
