@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Driver;
@@ -9,6 +10,7 @@ using Mosaik.Simulation.Raft.Cluster;
 namespace Mosaik.Simulation.Keeping;
 
 /// <summary>One life of a member: a core and its journal, driven in the order that both ask of their owner.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "A simulated process is killed, and closes no file.")]
 internal sealed class Process : IStateStore
 {
     private readonly DisksWorld _world;

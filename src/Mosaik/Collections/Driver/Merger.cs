@@ -7,7 +7,6 @@ using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Telling;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
-using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Driver;
 
@@ -103,8 +102,8 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
 
         private int Rank => instance.Group.Bonds.Count(bond => bond.PeerId.CompareTo(context.LocalId) < 0);
 
-        protected override Task<BatchOutcome>? TrySubmit() =>
-            instance.Group.IsOnline && merge.Next(context.Now, Rank) is { Count: > 0 } commands ? ExecuteAsync(commands) : null;
+        protected override Task<BatchOutcome> TrySubmit() =>
+            instance.Group.IsOnline && merge.Next(context.Now, Rank) is { Count: > 0 } commands ? ExecuteAsync(commands) : NotSubmitted;
 
         protected override void OnEnded(BatchOutcome outcome)
         {

@@ -16,7 +16,7 @@ public sealed record CallOptions
         get;
         init => field = value >= TimeSpan.Zero || value == System.Threading.Timeout.InfiniteTimeSpan
             ? value
-            : throw new ArgumentOutOfRangeException(nameof(Timeout), value, "The timeout must be zero, positive or Timeout.InfiniteTimeSpan.");
+            : throw new ArgumentOutOfRangeException(nameof(value), value, "The timeout must be zero, positive or Timeout.InfiniteTimeSpan.");
     } = RetrySettings.DefaultTimeout;
 
     /// <summary>

@@ -1,5 +1,4 @@
 using Mosaik.Groups;
-using Mosaik.Postcard;
 using Mosaik.Primitives;
 using NumberGroup = Mosaik.Groups.Group<int, Mosaik.Groups.Unit, int[], int>;
 

@@ -10,6 +10,8 @@ internal abstract class BatchSubmitter
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
 
+    public static Task<BatchOutcome> NotSubmitted { get; } = Task.FromResult(BatchOutcome.NotSubmitted);
+
     /// <summary>Whether no work is left. It is read on the group's loop.</summary>
     protected abstract bool IsFinished { get; }
 
@@ -18,12 +20,12 @@ internal abstract class BatchSubmitter
     {
         var pause = new Signal(context.Scheduler, context.TimeProvider);
         var (isFinished, outcome) = (false, BatchOutcome.NotSubmitted);
-        Task<BatchOutcome>? batch = null;
+        var batch = NotSubmitted;
         while (await loop.AskAsync(Step).ConfigureAwait(false))
         {
             if (isFinished)
                 return true;
-            outcome = batch is null ? BatchOutcome.NotSubmitted : await batch.ConfigureAwait(false);
+            outcome = await batch.ConfigureAwait(false);
             if (outcome != BatchOutcome.Executed)
                 await pause.WaitAsync(Pause).ConfigureAwait(false);
         }
@@ -34,13 +36,13 @@ internal abstract class BatchSubmitter
         {
             OnEnded(outcome);
             isFinished = IsFinished;
-            batch = isFinished ? null : TrySubmit();
+            batch = isFinished ? NotSubmitted : TrySubmit();
             return true;
         }
     }
 
-    /// <summary>Submits the next batch on the group's loop, or returns null if there is none yet.</summary>
-    protected abstract Task<BatchOutcome>? TrySubmit();
+    /// <summary>Submits the next batch on the group's loop, or returns <see cref="NotSubmitted"/> if there is none yet.</summary>
+    protected abstract Task<BatchOutcome> TrySubmit();
 
     /// <summary>Handles the outcome of the last <see cref="TrySubmit"/> on the group's loop.</summary>
     protected abstract void OnEnded(BatchOutcome outcome);

@@ -4,7 +4,6 @@ using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
-using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Calls;
 
@@ -54,10 +53,10 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
     }
 
     /// <summary>Submits the next batch. It has a single command if the state machine reconsiders each command against the current state.</summary>
-    private Task<BatchOutcome>? TrySubmit(Work work)
+    private Task<BatchOutcome> TrySubmit(Work work)
     {
         if (!driver.IsOnline)
-            return null;
+            return BatchSubmitter.NotSubmitted;
         var (lost, commands, bytes, leftOut) = (work.Divergence.Lost, new List<ReadOnlyMemory<byte>>(), 0L, 0);
         var at = work.MayLag ? FirstPending(work) : work.Next;
         var last = Math.Min(lost.Count, at + MaxBatchCommands);
@@ -140,7 +139,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
 
         protected override bool IsFinished => Next >= divergence.Lost.Count;
 
-        protected override Task<BatchOutcome>? TrySubmit() => owner.TrySubmit(this);
+        protected override Task<BatchOutcome> TrySubmit() => owner.TrySubmit(this);
 
         protected override void OnEnded(BatchOutcome outcome)
         {

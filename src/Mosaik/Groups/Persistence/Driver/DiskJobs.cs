@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Runtime.ExceptionServices;
 using Mosaik.Groups.Driver;
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Persistence.Driver;

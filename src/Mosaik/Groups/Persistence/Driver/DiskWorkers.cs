@@ -1,4 +1,3 @@
-using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Persistence.Driver;
