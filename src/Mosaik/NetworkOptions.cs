@@ -71,6 +71,7 @@ public sealed record NetworkOptions
     /// and must not be shared with another node. It is created if it does not exist. Null (the default) keeps all state
     /// in memory.
     /// </summary>
+    /// <remarks>With a quorum, a write is acknowledged after its fsync. With <c>Safety.Available</c>, the fsync follows the acknowledgement.</remarks>
     public string? DataDirectory { get; init; }
 
     /// <summary>

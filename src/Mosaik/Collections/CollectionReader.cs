@@ -11,7 +11,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// The base class of all collection handles. Synchronous reads use this node's latest state, which may be stale: they
+/// The base class of all collection handles, which also submits the writes of those that can write.
+/// Synchronous reads use this node's latest state, which may be stale: they
 /// take no lock, never wait, and work while offline and after the handle is closed. If the collection has failed on
 /// this node, reads throw <see cref="CollectionClosedException"/>.
 /// </summary>

@@ -3,11 +3,11 @@ using Mosaik.Groups;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>What a handle is made from.</summary>
-/// <param name="Collections">Where it is closed.</param>
-/// <param name="Instance">What it shares with the others.</param>
-/// <param name="Options">Its own settings.</param>
-/// <param name="Wish">How much its node wants to lead because of it; null = not at all, for it reads or visits.</param>
+/// <summary>The constructor arguments of one handle: its owner, the replica that all handles share, and its own options.</summary>
+/// <param name="Collections">The owner, through which it is closed.</param>
+/// <param name="Instance">The replica.</param>
+/// <param name="Options">The options of this handle.</param>
+/// <param name="Wish">The leadership preference that this handle gives its node, or null for a reader or visitor.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CollectionHandle(
     NetworkCollections Collections, CollectionInstance Instance, CollectionOptions Options, LeadershipPreference? Wish);

@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Mosaik.Groups;
 
-/// <summary>The default log store, which keeps the log in memory until the process exits.</summary>
+/// <summary>The default log store, which keeps the log in memory. A group with a data directory refills it from the disk at startup.</summary>
 /// <remarks>
 /// Entries are stored in fixed-size segments, with terms separate from bytes, so a lookup takes a few array accesses
 /// and pruning drops whole segments. A small command is copied with four bytes of overhead. A command of more than 256

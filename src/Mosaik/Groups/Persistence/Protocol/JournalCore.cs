@@ -13,8 +13,8 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <remarks>
 /// <para>After each step of Raft, the owner calls <see cref="Accept"/> and <see cref="Plan"/>, starts the <see cref="Jobs"/>, and holds back
 /// Raft's effects while <see cref="MustSync"/> is true. It reports each finished job to <see cref="Complete"/>.</para>
-/// <para>One batch is in flight at a time, and the next one contains everything that arrived meanwhile (group commit). A failed batch is
-/// fatal, because the content of the file is unknown afterwards. A failed preallocation or snapshot is retried.</para>
+/// <para>One batch is in flight at a time, and the next one contains everything that arrived meanwhile (group commit). After a failed
+/// batch the content of the file is unknown, so the journal continues only through <see cref="Resume"/>. Other failed jobs are retried.</para>
 /// </remarks>
 internal sealed partial class JournalCore
 {

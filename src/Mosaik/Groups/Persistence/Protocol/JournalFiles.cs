@@ -7,7 +7,10 @@ using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The files of one group's write-ahead log: segments, which contain batches, and snapshots (docs/protocol/storage.md).</summary>
+/// <summary>
+/// Reads and writes one group's write-ahead log: appends and fsyncs batches, rolls segments, publishes snapshots, and replays them at startup
+/// (docs/protocol/storage.md).
+/// </summary>
 /// <remarks>
 /// <para>One fsync makes one batch durable. A batch starts at a block boundary, and is written only after the previous one was fsynced. Only the last
 /// batch can therefore be a torn write, and an invalid batch that is followed by a valid one is corruption.</para>

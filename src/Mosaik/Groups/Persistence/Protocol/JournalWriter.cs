@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Owns the open files of a journal, and performs <see cref="JournalJob"/>s on them. Its calls block on the disk.</summary>
+/// <summary>Executes <see cref="JournalJob"/>s by calling <see cref="JournalFiles"/> and the snapshot writer, which it owns. Its calls block on the disk.</summary>
 /// <remarks>Jobs that may run at the same time use different files, so it needs no lock.</remarks>
 internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
 {

@@ -1,9 +1,9 @@
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// A pool of <see cref="RaftEffects"/>, one batch per step, so that the driver can hold a batch back while the next step fills another.
+/// Collects <see cref="RaftEffects"/> until the driver carries them out. That takes several steps while the term or vote is not durable.
 /// </summary>
-/// <remarks>Only the core's loop uses the pool.</remarks>
+/// <remarks>Only the core's loop uses it.</remarks>
 internal sealed class RaftBatches
 {
     private readonly Stack<RaftEffects> _free = new();
