@@ -37,13 +37,18 @@ internal sealed class LinkLayouts
         link.Receiver.MaxPayload = MaxFrameBytes;
         var frame = await link.ReceiveAsync(deadline).ConfigureAwait(false);
         link.Receiver.MaxPayload = limit;
-        var reader = new PostcardReader(frame.Span);
+        return FindConflict(frame.Span, link);
+    }
+
+    private static ReadOnlySpan<byte> BytesOf(Layout? layout) => layout is { Encoded.Length: <= LayoutCodec.MaxBytes } ? layout.Encoded.Span : [];
+
+    private string? FindConflict(ReadOnlySpan<byte> frame, Link link)
+    {
+        var reader = new PostcardReader(frame);
         if (!reader.TryReadBytes(out var sent) || !reader.TryReadBytes(out var received))
             throw link.Receiver.Undecodable(new("The layouts of the message types are malformed.", reader.Position));
         return FindConflict(Layout.Decode(sent), Layout.Decode(received));
     }
-
-    private static ReadOnlySpan<byte> BytesOf(Layout? layout) => layout is { Encoded.Length: <= LayoutCodec.MaxBytes } ? layout.Encoded.Span : [];
 
     private string? FindConflict(Layout? peerSends, Layout? peerReceives) =>
         peerSends is not null && !BytesOf(_received).IsEmpty && _received?.FindConflict(peerSends) is { } incoming ? incoming
