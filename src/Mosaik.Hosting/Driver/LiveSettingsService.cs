@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Mosaik.Collections;
 using Mosaik.Networking;
@@ -7,7 +6,7 @@ using Mosaik.Networking;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>Keeps the <see cref="LiveSettings"/> of a host as their maps are.</summary>
-internal sealed partial class LiveSettingsService(IServiceProvider provider) : BackgroundService
+internal sealed partial class LiveSettingsService(IServiceProvider provider) : EagerBackgroundService
 {
     private (LiveSettings Settings, Map<string, string> Map)[] _sources = [];
 

@@ -1,14 +1,13 @@
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>Starts a node and opens its parts with the host, and ends the host when the node fails.</summary>
-internal sealed class NodeService(IServiceProvider provider, NodePlan plan) : BackgroundService
+internal sealed class NodeService(IServiceProvider provider, NodePlan plan) : EagerBackgroundService
 {
     private NodeStarter? _starter;
 
-    /// <summary>It is kept because the host may run <see cref="ExecuteAsync"/> after a failed start has disposed the services.</summary>
+    /// <summary>Resolved when the service starts.</summary>
     private NodeStarter Starter => _starter ??= provider.GetRequiredKeyedService<NodeStarter>(plan.ServiceKey);
 
     /// <inheritdoc/>
