@@ -1,0 +1,91 @@
+using Mosaik.Postcard;
+using Mosaik.Waiting;
+using PolyType;
+
+namespace Mosaik.Groups.Protocol.Calls;
+
+/// <summary>
+/// Deduplicates retried commands inside a state machine, with one entry per client instead of one per call. These are the client sessions
+/// of Raft: a session numbers its commands, and the table keeps the last number and its reply.
+/// </summary>
+/// <remarks>
+/// A session has one command in flight, which may be a batch, and submits it with <see cref="RetryPolicy.Idempotent"/>. When the call
+/// returns, the session reads <see cref="ReplyTo"/> from its own replica, which also works after a catch-up from a snapshot. A session may
+/// abandon a command and send the next one; the abandoned command is then applied before the next one or never.
+/// </remarks>
+/// <param name="capacity">How many sessions the table remembers. It evicts the least recently used one. All members must agree on it.</param>
+internal sealed class SessionTable(int capacity = 4096)
+{
+    public const int MaxReplyBytes = 64 * 1024;
+
+    private const int SessionsPerPiece = 32;
+
+    private readonly Dictionary<ulong, SessionEntry> _sessions = [];
+
+    // Positions count the recorded commands. Every session that has a command after the evicted position is still in the table.
+    private ulong _position, _evicted;
+
+    /// <summary>Numbers a new command. The replica should be online, because a full table rejects a new session that lags far behind.</summary>
+    /// <param name="session">A random id, which must be different after each restart.</param>
+    /// <param name="number">A number that is greater than the session's previous one.</param>
+    public CommandNumber Stamp(ulong session, ulong number) => new(session, number, _position);
+
+    /// <summary>Whether the command has provably not been applied. The state machine must ignore any other command.</summary>
+    public bool IsNew(CommandNumber command) =>
+        _sessions.TryGetValue(command.Session, out var last) ? command.Number > last.Number : command.After >= _evicted;
+
+    /// <summary>Records a new command that the state machine has applied. The reply must not be modified afterwards.</summary>
+    public void Record(CommandNumber command, byte[] reply)
+    {
+        Invariant.Always(reply.Length <= MaxReplyBytes, "the reply of a session fits into a snapshot chunk");
+        _sessions[command.Session] = new SessionEntry(command.Session, command.Number, ++_position, reply);
+        if (_sessions.Count > capacity && _sessions.Values.MinBy(static entry => entry.Position) is { } oldest)
+        {
+            _sessions.Remove(oldest.Session);
+            _evicted = oldest.Position;
+        }
+    }
+
+    /// <summary>The reply to a session's last command. If it is null after the call has returned, the command's outcome is unknown.</summary>
+    public byte[]? ReplyTo(CommandNumber command) =>
+        _sessions.TryGetValue(command.Session, out var last) && last.Number == command.Number ? last.Reply : null;
+
+    /// <summary>Takes a snapshot, which later commands do not change.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> Save()
+    {
+        var (position, evicted) = (_position, _evicted);
+        SessionEntry[][] chunks = [.. _sessions.Values.OrderBy(static entry => entry.Position).Chunk(SessionsPerPiece).DefaultIfEmpty([])];
+        return chunks.Select((chunk, i) =>
+            (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(new SavedSessions(position, evicted, chunk, IsLast: i == chunks.Length - 1)));
+    }
+
+    /// <summary>Replaces the table with the first chunks of a snapshot, and returns how many chunks it has read.</summary>
+    /// <exception cref="InvalidDataException">The snapshot is incomplete.</exception>
+    public int Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+    {
+        _sessions.Clear();
+        for (var i = 0; i < pieces.Count; i++)
+        {
+            (_position, _evicted, var entries, var isLast) = PostcardSerializer.Default.Decode<SavedSessions>(pieces[i].Span);
+            foreach (var entry in entries)
+                _sessions[entry.Session] = entry;
+            if (isLast)
+                return i + 1;
+        }
+
+        throw new InvalidDataException("The snapshot ends within its table of client sessions.");
+    }
+}
+
+/// <summary>Identifies a command and all its retries.</summary>
+/// <param name="Session">The sender.</param>
+/// <param name="Number">The command's number in the session.</param>
+/// <param name="After">The position of the sender's table before the command was first submitted.</param>
+internal readonly record struct CommandNumber(ulong Session, ulong Number, ulong After);
+
+/// <summary>The last command of a session.</summary>
+internal sealed record SessionEntry(ulong Session, ulong Number, ulong Position, byte[] Reply);
+
+/// <summary>A snapshot chunk of a <see cref="SessionTable"/>.</summary>
+[GenerateShape]
+internal sealed partial record SavedSessions(ulong Position, ulong Evicted, SessionEntry[] Entries, bool IsLast);
