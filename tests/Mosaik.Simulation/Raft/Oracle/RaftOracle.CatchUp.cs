@@ -104,7 +104,7 @@ internal sealed partial class RaftOracle
             }
 
             var isFirst = inputs == 1 && view.IsPlainTo(peer) && !view.Fetches.HasAnswer;
-            Require(!isFirst || request.Range.Count <= PlainPace.First + 1, "PLAIN", view, $"asks {peer} for {request.Range}, of any size");
+            Require(!isFirst || request.Range.Count <= LegacyBatchLimit.First + 1, "PLAIN", view, $"asks {peer} for {request.Range}, of any size");
             view.Fetches.Asked(peer, now);
         }
 
@@ -136,9 +136,11 @@ internal sealed partial class RaftOracle
         {
             var fits = isRunning && view.Buffered is { } kept && kept.End == entries.Previous.Index.Value && kept.Bytes + size <= most;
             var expected = fits ? view.Buffered!.Value.Bytes + size : size <= most ? size : 0;   // it fits behind something
-            Require(replay.BufferedBytes == expected, "CATCH-UP", view, $"keeps {replay.BufferedBytes} bytes of its leader, not {expected}");
+            Require(BytesBufferedBy(replay) == expected, "CATCH-UP", view, $"keeps {BytesBufferedBy(replay)} bytes of its leader, not {expected}");
         }
 
-        view.Buffered = (entries.EndIndex.Value, replay.BufferedBytes);
+        view.Buffered = (entries.EndIndex.Value, BytesBufferedBy(replay));
     }
+
+    private static long BytesBufferedBy(CatchUp catchUp) => catchUp.Buffered.Messages.Sum(static m => (long)m.Entries.Size);
 }

@@ -46,8 +46,8 @@ internal sealed partial class RaftOracle
         if (isMajority && view.Role == RaftRole.Leader && core.Role == RaftRole.Follower && core.Term == view.Term && view.Bonds.Count > 0
             && core.Committed.Index > view.Committed.Index)
             Require(view.Announced == core.Committed.Index.Value, "REMOVED", view, "leaves the lead and does not say what it has committed");
-        if (core.CatchUp is Mosaik.Groups.Protocol.Sync.LogReplayCatchUp { BufferedBytes: > 0 } replay)
-            Require(replay.BufferedBytes <= view.Node.Settings.MaxBufferedBytes, "limits", view, $"keeps {replay.BufferedBytes} bytes while it catches up");
+        if (core.CatchUp is Mosaik.Groups.Protocol.Sync.LogReplayCatchUp replay && BytesBufferedBy(replay) is > 0 and var buffered)
+            Require(buffered <= view.Node.Settings.MaxBufferedBytes, "limits", view, $"keeps {buffered} bytes while it catches up");
         if (core.IsCatchingUp && !view.IsCatchingUp)
             Require(view.Outbox.Any(o => ReplayOf(o.Message) is Mosaik.Groups.Protocol.Sync.ReplayMessage.AvailabilityRequest), "serving", view,
                 "begins a catch-up and asks nobody what there is");

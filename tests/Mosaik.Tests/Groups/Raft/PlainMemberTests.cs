@@ -157,7 +157,7 @@ public sealed class PlainMemberTests
         _cluster.Bond("P", "X");
         _cluster.Settle();
         Assert.Equal(commands, _cluster["X"].Machine.State);
-        Assert.InRange(sizes.Greatest, 1, (PlainPace.First + 1) * 130);
+        Assert.InRange(sizes.Greatest, 1, (LegacyBatchLimit.First + 1) * 130);
         Assert.InRange(sizes.Answers, 10, 40);
     }
 

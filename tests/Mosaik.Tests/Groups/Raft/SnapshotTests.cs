@@ -163,7 +163,7 @@ public sealed class SnapshotTests
         // The state of another history, which is behind the own one; then as many entries as catch up with it.
         var peer = new BondView(1, new GroupMember(PeerId.FromRawUnchecked(new byte[PeerId.Length]), Incarnation.None), true, true);
         var anchor = new LogCursor(node.Core.Term, new LogIndex(90));
-        _cluster.Step(node, "install", n => ((ISyncHost)n.Core).Install(peer, anchor, null, null));
+        _cluster.Step(node, "install", n => ((ICatchUpHost)n.Core).Install(peer, anchor, null, null));
         _cluster.Execute("A", [.. Enumerable.Repeat("y", 30)]);
         Assert.Equal((90UL, 120UL), (node.Log.Available.Start.Value, node.Log.Available.End.Value));
     }

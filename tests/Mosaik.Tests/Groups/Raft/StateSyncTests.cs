@@ -86,62 +86,47 @@ public sealed class StateSyncTests
     {
         public bool KeepsHistory => false;
 
-        public ISyncProvider CreateProvider(ISyncHost host) => new Provider(host);
+        public SyncProvider CreateProvider(ISyncHost host) => new Provider(host);
 
-        public ISyncCatchUp CreateCatchUp(ISyncHost host, BondView leader, in AppendEntries first) =>
-            new CatchUp(cluster, host, leader, first);
+        public CatchUp CreateCatchUp(ICatchUpHost host, BondView leader, in AppendEntries first) =>
+            new CopyCatchUp(cluster, host, leader, first);
     }
 
-    private sealed class Provider(ISyncHost host) : ISyncProvider
+    private sealed class Provider(ISyncHost host) : SyncProvider
     {
-        public LogIndex SafeToPrune => host.Committed.Index;
+        public override LogIndex SafeToPrune => host.Committed.Index;
 
-        public TimeSpan NextDeadline => TimeSpan.MaxValue;
+        public override TimeSpan NextDeadline => TimeSpan.MaxValue;
 
-        public SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message) => SyncReception.NotMine;
+        public override SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message) => SyncReception.NotMine;
 
-        public void Committed(LogCursor committed)
+        public override void BondDown(BondView bond)
         {
         }
 
-        public void BondUp(BondView bond)
-        {
-        }
-
-        public void BondDown(BondView bond)
-        {
-        }
-
-        public void Advance(TimeSpan now)
+        public override void Advance(TimeSpan now)
         {
         }
     }
 
-    private sealed class CatchUp(RaftCluster cluster, ISyncHost host, BondView leader, AppendEntries first) : ISyncCatchUp
+    private sealed class CopyCatchUp(RaftCluster cluster, ICatchUpHost host, BondView leader, AppendEntries first)
+        : CatchUp(host, leader, first, long.MaxValue)
     {
-        public TimeSpan NextDeadline => host.Now;
+        public override TimeSpan NextDeadline => Host.Now;
 
-        public SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message) => SyncReception.Malformed;
+        public override bool Receive(BondView sender, ReadOnlyMemory<byte> message) => false;
 
-        public void Buffer(in AppendEntries message)
+        public override void BondDown(BondView bond)
         {
         }
 
-        public void BondUp(BondView bond)
+        public override void Advance(TimeSpan now)
         {
-        }
-
-        public void BondDown(BondView bond)
-        {
-        }
-
-        public void Advance(TimeSpan now)
-        {
-            var source = cluster.Nodes.Single(n => n.Peer == leader.Peer);
-            var own = cluster.Nodes.Single(n => ReferenceEquals(n.Core, host));
+            var source = cluster.Nodes.Single(n => n.Peer == Leader.Peer);
+            var own = cluster.Nodes.Single(n => ReferenceEquals(n.Core, Host));
             own.Machine.CopyFrom(source.Machine);
-            host.Install(leader, source.Core.Committed, first.Tail.Lineage, ((ISyncHost)source.Core).CommittedConfigEntry);
-            Assert.True(host.TryComplete(leader, host.Committed.Index, [], first.LeaderCommit));
+            Host.Install(Leader, source.Core.Committed, LeaderLineage, ((ISyncHost)source.Core).CommittedConfigEntry);
+            Assert.True(TryComplete(Host.Committed.Index, []));
         }
     }
 }

@@ -4,16 +4,15 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-/// <summary>The items of a snapshot as they come together, the next ones behind those that are there.</summary>
+/// <summary>Builds the tree of a snapshot from its chunks, in order.</summary>
 internal abstract class FetchedItems
 {
-    /// <summary>How many there are.</summary>
     public abstract int Count { get; }
 
-    /// <summary>Takes items over; false when they do not follow those before them.</summary>
+    /// <summary>Appends items. Returns false if they are out of order.</summary>
     public abstract bool TryAdd(ReadOnlySpan<(ulong Rank, StoredItem Item)> items);
 
-    /// <summary>The state; null when the items are not those of one.</summary>
+    /// <summary>Returns the tree, or null if the items do not form a valid snapshot.</summary>
     public abstract Tree<StoredItem>? Build();
 
     /// <summary>The order of keys.</summary>

@@ -1,20 +1,20 @@
 namespace Mosaik.Collections.Protocol.Sync;
 
-/// <summary>Is told about snapshots, for metrics and the log.</summary>
+/// <summary>Observes snapshot transfers, for metrics and logging.</summary>
 internal interface ISyncWatch
 {
     /// <summary>Another member was offered a snapshot.</summary>
     void Offered();
 
-    /// <summary>This node is behind and asks for one.</summary>
+    /// <summary>This node has started a catch-up.</summary>
     void Began();
 
     /// <summary>Items have arrived.</summary>
     void Received(long bytes);
 
-    /// <summary>Members have different items for one place; the snapshot is fetched again from one of them.</summary>
+    /// <summary>Sources have sent conflicting chunks, so the fetch restarts with one source.</summary>
     void Contradicted();
 
-    /// <summary>This node has the state.</summary>
+    /// <summary>This node has installed the snapshot.</summary>
     void Installed(TimeSpan duration, int items);
 }

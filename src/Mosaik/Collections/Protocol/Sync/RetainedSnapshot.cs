@@ -4,31 +4,27 @@ using Mosaik.Groups;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-/// <summary>A snapshot that members fetch: in our order, and in that of Rust members when one of them does.</summary>
+/// <summary>A snapshot that is being served, in the order of the tree and, on demand, in the order of Rust members.</summary>
 internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
 {
     private StoredItem[]? _forRust;
     private bool _isDivided;
 
-    /// <summary>The place in the log it was taken at.</summary>
+    /// <summary>The last entry that the snapshot includes.</summary>
     public LogCursor Anchor => anchor;
 
-    /// <summary>How many items it has.</summary>
     public int Count => items.Count;
 
-    /// <summary>When it is dropped, unless somebody fetches from it.</summary>
+    /// <summary>When it expires. Each fetch renews it.</summary>
     public TimeSpan ExpiresAt { get; set; }
 
     /// <summary>Whether a Rust member was offered it, which never asks for another one.</summary>
     public bool IsForRust { get; set; }
 
-    /// <summary>Puts the items into the order of Rust members as well.</summary>
-    /// <param name="order">That order.</param>
-    /// <param name="batch">How many items they ask for at a time.</param>
-    /// <returns>
-    /// Whether pieces of it go together with those of Rust members. Items at one place in the order may be the other way round there, so
-    /// no two of them may belong to two requests.
-    /// </returns>
+    /// <summary>
+    /// Sorts the items for Rust members, and returns whether its chunks can be combined with theirs. Ties may be ordered differently there,
+    /// so no tie may span two batches.
+    /// </summary>
     public bool OrderForRust(RustOrder order, int batch)
     {
         if (_forRust is null)
@@ -41,12 +37,7 @@ internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
         return !_isDivided;
     }
 
-    /// <summary>Items from a position on, at least one of them.</summary>
-    /// <param name="start">The position.</param>
-    /// <param name="count">How many at most; there are as many.</param>
-    /// <param name="mostBytes">How large they may be together.</param>
-    /// <param name="isForRust">In which order.</param>
-    /// <param name="bytes">How large they are.</param>
+    /// <summary>Returns up to <paramref name="count"/> items within a byte limit, but at least one.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // as for those who call it
     public List<StoredItem> Cut(int start, int count, long mostBytes, bool isForRust, out long bytes)
     {

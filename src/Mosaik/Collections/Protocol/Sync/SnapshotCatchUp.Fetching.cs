@@ -6,57 +6,57 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-// Whom to ask for what, and putting the answers together.
+// Chooses sources and assembles their chunks.
 internal sealed partial class SnapshotCatchUp
 {
     private const int MaxRanges = 32;
 
-    /// <summary>What may be under way, besides the first requests to each source. Four times as much, and a bond leaves out entries.</summary>
-    private const long BytesAhead = 4 * 1024 * 1024;
+    /// <summary>The bytes in flight beyond each source's smallest window. A bond drops entries at four times this amount.</summary>
+    private const long MaxBytesInFlight = 4 * 1024 * 1024;
 
-    private static readonly TimeSpan LongestRest = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(30);
 
-    // The positions are those of items. Their arrays are borrowed: one after the other many have to wait, but few at a time.
-    private readonly PartFetch<(ulong Rank, StoredItem Item)[]> _parts;
+    // The arrays are rented from the shared pool.
+    private readonly RangeFetcher<(ulong Rank, StoredItem Item)[]> _ranges;
     private FetchedItems _items = new OrderedItems(isKeyed: false);
 
-    // Of all snapshots: who begins anew with large items must not ask for too many of them again.
+    // It survives a restart of the fetch, so that large items are not over-requested again.
     private long _largestAnswer;
 
     private void BeginFetching()
     {
         SnapshotBytes = 0;
-        _parts.Begin(0, (ulong)(_chosen?.Count ?? 0));
+        _ranges.Begin(0, (ulong)(_chosen?.Count ?? 0));
         _items = _chosen is { IsOfRust: true } && _replica.Core.IsKeyed ? new RustItems() : new OrderedItems(_replica.Core.IsKeyed);
     }
 
     private void Fetch()
     {
-        while (!_isDone && _chosen is { } chosen && _parts.Count < MaxRanges && _parts.TryFindGap(out var start, out var end)
+        while (!IsDone && _chosen is { } chosen && _ranges.Count < MaxRanges && _ranges.TryFindGap(out var start, out var end)
             && NextSource(chosen) is { } peer)
         {
-            end = start + Math.Min(end - start, (ulong)_parts.SourceOf(peer).Batch);
-            _parts.Ask(peer, start, end, _host.Now);
-            _host.Send(peer, SnapshotMessage.FetchFrame(chosen.Anchor, (int)start, (int)end)); // within the count
+            end = start + Math.Min(end - start, (ulong)_ranges.SourceOf(peer).Batch);
+            _ranges.Ask(peer, start, end, Host.Now);
+            Host.Send(peer, SnapshotMessage.FetchFrame(chosen.Anchor, (int)start, (int)end)); // within the count
         }
     }
 
-    /// <summary>Who has the least to do; the leader, which has most to do, only if all others are busy.</summary>
+    /// <summary>Chooses the follower with the fewest requests in flight, and the leader only if all followers are busy.</summary>
     private PeerId? NextSource(SnapshotOffer chosen)
     {
         PeerId? best = null;
         var least = int.MaxValue;
-        var isMuch = _parts.OpenCount * _largestAnswer >= BytesAhead;
+        var isMuch = _ranges.OpenCount * _largestAnswer >= MaxBytesInFlight;
         foreach (var peer in chosen.Sources)
         {
-            var source = _parts.SourceOf(peer);
-            if (source.RestsUntil > _host.Now)
+            var source = _ranges.SourceOf(peer);
+            if (source.BackoffUntil > Host.Now)
                 continue;
-            var isSpared = isMuch || (peer == _leader.Peer && chosen.Sources.Count > 1);
-            var outstanding = _parts.OpenOf(peer);
-            if (outstanding >= (isSpared ? source.FewestAhead : source.Ahead))
+            var isSpared = isMuch || (peer == Leader.Peer && chosen.Sources.Count > 1);
+            var outstanding = _ranges.OpenOf(peer);
+            if (outstanding >= (isSpared ? source.MinWindow : source.Window))
                 continue;
-            var isBetter = best is null || best == _leader.Peer || (peer != _leader.Peer && outstanding < least);
+            var isBetter = best is null || best == Leader.Peer || (peer != Leader.Peer && outstanding < least);
             if (isBetter)
                 (best, least) = (peer, outstanding);
         }
@@ -65,33 +65,32 @@ internal sealed partial class SnapshotCatchUp
     }
 
     /// <summary>
-    /// What a source did not answer in time goes to others. Where nobody is quicker, the way is slow: answers under way are waited
-    /// for, as new ones would come behind them.
+    /// Reassigns timed-out requests. If all sources are slow, the requests stay, because new responses would queue after theirs.
     /// </summary>
     private void ExpireFetches(TimeSpan now)
     {
-        var late = _parts.LateSources(now);
+        var late = _ranges.LateSources(now);
         foreach (var peer in late)
-            _parts.SourceOf(peer).Fail(now);
+            _ranges.SourceOf(peer).Fail(now);
 
         // A Rust member that has dropped its snapshot does not say so.
-        var hasNothing = _chosen is { IsOfRust: true } && _items.Count == 0 && _parts.OpenCount == _parts.Count;
-        var othersAnswer = late.Length > 0 && _chosen?.Sources.Any(s => _parts.SourceOf(s).RestsUntil <= now) == true;
+        var hasNothing = _chosen is { IsOfRust: true } && _items.Count == 0 && _ranges.OpenCount == _ranges.Count;
+        var othersAnswer = late.Length > 0 && _chosen?.Sources.Any(s => _ranges.SourceOf(s).BackoffUntil <= now) == true;
         foreach (var peer in late)
         {
-            if (_parts.SourceOf(peer).IsGone || hasNothing)
+            if (_ranges.SourceOf(peer).IsGone || hasNothing)
                 Forget(peer);
             else if (othersAnswer)
-                _parts.DropOpen(peer);
+                _ranges.DropOpen(peer);
         }
     }
 
     private bool OnChunk(BondView sender, SnapshotMessage.Chunk chunk)
     {
-        var part = _parts.FindOpen(sender.Peer, p => p.Start == chunk.Offset);
-        if (_chosen?.Anchor != chunk.Anchor || part is null || chunk.Count == 0 || (ulong)chunk.Count > part.End - part.Start)
+        var range = _ranges.FindOpen(sender.Peer, p => p.Start == chunk.Offset);
+        if (_chosen?.Anchor != chunk.Anchor || range is null || chunk.Count == 0 || (ulong)chunk.Count > range.End - range.Start)
             return true; // late, or not asked for
-        var asked = (int)(part.End - part.Start);
+        var asked = (int)(range.End - range.Start);
         var items = ArrayPool<(ulong Rank, StoredItem Item)>.Shared.Rent(chunk.Count);
         if (!TryDecode(chunk, items))
         {
@@ -99,22 +98,22 @@ internal sealed partial class SnapshotCatchUp
             return false;
         }
 
-        part.Arrive(items, part.Start + (ulong)chunk.Count);
-        _parts.SourceOf(sender.Peer).Succeed(asked, chunk.Count, chunk.Items.Length, _host.Now - part.AskedAt, _host.Now);
+        range.Arrive(items, range.Start + (ulong)chunk.Count);
+        _ranges.SourceOf(sender.Peer).Succeed(asked, chunk.Count, chunk.Items.Length, Host.Now - range.AskedAt, Host.Now);
         _largestAnswer = Math.Max(_largestAnswer, chunk.Items.Length);
         SnapshotBytes += (ulong)chunk.Items.Length;
         _replica.Watch?.Received(chunk.Items.Length);
-        while (_parts.TryTake(out var next))
+        while (_ranges.TryTake(out var next))
         {
-            var isGood = _items.TryAdd(next.Content.AsSpan(0, (int)(next.End - next.Start)));
+            var isValid = _items.TryAdd(next.Content.AsSpan(0, (int)(next.End - next.Start)));
             Return(next.Content!); // it has arrived
-            if (!isGood)
+            if (!isValid)
             {
                 Distrust(next.Source);
                 return true;
             }
 
-            _parts.Advance(next.End);
+            _ranges.Advance(next.End);
         }
 
         return _items.Count < _chosen.Count || TryInstall();
@@ -137,10 +136,7 @@ internal sealed partial class SnapshotCatchUp
     private static void Return((ulong Rank, StoredItem Item)[] items) =>
         ArrayPool<(ulong Rank, StoredItem Item)>.Shared.Return(items, clearArray: true); // else it keeps them alive
 
-    /// <summary>
-    /// Sources contradict each other: everything again, from one of them, the leader if it has the snapshot. One that
-    /// contradicts itself is not asked again.
-    /// </summary>
+    /// <summary>Restarts with a single source, preferably the leader, after conflicting chunks. A sole source is not asked again.</summary>
     private void Distrust(PeerId source)
     {
         if (_chosen is not { } chosen)
@@ -152,7 +148,7 @@ internal sealed partial class SnapshotCatchUp
         }
         else
         {
-            var trusted = chosen.Sources.Contains(_leader.Peer) ? _leader.Peer : chosen.Sources.First(s => s != source);
+            var trusted = chosen.Sources.Contains(Leader.Peer) ? Leader.Peer : chosen.Sources.First(s => s != source);
             chosen.Sources.IntersectWith([trusted]);
         }
 

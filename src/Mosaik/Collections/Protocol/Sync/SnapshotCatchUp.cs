@@ -10,94 +10,73 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Sync;
 
 /// <summary>
-/// Gets the state from whoever has it: asks the leader, which puts the request into the log; takes the offers of all members
-/// for that place; fetches ranges from all of them at once; installs the items, and behind them what the leader has sent
-/// meanwhile. If those entries were not all buffered, the next catch-up gets them from the leader's log.
+/// Catches up a collection. The leader appends this node's request to the log, so that all members take a snapshot at the same index.
+/// This node fetches ranges of it from all of them in parallel.
 /// </summary>
 /// <remarks>
-/// Ends with the term, the leader or its bond; then another one begins. All members order the items the same way, which is
-/// checked: pieces of different states do not pass for one. Bounded by the ranges under way and the buffer.
+/// The order of the items is verified, so chunks of different snapshots are never combined. If the buffer has overflowed, the next
+/// catch-up fetches the entries after the snapshot from the leader.
 /// </remarks>
-internal sealed partial class SnapshotCatchUp : ISyncCatchUp
+internal sealed partial class SnapshotCatchUp : CatchUp
 {
     private static readonly TimeSpan FirstWait = TimeSpan.FromSeconds(1);
 
-    private readonly ISyncHost _host;
     private readonly Replica _replica;
     private readonly SnapshotSyncOptions _options;
-    private readonly BondView _leader;
-    private readonly CatchUpBuffer _buffer;
     private readonly List<SnapshotOffer> _offers = [];
-    private UniqueId? _lineage;
     private SnapshotOffer? _chosen;
     private readonly TimeSpan _beganAt;
     private readonly LogIndex _firstTarget;
 
-    // The last entry that the leader's log can share with the own one, if the leader has said that not all of it is there.
+    // The last entry that both logs can have, if the leader has reported a divergence.
     private LogCursor? _shared;
     private TimeSpan _askAt;
     private TimeSpan _wait = FirstWait;
-    private bool _isDone;
 
-    // An offer that says more for a merge may follow: the leader's, or any but those of Rust members. Others wait until it is time to ask again.
+    // Whether an offer with more history for a merge may still arrive. Other offers wait until the first request times out.
     private bool _awaitsBetter;
 
-    // All items of the chosen snapshot, while they are compared with the own ones.
+    // The complete snapshot, while a merge compares it with the local items.
     private Installation? _fetched;
 
-    public SnapshotCatchUp(
-        ISyncHost host, Replica replica, SnapshotSyncOptions options, BondView leader, in AppendEntries first)
+    public SnapshotCatchUp(ICatchUpHost host, Replica replica, SnapshotSyncOptions options, BondView leader, in AppendEntries first)
+        : base(host, leader, first, options.MaxBufferedBytes)
     {
-        (_host, _replica, _options, _leader) = (host, replica, options, leader);
-        _buffer = new CatchUpBuffer(options.MaxBufferedBytes);
-        _parts = new(new PartLimits(options.FetchTimeout, LongestRest, options.OutstandingPerSource, options.FetchBatchSize));
+        (_replica, _options) = (replica, options);
+        _ranges = new(new FetchLimits(options.FetchTimeout, MaxBackoff, options.OutstandingPerSource, options.FetchBatchSize));
         _askAt = _beganAt = host.Now;
         replica.Watch?.Began();
 
-        // A Rust leader says no more than where its log ends; all that it appends is of its own term.
+        // A Rust leader reports only the end of its log. All that it appends later has its own term.
         if (!leader.IsExtended)
             _shared = first.Previous;
         _awaitsBetter = replica.History is not null && !host.Committed.Index.IsZero && (leader.IsExtended || MayHearOfParting());
-        Buffer(first);
-        _firstTarget = _buffer.Target.Index;
+        SnapshotBytes = 0;
+        _firstTarget = Buffered.Target.Index;
     }
 
-    /// <inheritdoc/>
-    public ulong? SnapshotBytes { get; private set; } = 0;
+    public override TimeSpan NextDeadline => _fetched is not null ? Host.Now : _chosen is null ? _askAt : _ranges.NextDeadline(Host.Now);
 
-    /// <inheritdoc/>
-    public TimeSpan NextDeadline => _fetched is not null ? _host.Now : _chosen is null ? _askAt : _parts.NextDeadline(_host.Now);
-
-    /// <inheritdoc/>
-    public void Buffer(in AppendEntries message)
+    public override void Buffer(in AppendEntries message)
     {
-        _lineage = message.Tail.Lineage;
-        _buffer.Add(message);
+        base.Buffer(message);
         if (_chosen is not null && !IsUsable(_chosen.Anchor))
             ChooseAgain(); // the buffer was full, and what it dropped is not in the snapshot
     }
 
-    /// <inheritdoc/>
-    public void BondUp(BondView bond)
-    {
-        // Whoever has the snapshot offers it.
-    }
-
-    /// <inheritdoc/>
-    public void BondDown(BondView bond)
+    public override void BondDown(BondView bond)
     {
         Forget(bond.Peer);
         Fetch();
     }
 
-    /// <inheritdoc/>
-    public void Advance(TimeSpan now)
+    public override void Advance(TimeSpan now)
     {
-        if (_isDone)
+        if (IsDone)
             return;
         if (_fetched is not null)
         {
-            // Entries of an honest leader may stand anywhere where there is no roster, and only there the comparison takes turns.
+            // Only groups without a voter configuration merge in several steps, and there a buffered entry cannot be misplaced.
             _ = TryFinish();
             return;
         }
@@ -112,8 +91,8 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
 
         if (_chosen is null && now >= _askAt)
         {
-            // Again and again, less and less often: the request can be lost with a leader's term.
-            _host.Send(_leader.Peer, Request());
+            // The request can be lost with a leader's term, so it is retried with backoff.
+            Host.Send(Leader.Peer, Request());
             _askAt = now + _wait;
             _wait = _wait * 2 < _options.SnapshotRequestTimeout ? _wait * 2 : _options.SnapshotRequestTimeout;
         }
@@ -121,42 +100,37 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
         Fetch();
     }
 
-    /// <inheritdoc/>
-    public SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message)
+    public override bool Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
-        var isGood = SnapshotMessage.Read(message, sender.IsExtended) switch
+        var isValid = SnapshotMessage.Read(message, sender.IsExtended) switch
         {
-            _ when _isDone || _fetched is not null => true,
+            _ when IsDone || _fetched is not null => true,
             SnapshotMessage.Offer offer => OnOffer(sender, offer),
             SnapshotMessage.Chunk chunk => OnChunk(sender, chunk),
             SnapshotMessage.Unavailable gone => OnUnavailable(sender, gone),
             _ => false,
         };
-        if (!isGood)
-            return SyncReception.Malformed;
-        if (!_isDone)
+        if (isValid)
             Fetch();
-        return SyncReception.Handled;
+        return isValid;
     }
 
-    /// <summary>
-    /// The first one says what is there: if the leader still has the entries behind it, it sends them, and that is all.
-    /// </summary>
+    /// <summary>The first request includes the commit index, so that the leader can send a log suffix instead of a snapshot.</summary>
     private SharedFrame Request()
     {
-        var canContinue = _wait == FirstWait && _leader.IsExtended && !_host.Committed.Index.IsZero;
+        var canContinue = _wait == FirstWait && Leader.IsExtended && !Host.Committed.Index.IsZero;
         return canContinue
-            ? SnapshotMessage.RequestFrame(_host.Committed, _host.LineageToSend, _replica.History?.Ancestry)
+            ? SnapshotMessage.RequestFrame(Host.Committed, Host.LineageToSend, _replica.History?.Ancestry)
             : SnapshotMessage.RequestFrame();
     }
 
-    /// <summary>Whether a Rust leader may be that of another part, and there is a member that can tell.</summary>
+    /// <summary>Whether a Rust leader may come from the other side of a partition, and a .NET member can report the divergence point.</summary>
     private bool MayHearOfParting()
     {
-        foreach (var bond in _host.Bonds)
+        foreach (var bond in Host.Bonds)
         {
             if (bond.IsExtended)
-                return Reach.IsJustMet(_leader, _host.Now);
+                return Reach.IsJustMet(Leader, Host.Now);
         }
 
         return false;
@@ -166,21 +140,21 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
     {
         if (offer.Past?.Entries.All(entry => _replica.Core.IsWellFormed(entry.Bytes.Span)) == false)
             return false;
-        var isOfThisLog = offer.Anchor.Term == _host.Term || sender.Peer == _leader.Peer;
+        var isOfThisLog = offer.Anchor.Term == Host.Term || sender.Peer == Leader.Peer;
         if (!isOfThisLog || !IsUsable(offer.Anchor)
-            || (_host.Settings.IsMajority && offer.VoterSet?.In(_host.Settings.Voters) is null))
+            || (Host.Settings.IsMajority && offer.VoterSet?.In(Host.Settings.Voters) is null))
             return true;
         var known = _offers.Find(o => o.Anchor == offer.Anchor && (sender.IsExtended ? !o.IsOfRust : o.Sources.Contains(sender.Peer)));
         if (known is null)
             _offers.Add(known = new SnapshotOffer(offer.Anchor, offer.Count, offer.VoterSet, isOfRust: !sender.IsExtended));
-        else if (known.Count != offer.Count || !RosterAt.AreSame(known.VoterSet, offer.VoterSet))
-            return true; // another state under the same place; the first one counts
+        else if (known.Count != offer.Count || !SnapshotVoters.AreSame(known.VoterSet, offer.VoterSet))
+            return true; // a conflicting snapshot for this anchor; the first offer wins
         known.Sources.Add(sender.Peer);
         known.Ancestry ??= offer.Ancestry;
         known.Past ??= offer.Past;
-        _awaitsBetter &= _leader.IsExtended ? sender.Peer != _leader.Peer : !sender.IsExtended;
+        _awaitsBetter &= Leader.IsExtended ? sender.Peer != Leader.Peer : !sender.IsExtended;
         if (!_awaitsBetter && (_chosen is null || (_chosen.IsOfRust && sender.IsExtended)))
-            Choose(known); // from many at once, and checked
+            Choose(known); // a .NET snapshot can be verified and fetched in parallel
         return _chosen != known || known.Count > 0 || TryInstall();
     }
 
@@ -189,11 +163,11 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
         var offers = _offers.FindAll(o => o.Anchor == gone.Anchor);
         foreach (var offer in offers)
             offer.Sources.Remove(sender.Peer);
-        if (offers.Count == 0 && sender.Peer == _leader.Peer && gone.Anchor.Index <= _host.Committed.Index)
+        if (offers.Count == 0 && sender.Peer == Leader.Peer && gone.Anchor.Index <= Host.Committed.Index)
             _shared = gone.Anchor;
         if (_chosen?.Anchor == gone.Anchor)
         {
-            _parts.DropOpen(sender.Peer);
+            _ranges.DropOpen(sender.Peer);
             ReplaceIfDead();
         }
 
@@ -201,10 +175,10 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
     }
 
     /// <summary>Whether all entries after an anchor are buffered.</summary>
-    private bool IsBufferedAfter(LogCursor anchor) => anchor.Index >= _buffer.Target.Index;
+    private bool IsBufferedAfter(LogCursor anchor) => anchor.Index >= Buffered.Target.Index;
 
-    /// <summary>Whether the entries after an anchor can be had. A Rust leader never sends an entry again.</summary>
-    private bool IsUsable(LogCursor anchor) => IsBufferedAfter(anchor) || (_leader.IsExtended && anchor.Index >= _firstTarget);
+    /// <summary>Whether the entries after an anchor are available. A Rust leader never resends an entry.</summary>
+    private bool IsUsable(LogCursor anchor) => IsBufferedAfter(anchor) || (Leader.IsExtended && anchor.Index >= _firstTarget);
 
     private void Choose(SnapshotOffer? offer)
     {
@@ -212,13 +186,13 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
         BeginFetching();
     }
 
-    /// <summary>The next best snapshot; without one a new one is asked for.</summary>
+    /// <summary>Switches to the best remaining offer, or schedules a new request.</summary>
     private void ChooseAgain()
     {
         _offers.RemoveAll(o => o.Sources.Count == 0 || o.Count == 0 || !IsUsable(o.Anchor)); // an empty one is installed when it comes
         var next = _offers.MaxBy(static o => (!o.IsOfRust, o.Anchor.Index));
         if (next is null)
-            _askAt = _host.Now + (_wait * (0.4 + (0.2 * _host.Random.NextDouble())));
+            _askAt = Host.Now + (_wait * (0.4 + (0.2 * Host.Random.NextDouble())));
         Choose(next);
     }
 
@@ -232,7 +206,7 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
     {
         foreach (var offer in _offers)
             offer.Sources.Remove(peer);
-        _parts.Forget(peer);
+        _ranges.Forget(peer);
         ReplaceIfDead();
     }
 
@@ -248,9 +222,9 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
             return true;
         }
 
-        // A Rust member names no founding, but who leads the first term has founded.
-        var lineage = _lineage ?? (!_leader.IsExtended && _host.Term == Term.One ? Lineage.Of(_leader.Member) : null);
-        _fetched = _replica.History?.Prepare(_host, state, chosen, lineage, _shared) ?? new Installation(state, []) { Shared = _shared };
+        // A Rust member sends no bootstrap id, but the leader of term 1 has bootstrapped the group.
+        var lineage = LeaderLineage ?? (!Leader.IsExtended && Host.Term == Term.One ? Lineage.Of(Leader.Member) : null);
+        _fetched = _replica.History?.Prepare(Host, state, chosen, lineage, _shared) ?? new Installation(state, []) { Shared = _shared };
         return TryFinish();
     }
 
@@ -258,12 +232,11 @@ internal sealed partial class SnapshotCatchUp : ISyncCatchUp
     {
         if (_chosen is not { } chosen || _fetched is not { } fetched || !fetched.TryFinish())
             return true;
-        _isDone = true;
-        _replica.History?.Leave(_host, chosen.Anchor, fetched);
+        _replica.History?.Leave(Host, chosen.Anchor, fetched);
         _replica.Install(fetched.Items, chosen.Anchor, fetched);
-        _replica.Watch?.Installed(_host.Now - _beganAt, chosen.Count);
-        _host.Install(_leader, chosen.Anchor, _lineage, chosen.VoterSet?.In(_host.Settings.Voters), fetched.Shared);
-        var following = IsBufferedAfter(chosen.Anchor) ? _buffer.Messages.Where(m => m.EndIndex > chosen.Anchor.Index) : [];
-        return _host.TryComplete(_leader, chosen.Anchor.Index, following, _buffer.LeaderCommit);
+        _replica.Watch?.Installed(Host.Now - _beganAt, chosen.Count);
+        Host.Install(Leader, chosen.Anchor, LeaderLineage, chosen.VoterSet?.In(Host.Settings.Voters), fetched.Shared);
+        var following = IsBufferedAfter(chosen.Anchor) ? Buffered.Messages.Where(m => m.EndIndex > chosen.Anchor.Index) : [];
+        return TryComplete(chosen.Anchor.Index, following);
     }
 }

@@ -9,10 +9,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-/// <summary>The messages with which a member gets the state of a collection from others.</summary>
+/// <summary>The messages of snapshot transfer for collections.</summary>
 internal abstract record SnapshotMessage
 {
-    private const ulong RosterType = 0x13;
+    private const ulong VotersType = 0x13;
     private const ulong AncestryType = TermHistory.TlvType;
     private const ulong PastType = 0x19;
     private const int MaxSmall = 96;
@@ -36,31 +36,20 @@ internal abstract record SnapshotMessage
         var reader = new PostcardReader(message.Span);
         if (!reader.TryReadByte(out _) || !reader.TryReadUInt32(out var kind))
             return null;
-        if ((Kind)kind == Kind.Request)
-            return ReadRequest(ref reader, isExtended);
-        if ((Kind)kind > Kind.Unavailable || !LogCursor.TryRead(ref reader, out var anchor) || !RaftWire.IsSane(anchor))
-            return null;
-        switch ((Kind)kind)
+        SnapshotMessage? value = (Kind)kind switch
         {
-            case Kind.Offer:
-                if (!reader.TryReadUInt64(out var count) || count > int.MaxValue)
-                    return null;
-                var offer = new Offer(anchor, (int)count, null);
-                return isExtended ? ReadTail(ref reader, offer) : offer;
-            case Kind.Fetch:
-                return reader.TryReadUInt64(out var start) && reader.TryReadUInt64(out var end)
-                    ? new Fetch(anchor, start, end)
-                    : null;
-            case Kind.Chunk:
-                return reader.TryReadUInt64(out var offset) && reader.TryReadCount(1, out var items)
-                    ? new Chunk(anchor, offset, items, message[reader.Position..])
-                    : null;
-            default:
-                return new Unavailable(anchor);
-        }
+            Kind.Request => ReadRequest(ref reader, isExtended),
+            Kind.Offer => new Offer(reader.ReadCursor(), (int)reader.ReadUInt64(int.MaxValue), null),
+            Kind.Fetch => new Fetch(reader.ReadCursor(), reader.ReadUInt64(), reader.ReadUInt64()),
+            Kind.Chunk => new Chunk(reader.ReadCursor(), reader.ReadUInt64(), reader.ReadCount(int.MaxValue), message[reader.Position..]),
+            Kind.Unavailable => new Unavailable(reader.ReadCursor()),
+            _ => null,
+        };
+        if (!reader.IsValid())
+            return null;
+        return value is Offer offer && isExtended ? ReadTail(ref reader, offer) : value;
     }
 
-    /// <summary>Asks the leader for a snapshot, or for what is behind a cursor of the own log.</summary>
     public static SharedFrame RequestFrame(LogCursor? last = null, UniqueId? lineage = null, Ancestry? ancestry = null)
     {
         var terms = ancestry?.Encode() ?? default;
@@ -76,23 +65,21 @@ internal abstract record SnapshotMessage
         return RaftFrames.Seal(frame, ref writer);
     }
 
-    /// <summary>Offers a snapshot.</summary>
-    public static SharedFrame OfferFrame(LogCursor anchor, int count, RosterAt? roster, Ancestry? ancestry = null, Past? past = null)
+    public static SharedFrame OfferFrame(LogCursor anchor, int count, SnapshotVoters? voters, Ancestry? ancestry = null, Past? past = null)
     {
-        var entry = roster?.Encode() ?? default;
+        var entry = voters?.Encode() ?? default;
         var terms = ancestry?.Encode() ?? default;
         var entries = past?.Encode() ?? default;
         var frame = SharedFrame.Rent(MaxSmall + entry.Length + terms.Length + entries.Length);
         var writer = Begin(frame, Kind.Offer);
         anchor.Write(ref writer);
         writer.WriteCount(count);
-        WriteTlv(ref writer, RosterType, entry);
+        WriteTlv(ref writer, VotersType, entry);
         WriteTlv(ref writer, AncestryType, terms);
         WriteTlv(ref writer, PastType, entries);
         return RaftFrames.Seal(frame, ref writer);
     }
 
-    /// <summary>Asks for items.</summary>
     public static SharedFrame FetchFrame(LogCursor anchor, int start, int end)
     {
         var frame = SharedFrame.Rent(MaxSmall);
@@ -117,7 +104,6 @@ internal abstract record SnapshotMessage
         return RaftFrames.Seal(frame, ref writer);
     }
 
-    /// <summary>Says that a snapshot is gone.</summary>
     public static SharedFrame UnavailableFrame(LogCursor anchor)
     {
         var frame = SharedFrame.Rent(MaxSmall);
@@ -141,13 +127,12 @@ internal abstract record SnapshotMessage
         writer.WriteBytes(value.Span);
     }
 
-    /// <summary>Whoever does not know of the cursor neither sends nor reads it.</summary>
+    /// <summary>Legacy peers neither send nor read the cursor.</summary>
     private static Request? ReadRequest(scoped ref PostcardReader reader, bool isExtended)
     {
         if (!isExtended || reader.IsAtEnd)
             return new Request(null, null);
-        if (!LogCursor.TryRead(ref reader, out var last) || !RaftWire.IsSane(last))
-            return null;
+        var last = reader.ReadCursor();
         var terms = TermHistory.FindIn(reader);
         var ancestry = terms.IsEmpty ? null : Ancestry.Read(terms);
         return MessageTail.TryRead(ref reader, isExtended, out var tail) && (terms.IsEmpty || ancestry is not null)
@@ -157,14 +142,14 @@ internal abstract record SnapshotMessage
 
     private static Offer? ReadTail(scoped ref PostcardReader reader, Offer offer)
     {
-        var (roster, ancestry, past) = (default(RosterAt), default(Ancestry), default(Past));
+        var (voters, ancestry, past) = (default(SnapshotVoters), default(Ancestry), default(Past));
         while (!reader.IsAtEnd)
         {
             if (!reader.TryReadUInt64(out var type) || !reader.TryReadBytes(out var value))
                 return null;
             var isGood = type switch
             {
-                RosterType => roster is null && RosterAt.TryRead(value, out roster),
+                VotersType => voters is null && SnapshotVoters.TryRead(value, out voters),
                 AncestryType => ancestry is null && (ancestry = Ancestry.Read(value))?.Last == offer.Anchor,
                 PastType => past is null && (past = Past.Read(value, offer.Anchor)) is not null,
                 _ => true,
@@ -173,21 +158,21 @@ internal abstract record SnapshotMessage
                 return null;
         }
 
-        return offer with { VoterSet = roster, Ancestry = ancestry, Past = past };
+        return offer with { VoterSet = voters, Ancestry = ancestry, Past = past };
     }
 
-    /// <summary>Give me the state, or what is behind the last entry that I have for certain.</summary>
+    /// <summary>Requests a snapshot, or the log suffix after the requester's last committed entry.</summary>
     internal sealed record Request(LogCursor? Last, UniqueId? Lineage, Ancestry? Ancestry = null) : SnapshotMessage;
 
-    /// <summary>Here is one.</summary>
-    internal sealed record Offer(LogCursor Anchor, int Count, RosterAt? VoterSet, Ancestry? Ancestry = null, Past? Past = null) : SnapshotMessage;
+    /// <summary>Offers a snapshot that ends at the anchor.</summary>
+    internal sealed record Offer(LogCursor Anchor, int Count, SnapshotVoters? VoterSet, Ancestry? Ancestry = null, Past? Past = null) : SnapshotMessage;
 
-    /// <summary>Give me these items of it; the end is not included.</summary>
+    /// <summary>Requests a range of items. The end is exclusive.</summary>
     internal sealed record Fetch(LogCursor Anchor, ulong Start, ulong End) : SnapshotMessage;
 
     /// <summary>Items from a position on, still encoded.</summary>
     internal sealed record Chunk(LogCursor Anchor, ulong Offset, int Count, ReadOnlyMemory<byte> Items) : SnapshotMessage;
 
-    /// <summary>There is none at this place, or no longer.</summary>
+    /// <summary>Reports that the sender has no snapshot for the anchor.</summary>
     internal sealed record Unavailable(LogCursor Anchor) : SnapshotMessage;
 }

@@ -9,15 +9,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Sync;
 
 /// <summary>
-/// Serves members that are behind. The leader sends the end of its log to those that lack no more. For others it puts their
-/// request into the log; so every member takes a snapshot at the same place, and each offers it.
+/// Serves a collection to lagging members. The leader sends a log suffix if that suffices. Otherwise it appends the request to the log,
+/// so that every member takes a snapshot at the same index and offers it.
 /// </summary>
-internal sealed class SnapshotProvider(ISyncHost host, Replica replica, SnapshotSyncOptions options) : ISyncProvider
+internal sealed class SnapshotProvider(ISyncHost host, Replica replica, SnapshotSyncOptions options) : SyncProvider
 {
-    /// <summary>
-    /// Rust members that have several sources wait for ever behind an answer with less than they asked for. So it has all of it, as far as a
-    /// bond takes it.
-    /// </summary>
+    /// <summary>A Rust member with several sources hangs after a partial response, so only the bond limits its responses.</summary>
     private const int MaxRustAnswer = 32 * 1024 * 1024;
 
     private static readonly TimeSpan AskedInterval = TimeSpan.FromSeconds(1);
@@ -25,22 +22,16 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     private readonly List<RetainedSnapshot> _retained = [];
     private readonly Dictionary<PeerId, TimeSpan> _askedAt = [];
 
-    // Where the histories of members that have asked part from this one.
+    // The divergence point of each requester's history.
     private readonly Dictionary<PeerId, LogIndex> _partings = [];
     private readonly ServingQueue<SnapshotMessage.Fetch> _asked = new(host);
     private readonly RetainedTail _tail = new(host, options.RetainedWrites, options.RetainedBytes, options.MaxBufferedBytes);
 
-    /// <inheritdoc/>
-    public LogIndex SafeToPrune => _tail.SafeToPrune;
+    public override RetainedTail? Tail => _tail;
 
-    /// <inheritdoc/>
-    public RetainedTail? Tail => _tail;
+    public override TermHistory? Terms => replica.History?.Ancestry.Terms;
 
-    /// <inheritdoc/>
-    public TermHistory? Terms => replica.History?.Ancestry.Terms;
-
-    /// <inheritdoc/>
-    public TimeSpan NextDeadline
+    public override TimeSpan NextDeadline
     {
         get
         {
@@ -51,8 +42,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         }
     }
 
-    /// <inheritdoc/>
-    public SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message)
+    public override SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
         switch (SnapshotMessage.Read(message, sender.IsExtended))
         {
@@ -71,16 +61,15 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         }
     }
 
-    /// <inheritdoc/>
-    public void Committed(LogCursor committed)
+    public override void Committed(LogCursor committed)
     {
-        _tail.Advance(committed.Index);
+        base.Committed(committed);
         replica.History?.OnCommitted(host, _tail.SafeToPrune);
         foreach (var (requester, anchor, items, ancestry) in replica.TakeSnapshots())
         {
-            var roster = host.CommittedConfigEntry;
-            if (roster?.Index > anchor.Index)
-                continue; // changed behind the snapshot; the requester asks again
+            var voters = host.CommittedConfigEntry;
+            if (voters?.Index > anchor.Index)
+                continue; // the voters changed after the snapshot; the requester asks again
             var snapshot = Retain(anchor, items);
             _askedAt.Remove(requester);
             if (host.Bonds.Find(requester) is not { } bond)
@@ -90,18 +79,15 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
                 continue;
             snapshot.IsForRust |= !bond.IsExtended;
             var past = _partings.Remove(requester, out var parting) ? replica.History?.PastBetween(host, parting, anchor.Index) : null;
-            Offer(requester, snapshot, roster, bond.IsExtended ? ancestry : null, past);
+            Offer(requester, snapshot, voters, bond.IsExtended ? ancestry : null, past);
         }
     }
 
-    /// <inheritdoc/>
-    public bool TryPrepare(ReadOnlyMemory<byte> command) => replica.History?.TryPrepare(host, command) ?? true;
+    public override bool TryPrepare(ReadOnlyMemory<byte> command) => replica.History?.TryPrepare(host, command) ?? true;
 
-    /// <inheritdoc/>
-    public void BondUp(BondView bond) => replica.History?.OnBondUp(host, bond);
+    public override void BondUp(BondView bond) => replica.History?.OnBondUp(host, bond);
 
-    /// <inheritdoc/>
-    public void BondDown(BondView bond)
+    public override void BondDown(BondView bond)
     {
         _askedAt.Remove(bond.Peer);
         _partings.Remove(bond.Peer);
@@ -109,8 +95,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         replica.History?.OnBondDown(host, bond);
     }
 
-    /// <inheritdoc/>
-    public void Advance(TimeSpan now)
+    public override void Advance(TimeSpan now)
     {
         replica.History?.OnAdvance(host);
         if (_asked.TryNext(out var requester, out var fetch))
@@ -131,7 +116,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
                 return;
             }
 
-            // What the requester has committed behind this is lost, which it cannot see: the state it gets may be further.
+            // The requester cannot detect its rollback from the snapshot, which may have a higher index.
             if (LogDivergence.Before(host, last) is { } shared)
                 host.Send(sender.Peer, SnapshotMessage.UnavailableFrame(shared));
         }
@@ -148,9 +133,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         host.TryFeed(replica.Ask(sender.Peer));
     }
 
-    /// <summary>
-    /// A request that is not committed may wait for the very members that ask: they get what is committed, and what follows it.
-    /// </summary>
+    /// <summary>Offers the committed state directly, because the request may need the requester's own vote to be committed.</summary>
     private void OfferCommitted(BondView requester)
     {
         var anchor = host.Committed;
@@ -161,13 +144,13 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     }
 
     private void Offer(
-        PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, ConfigEntry Entry)? roster, Ancestry? ancestry = null, Past? past = null)
+        PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, ConfigEntry Entry)? voters, Ancestry? ancestry = null, Past? past = null)
     {
-        host.Send(requester, SnapshotMessage.OfferFrame(snapshot.Anchor, snapshot.Count, RosterAt.Of(roster), ancestry, past));
+        host.Send(requester, SnapshotMessage.OfferFrame(snapshot.Anchor, snapshot.Count, SnapshotVoters.Of(voters), ancestry, past));
         replica.Watch?.Offered();
     }
 
-    /// <summary>Whether a Rust member can put it together with what it gets from others.</summary>
+    /// <summary>Whether a Rust member can combine this node's chunks with those of other members.</summary>
     private bool CanServeRust(RetainedSnapshot snapshot, BondView requester)
     {
         if (replica.Core.Keys is not { } keys)
@@ -177,7 +160,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         if (snapshot.OrderForRust(new RustOrder(hashed), options.FetchBatchSize))
             return true;
 
-        // The others are of our kind, then: whatever the order is, it is the same.
+        // If all other sources are .NET members, they agree on the order.
         foreach (var bond in host.Bonds)
         {
             if (!bond.IsExtended && bond != requester)

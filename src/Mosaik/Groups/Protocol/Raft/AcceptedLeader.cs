@@ -30,7 +30,7 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     public bool? QuiescentAsVoter { get; set; }
 
     /// <summary>The running catch-up; null if the log matches the leader's or has not been compared yet.</summary>
-    public ISyncCatchUp? CatchUp { get; set; }
+    public CatchUp? CatchUp { get; set; }
 
     /// <summary>The response to send at the end of the step.</summary>
     public Answer? Pending { get; private set; }

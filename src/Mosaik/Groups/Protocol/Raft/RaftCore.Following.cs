@@ -205,7 +205,7 @@ internal sealed partial class RaftCore
         leader.IsVerified = true;
         _timer.OnCaughtUp();
         _timer.OnFound();
-        _plainPace.Completed();
+        _legacyBatchLimit.Completed();
         _restartBarrier.OnVerified();
         leader.Tell(bond, index, _quorum.IsCounted ? Vote.Granted : Vote.Abstained);
         _log.CommitUpTo(Math.Min(leaderCommit.Value, index));

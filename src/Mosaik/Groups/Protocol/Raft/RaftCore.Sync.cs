@@ -7,7 +7,7 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // The operations that state sync (log replay or snapshot transfer) needs from the core.
-internal sealed partial class RaftCore : ISyncHost
+internal sealed partial class RaftCore : ICatchUpHost
 {
     RaftSettings ISyncHost.Settings => _settings;
 
@@ -15,7 +15,7 @@ internal sealed partial class RaftCore : ISyncHost
 
     BondTable ISyncHost.Bonds => _bonds;
 
-    PlainPace ISyncHost.PlainPace => _plainPace;
+    LegacyBatchLimit ICatchUpHost.LegacyBatchLimit => _legacyBatchLimit;
 
     bool ISyncHost.IsLeader => _leading is not null;
 
@@ -23,7 +23,7 @@ internal sealed partial class RaftCore : ISyncHost
 
     TimeSpan ISyncHost.Now => _step.Now;
 
-    RandomSource ISyncHost.Random => _random;
+    RandomSource ICatchUpHost.Random => _random;
 
     UniqueId? ISyncHost.LineageToSend => _log.LineageToSend;
 
@@ -37,13 +37,13 @@ internal sealed partial class RaftCore : ISyncHost
 
     LogIndex ISyncHost.AcknowledgedBy(BondView bond) => new(_leading?.ProgressTracker.AcknowledgedBy(bond) ?? 0);
 
-    bool ISyncHost.IsWellFormed(EntryBlock entries) => _log.IsWellFormed(entries);
+    bool ICatchUpHost.IsWellFormed(EntryBlock entries) => _log.IsWellFormed(entries);
 
-    bool ISyncHost.TryTruncate(LogIndex from, PeerId leader) => TryTruncate(from.Value, leader);
+    bool ICatchUpHost.TryTruncate(LogIndex from, PeerId leader) => TryTruncate(from.Value, leader);
 
-    bool ISyncHost.TryAppend(LogEntry entry) => _log.TryAppend(entry);
+    bool ICatchUpHost.TryAppend(LogEntry entry) => _log.TryAppend(entry);
 
-    void ISyncHost.AdoptBootstrap(BondView leader, UniqueId? lineage) => _history.Adopt(leader, lineage, _term);
+    void ICatchUpHost.AdoptBootstrap(BondView leader, UniqueId? lineage) => _history.Adopt(leader, lineage, _term);
 
     bool ISyncHost.TryFeed(ReadOnlyMemory<byte> command)
     {
@@ -63,15 +63,15 @@ internal sealed partial class RaftCore : ISyncHost
 
     LogCursor? ISyncHost.KeptBefore(LogCursor anchor, UniqueId? lineage, LogCursor? shared) => _log.KeptBefore(anchor, lineage, shared);
 
-    void ISyncHost.Install(
-        BondView leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? roster, LogCursor? shared)
+    void ICatchUpHost.Install(
+        BondView leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voters, LogCursor? shared)
     {
-        _log.Install(leader.Peer, anchor, lineage, roster, shared);
+        _log.Install(leader.Peer, anchor, lineage, voters, shared);
         _provider.Committed(anchor);
         _history.Install(leader, lineage);
     }
 
-    bool ISyncHost.TryComplete(BondView leader, LogIndex verified, IEnumerable<AppendEntries> buffered, LogIndex leaderCommit)
+    bool ICatchUpHost.TryComplete(BondView leader, LogIndex verified, IEnumerable<AppendEntries> buffered, LogIndex leaderCommit)
     {
         if (_following is not { } following)
             throw new InvalidOperationException("A catch-up completed although this node follows no leader.");
@@ -111,7 +111,7 @@ internal sealed partial class RaftCore : ISyncHost
         NoteSignOfLife(bond.Peer);
         var reception = _provider.Receive(bond, message);
         if (reception == SyncReception.NotMine && CatchUp is { } catchUp)
-            reception = catchUp.Receive(bond, message);
+            reception = catchUp.Receive(bond, message) ? SyncReception.Handled : SyncReception.Malformed;
 
         // A response to a finished catch-up is late, not a protocol violation.
         return reception != SyncReception.Malformed;

@@ -13,7 +13,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// <summary>The Raft protocol of one group, without I/O: events and the time go in, and <see cref="RaftEffects"/> come out.</summary>
 /// <remarks>
 /// <para>This variant of Raft runs over reliable, ordered bonds. The leader broadcasts each entry once, and a follower with a gap or a
-/// conflicting history repairs its own log (<see cref="ISyncCatchUp"/>). <see cref="QuorumPolicy"/> defines the quorum. In the safety mode
+/// conflicting history repairs its own log (<see cref="CatchUp"/>). <see cref="QuorumPolicy"/> defines the quorum. In the safety mode
 /// Available, it is a majority of the connected members, so an isolated node elects itself. Striped terms and the lineage distinguish
 /// conflicting histories, and the losing side rolls back and reports that. Majority(n) has a voter set of n members, check-quorum, leader
 /// stickiness, ReadIndex reads, and single-server membership changes that replace lost voters. There is no pre-vote.</para>
@@ -42,8 +42,8 @@ internal sealed partial class RaftCore
     private readonly RaftSettings _settings;
     private readonly RandomSource _random;
     private readonly ISyncScheme _sync;
-    private readonly ISyncProvider _provider;
-    private readonly PlainPace _plainPace;
+    private readonly SyncProvider _provider;
+    private readonly LegacyBatchLimit _legacyBatchLimit;
     private readonly BondTable _bonds = new();
     private readonly StepContext _step;
     private readonly PendingCalls _pending;
@@ -84,7 +84,7 @@ internal sealed partial class RaftCore
         _step = new StepContext(_bonds);
         _history = new BootstrapHistory(_bonds, isOnly: settings.IsMajority);
         _pending = new PendingCalls(random, machine, settings.IsMajority);
-        _plainPace = new PlainPace(settings.ReplayAnswerBytes);
+        _legacyBatchLimit = new LegacyBatchLimit(settings.ReplayAnswerBytes);
         _log = new RaftLog(settings, log, machine, _pending, _history, _step, _sync.KeepsHistory, OnCommitted);
         _rollbackDetector = new RollbackDetector(settings, _step, _bonds, _log);
         _restartBarrier = new RestartBarrier(settings, _step, _bonds);
@@ -155,7 +155,7 @@ internal sealed partial class RaftCore
     public bool IsCatchingUp => CatchUp is not null;
 
     /// <summary>The running catch-up, or null.</summary>
-    public ISyncCatchUp? CatchUp => _following?.CatchUp;
+    public CatchUp? CatchUp => _following?.CatchUp;
 
     /// <summary>The candidate this node voted for in the current term.</summary>
     public GroupMember? VotedFor => _vote;
@@ -407,7 +407,7 @@ internal sealed partial class RaftCore
         _leading?.Quiescence.End();
         _provider.BondDown(bond); // while the leader still has the peer's match index
         _leading?.OnBondDown(bond);
-        _plainPace.Gone(peer);
+        _legacyBatchLimit.Gone(peer);
         if (_following is { } leader && leader.Member.PeerId == peer)
             LoseLeader(leader, bond);
         CatchUp?.BondDown(bond);

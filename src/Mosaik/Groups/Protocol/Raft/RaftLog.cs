@@ -142,7 +142,7 @@ internal sealed partial class RaftLog
             _store.PrunePrefix(upTo < most ? upTo : most);
     }
 
-    /// <summary>Restarts the log after a snapshot that the state machine has loaded. See <see cref="ISyncHost.Install"/>.</summary>
+    /// <summary>Restarts the log after a snapshot that the state machine has loaded. See <see cref="ICatchUpHost.Install"/>.</summary>
     public void Install(
         PeerId leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? roster, LogCursor? shared)
     {

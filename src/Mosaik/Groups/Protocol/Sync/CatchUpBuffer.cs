@@ -2,27 +2,22 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>
-/// The leader's entries that arrive while a member catches up: contiguous, behind the target, and bounded.
-/// </summary>
+/// <summary>A bounded, contiguous run of the leader's entries that arrive during a catch-up.</summary>
 internal sealed class CatchUpBuffer(long maxBytes)
 {
     private readonly List<AppendEntries> _messages = [];
     private ulong _end;
     private long _bytes;
 
-    /// <summary>What the log has to contain before the buffer follows.</summary>
+    /// <summary>The entry that precedes the buffer, up to which the log must be fetched.</summary>
     public LogCursor Target { get; private set; }
 
-    /// <summary>The messages in order.</summary>
     public IReadOnlyList<AppendEntries> Messages => _messages;
 
     /// <summary>The greatest committed index the leader has announced.</summary>
     public LogIndex LeaderCommit { get; private set; }
 
-    /// <summary>
-    /// Takes a message in. At a hole, or when it grows too large, what was there is dropped and the target moves.
-    /// </summary>
+    /// <summary>Adds a message. A gap or an overflow discards the buffer and moves the target forward.</summary>
     public void Add(in AppendEntries message)
     {
         if (message.LeaderCommit > LeaderCommit)
@@ -48,7 +43,7 @@ internal sealed class CatchUpBuffer(long maxBytes)
         _bytes += message.Entries.Size;
     }
 
-    // Larger than the whole buffer: to be fetched like everything before it.
+    // A message that exceeds the whole buffer is fetched like the entries before it.
     private void SkipAlong(in AppendEntries message)
     {
         var last = message.Previous.Term;

@@ -2,33 +2,27 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>A machine that moves its state to other members by itself.</summary>
+/// <summary>A state machine that transfers its snapshots by its own means.</summary>
 internal interface IFetchingStore : IStateStore
 {
-    /// <summary>What others get in place of the state as it is now: pieces that say where it is to be had.</summary>
+    /// <summary>Returns pieces that describe where the current snapshot can be fetched.</summary>
     ISnapshotReader Offer();
 
-    /// <summary>Begins to get the state. Nothing of the machine changes.</summary>
+    /// <summary>Starts to fetch a snapshot, without changing the state machine.</summary>
     IStateFetch Fetch(PeerId source, IReadOnlyList<ReadOnlyMemory<byte>> pieces);
 }
 
-/// <summary>A state that the machine is getting by itself. One that nobody has looked at for some seconds is given up.</summary>
+/// <summary>A transfer that the state machine runs. It is canceled if it is not polled for several seconds.</summary>
 internal interface IStateFetch
 {
-    /// <summary>How far it is.</summary>
-    /// <param name="pieces">When it is done, what <see cref="IStateStore.Load"/> takes.</param>
+    /// <summary>Polls the transfer. When it is done, the pieces are the argument of <see cref="IStateStore.Load"/>.</summary>
     FetchProgress Look(out IReadOnlyList<ReadOnlyMemory<byte>> pieces);
 }
 
-/// <summary>What <see cref="IStateFetch.Look"/> found.</summary>
+/// <summary>The status of an <see cref="IStateFetch"/>.</summary>
 internal enum FetchProgress
 {
-    /// <summary>Not yet.</summary>
     Running,
-
-    /// <summary>The state is there.</summary>
     Done,
-
-    /// <summary>It will not come.</summary>
     Failed,
 }

@@ -1,31 +1,28 @@
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>The machine as something that can be saved and loaded.</summary>
+/// <summary>A state machine whose snapshots can be sent to other members.</summary>
 internal interface IStateStore : ISnapshotStore
 {
-    /// <summary>Replaces the state. An exception ends the group.</summary>
+    /// <summary>Replaces the state with a snapshot. An exception stops the group.</summary>
     void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces);
 
     /// <inheritdoc/>
     void ISnapshotStore.Restore(IReadOnlyList<ReadOnlyMemory<byte>> pieces, LogCursor cursor) => Load(pieces);
 }
 
-/// <summary>A state on its way to another member, or to the disk.</summary>
+/// <summary>Reads a snapshot piece by piece, for another member or for the journal.</summary>
 internal interface ISnapshotReader : IDisposable
 {
-    /// <summary>The next piece; never throws.</summary>
+    /// <summary>Returns the next piece. It never throws.</summary>
     SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece);
 }
 
-/// <summary>What <see cref="ISnapshotReader.TakeNext"/> found.</summary>
+/// <summary>The result of <see cref="ISnapshotReader.TakeNext"/>.</summary>
 internal enum SnapshotPiece
 {
-    /// <summary>A piece.</summary>
     Piece,
-
-    /// <summary>That was all.</summary>
     End,
 
-    /// <summary>The machine cannot save itself.</summary>
+    /// <summary>The state machine has failed to produce its snapshot.</summary>
     Failed,
 }

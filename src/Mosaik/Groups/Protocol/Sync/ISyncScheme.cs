@@ -3,37 +3,32 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>How members that are behind catch up: log replay, or snapshots.</summary>
+/// <summary>A wire protocol with which lagging members catch up: log replay, or snapshot transfer.</summary>
 internal interface ISyncScheme
 {
-    /// <summary>Whether the log is never pruned, so that it can be compared and replayed from its start.</summary>
-    bool KeepsHistory { get; }
+    /// <summary>Whether the log is never compacted, so that it can be compared and replayed from its start.</summary>
+    bool KeepsHistory => State is null;
 
-    /// <summary>Whether slices of received messages are kept; otherwise their memory is used again.</summary>
+    /// <summary>Whether slices of received messages are retained. Otherwise their buffers are reused.</summary>
     bool KeepsMessages => true;
 
-    /// <summary>How the state is kept on a disk; null where the history is.</summary>
+    /// <summary>The source of the journal's snapshots, or null if the journal stores the whole log.</summary>
     ISnapshotStore? State => null;
 
-    /// <summary>The part every member has, in every role.</summary>
-    ISyncProvider CreateProvider(ISyncHost host);
+    SyncProvider CreateProvider(ISyncHost host);
 
-    /// <summary>
-    /// The part of a member whose log does not contain what precedes the leader's entries; lives until it is complete,
-    /// or term, role, leader or the leader's bond change.
-    /// </summary>
-    ISyncCatchUp CreateCatchUp(ISyncHost host, BondView leader, in AppendEntries first);
+    /// <summary>Starts a catch-up, because the local log lacks the entry that precedes the leader's message.</summary>
+    CatchUp CreateCatchUp(ICatchUpHost host, BondView leader, in AppendEntries first);
 }
 
-/// <summary>What became of a message.</summary>
+/// <summary>The outcome of passing a message to a <see cref="SyncProvider"/>.</summary>
 internal enum SyncReception
 {
-    /// <summary>It was dealt with.</summary>
     Handled,
 
-    /// <summary>It is for the other part.</summary>
+    /// <summary>The message is a response, which belongs to the <see cref="CatchUp"/>.</summary>
     NotMine,
 
-    /// <summary>Nobody can read it; the bond is closed.</summary>
+    /// <summary>The message is a protocol violation, which closes the bond.</summary>
     Malformed,
 }

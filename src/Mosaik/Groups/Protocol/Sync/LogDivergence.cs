@@ -1,21 +1,16 @@
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>Finds where two logs part, as far as their terms tell: those of a log never fall, and each has one leader.</summary>
+/// <summary>Finds the divergence point of two logs from their terms, which never decrease along a log.</summary>
 internal static class LogDivergence
 {
-    /// <summary>
-    /// What a leader tells a member that has committed up to a cursor: the last entry that both can have; null when all of it may be
-    /// here, or nobody can tell.
-    /// </summary>
+    /// <summary>The last entry that the leader can share with a member's committed log, or null if no divergence can be proved.</summary>
     public static LogCursor? Before(ISyncHost leader, LogCursor committed) =>
         !leader.Settings.IsMajority && committed.Index >= leader.Log.Available.Start
             && LastShared(leader.Log, committed) is { } shared && shared != committed
             ? shared
             : null;
 
-    /// <summary>The last entry of a log that another log, which ends with a given entry, can have too; null when it is pruned.</summary>
-    /// <param name="log">The log.</param>
-    /// <param name="end">The last entry of the other one.</param>
+    /// <summary>The last entry that a log can share with another log that has the given end, or null if that entry was compacted.</summary>
     public static LogCursor? LastShared(ILogStore log, LogCursor end)
     {
         var first = log.Available.Start.Value;

@@ -4,120 +4,118 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-// What came back.
+// Handles responses.
 internal sealed partial class LogReplayCatchUp
 {
     private bool OnFetched(BondView sender, ReplayMessage.FetchResponse answer)
     {
-        if (!_host.IsWellFormed(answer.Entries))
+        if (!Host.IsWellFormed(answer.Entries))
             return false;
 
-        // Of two requests one can begin where the other compares: whichever has room for the answer can take it.
-        var part = _parts.FindOpen(
+        // Two requests can start at the same index because of the overlap. The response belongs to one that covers it.
+        var range = _ranges.FindOpen(
             sender.Peer, p => FirstAsked(p.Start) == answer.Range.Start.Value && answer.Range.End.Value < p.End);
         if (!sender.IsExtended)
-            _host.PlainPace.Answered(sender.Peer, answer.Entries.Count, answer.Entries.Size);
+            Host.LegacyBatchLimit.Answered(sender.Peer, answer.Entries.Count, answer.Entries.Size);
         if (answer.Entries.Count == 0)
         {
             OnNothing(sender);
             return true;
         }
 
-        // What was not asked for, or contradicts itself, is dropped.
-        if (part is null || answer.Range.Count != (ulong)answer.Entries.Count)
+        // Unsolicited and inconsistent responses are ignored.
+        if (range is null || answer.Range.Count != (ulong)answer.Entries.Count)
             return true;
         if (IsOfLaterTerm(answer.Entries))
         {
-            _parts.Drop(part);
-            Rest(sender);
+            _ranges.Drop(range);
+            BackOff(sender);
             return true;
         }
 
-        var isFromLeader = sender.Peer == _leader.Peer;
+        var isFromLeader = sender.Peer == Leader.Peer;
         if (!isFromLeader)
         {
-            _parts.SourceOf(sender.Peer).Succeed(
-                (int)(part.End - part.Start), answer.Entries.Count, answer.Entries.Size, _host.Now - part.AskedAt, _host.Now);
+            _ranges.SourceOf(sender.Peer).Succeed(
+                (int)(range.End - range.Start), answer.Entries.Count, answer.Entries.Size, Host.Now - range.AskedAt, Host.Now);
         }
 
         if (answer.Entries.LeastTerm == Term.One && !SharesBootstrap(sender, answer.Lineage))
         {
-            _parts.Drop(part);
+            _ranges.Drop(range);
             if (isFromLeader)
-                Rest(sender);
+                BackOff(sender);
             else
                 _distrusted.Add(sender.Peer);
             return true;
         }
 
         if (_probe > 0)
-            return OnProbed(part, answer.Entries);
-        if (answer.Range.End.Value < part.Start)
+            return OnProbed(range, answer.Entries);
+        if (answer.Range.End.Value < range.Start)
         {
-            OnOnlyOverlap(sender, part, answer.Entries);
+            OnOnlyOverlap(sender, range, answer.Entries);
             return true;
         }
 
-        part.Arrive(answer.Entries, answer.Range.End.Value + 1);
+        range.Arrive(answer.Entries, answer.Range.End.Value + 1);
         return Consume();
     }
 
     private void OnNothing(BondView sender)
     {
-        if (_parts.DropOpen(sender.Peer) > 0)
-            Rest(sender);
+        if (_ranges.DropOpen(sender.Peer) > 0)
+            BackOff(sender);
     }
 
-    // The entry for comparison alone filled the answer: once it is compared, the rest is asked for without it.
-    private void OnOnlyOverlap(BondView sender, RequestedPart<EntryBlock> part, EntryBlock entries)
+    // The overlapping entry filled the whole response. After it is compared, the range is requested without it.
+    private void OnOnlyOverlap(BondView sender, RequestedRange<EntryBlock> range, EntryBlock entries)
     {
-        _parts.Drop(part);
-        if (part.Start != _parts.Next || sender.Peer != _leader.Peer)
+        _ranges.Drop(range);
+        if (range.Start != _ranges.Next || sender.Peer != Leader.Peer)
         {
-            Rest(sender);
+            BackOff(sender);
             return;
         }
 
         foreach (var entry in entries)
         {
-            if (IsOwn(part.Start - 1, entry))
-                _comparedAt = part.Start;
+            if (MatchesLocal(range.Start - 1, entry))
+                _comparedAt = range.Start;
             else
-                _ = Refuse(part.Source);
+                _ = Refuse(range.Source);
         }
     }
 
-    private void Rest(BondView sender)
+    private void BackOff(BondView sender)
     {
-        if (sender.Peer == _leader.Peer)
-            _leaderRestUntil = _host.Now + AskInterval;
+        if (sender.Peer == Leader.Peer)
+            _leaderBackoffUntil = Host.Now + AskInterval;
         else
             _offers.Remove(sender.Peer);
     }
 
-    // Terms ascend along a log: what is later than the target is of a leader that this node does not know yet. The
-    // sender may be that leader.
-    private bool IsOfLaterTerm(EntryBlock entries) => entries.GreatestTerm > _buffer.Target.Term;
+    // An entry with a later term than the target comes from a leader that this node does not know yet.
+    private bool IsOfLaterTerm(EntryBlock entries) => entries.GreatestTerm > Buffered.Target.Term;
 
-    // The leader itself may have lost the lead since it sent what is followed here, and have taken over another
-    // founding.
+    // The leader itself may have stepped down and adopted another bootstrap since its last message.
     private bool SharesBootstrap(BondView sender, UniqueId? lineage)
     {
-        if (_host.Settings.IsMajority)
+        if (Host.Settings.IsMajority)
             return true;
-        if (sender.Peer == _leader.Peer)
-            return !sender.IsExtended || lineage == _lineage;
-        return sender.IsExtended && _leader.IsExtended && lineage is not null && lineage == _lineage;
+        if (sender.Peer == Leader.Peer)
+            return !sender.IsExtended || lineage == LeaderLineage;
+        return sender.IsExtended && Leader.IsExtended && lineage is not null && lineage == LeaderLineage;
     }
 
-    private bool OnProbed(RequestedPart<EntryBlock> part, EntryBlock entries)
+    private bool OnProbed(RequestedRange<EntryBlock> range, EntryBlock entries)
     {
-        _parts.Drop(part);
+        _ranges.Drop(range);
         foreach (var entry in entries)
         {
-            if (IsOwn(_probe, entry))
+            if (MatchesLocal(_probe, entry))
             {
-                _parts.Advance(_probe + 1);
+                _ranges.Advance(_probe + 1);
                 _probe = 0;
                 return TryFinish();
             }

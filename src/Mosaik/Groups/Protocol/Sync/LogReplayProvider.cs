@@ -2,28 +2,23 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>Serves entries: the leader any it has, others what is committed, whoever is not online nothing.</summary>
+/// <summary>Serves log entries. The leader serves all of its entries, and an online follower serves the committed ones.</summary>
 /// <remarks>
-/// An answer holds at most one batch and 4 MiB of entries, but at least one entry. Plain members have rules of their own:
-/// <see cref="PlainReaders"/>.
+/// A response has at least one entry, and otherwise at most one batch and 4 MiB. <see cref="LegacyReplayServer"/> serves legacy peers.
 /// </remarks>
-internal sealed class LogReplayProvider : ISyncProvider
+internal sealed class LogReplayProvider : SyncProvider
 {
     private readonly ISyncHost _host;
-    private readonly PlainReaders _plain;
+    private readonly LegacyReplayServer _legacy;
     private readonly List<LogEntry> _answer = [];
 
     public LogReplayProvider(ISyncHost host)
     {
         _host = host;
-        _plain = new PlainReaders(host, () => Served);
+        _legacy = new LegacyReplayServer(host, () => Served);
     }
 
-    /// <inheritdoc/>
-    public LogIndex SafeToPrune => LogIndex.Zero;
-
-    /// <inheritdoc/>
-    public TimeSpan NextDeadline => _plain.NextDeadline;
+    public override TimeSpan NextDeadline => _legacy.NextDeadline;
 
     private LogRange Served
     {
@@ -37,15 +32,14 @@ internal sealed class LogReplayProvider : ISyncProvider
         }
     }
 
-    /// <inheritdoc/>
-    public SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message)
+    public override SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
         switch (ReplayMessage.Read(message, sender.IsExtended))
         {
             case null:
                 return SyncReception.Malformed;
             case ReplayMessage.AvailabilityRequest when !sender.IsExtended:
-                _plain.Offer(sender);
+                _legacy.Offer(sender);
                 return SyncReception.Handled;
             case ReplayMessage.AvailabilityRequest:
                 _host.Send(sender.Peer, ReplayMessage.AvailabilityResponseFrame(Served, _host.LineageToSend));
@@ -53,7 +47,7 @@ internal sealed class LogReplayProvider : ISyncProvider
             case ReplayMessage.FetchRequest request when request.Range.IsEmpty:
                 return SyncReception.Malformed;
             case ReplayMessage.FetchRequest request when !sender.IsExtended:
-                _plain.Fetch(sender, request.Range);
+                _legacy.Fetch(sender, request.Range);
                 return SyncReception.Handled;
             case ReplayMessage.FetchRequest request:
                 Serve(sender, request.Range);
@@ -63,23 +57,9 @@ internal sealed class LogReplayProvider : ISyncProvider
         }
     }
 
-    /// <inheritdoc/>
-    public void Committed(LogCursor committed)
-    {
-        // Nothing depends on it: entries are read when they are asked for.
-    }
+    public override void BondDown(BondView bond) => _legacy.Forget(bond.Peer);
 
-    /// <inheritdoc/>
-    public void BondUp(BondView bond)
-    {
-        // Members that catch up ask.
-    }
-
-    /// <inheritdoc/>
-    public void BondDown(BondView bond) => _plain.Forget(bond.Peer);
-
-    /// <inheritdoc/>
-    public void Advance(TimeSpan now) => _plain.Advance(now);
+    public override void Advance(TimeSpan now) => _legacy.Advance(now);
 
     private void Serve(BondView sender, LogRange asked)
     {

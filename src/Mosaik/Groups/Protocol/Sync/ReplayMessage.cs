@@ -105,15 +105,15 @@ internal abstract record ReplayMessage
         LogRange.TryRead(ref reader, out range)
         && ((RaftWire.IsSane(range.Start) && RaftWire.IsSane(range.End)) || reader.Fail(PostcardError.TooLarge));
 
-    /// <summary>What do you have?</summary>
+    /// <summary>Asks which entries a member can serve.</summary>
     internal sealed record AvailabilityRequest : ReplayMessage;
 
-    /// <summary>From the last pruned index up to the last one served.</summary>
+    /// <summary>The range from the last compacted index to the last index that is served.</summary>
     internal sealed record AvailabilityResponse(LogRange Range, UniqueId? Lineage) : ReplayMessage;
 
-    /// <summary>Give me these.</summary>
+    /// <summary>Requests a range of entries.</summary>
     internal sealed record FetchRequest(LogRange Range) : ReplayMessage;
 
-    /// <summary>What there is of them; 0..=0 when nothing.</summary>
+    /// <summary>The available part of the requested range, or 0..=0 if there is none.</summary>
     internal sealed record FetchResponse(LogRange Range, EntryBlock Entries, UniqueId? Lineage) : ReplayMessage;
 }

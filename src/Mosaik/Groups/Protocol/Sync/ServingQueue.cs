@@ -3,23 +3,18 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>
-/// Requests for parts of a state. One is served per turn, in their order: members ask for many at a time, and the other work of the
-/// group waits for no more than one.
-/// </summary>
-/// <typeparam name="T">What is asked for.</typeparam>
+/// <summary>Queues requests for snapshot chunks and serves one per step, so that a pipelining receiver does not stall the group.</summary>
 internal sealed class ServingQueue<T>(ISyncHost host)
 {
-    /// <summary>Of one member. Who waits for answers never asks for so many; what is beyond it stays without one.</summary>
-    private const int MostWaiting = 64;
+    /// <summary>The limit per member, which exceeds any receiver's window. Further requests are ignored.</summary>
+    private const int MaxQueued = 64;
 
     private readonly List<(BondView Requester, T Request)> _waiting = [];
     private bool _isTurnTaken;
 
-    /// <summary>When the next turn is due.</summary>
     public TimeSpan NextDeadline => _waiting.Count > 0 ? host.Now : TimeSpan.MaxValue;
 
-    /// <summary>Whether to serve a request at once; otherwise it waits for its turn.</summary>
+    /// <summary>Returns true if a request can be served immediately, and queues it otherwise.</summary>
     public bool TryBegin(BondView requester, T request)
     {
         if (!_isTurnTaken)
@@ -28,12 +23,12 @@ internal sealed class ServingQueue<T>(ISyncHost host)
             return true;
         }
 
-        if (_waiting.Count(w => w.Requester == requester) < MostWaiting)
+        if (_waiting.Count(w => w.Requester == requester) < MaxQueued)
             _waiting.Add((requester, request));
         return false;
     }
 
-    /// <summary>A turn begins: the request to serve in it, if one waits.</summary>
+    /// <summary>Starts a step, and returns the request to serve in it.</summary>
     public bool TryNext([MaybeNullWhen(false)] out BondView requester, [MaybeNullWhen(false)] out T request)
     {
         _isTurnTaken = _waiting.Count > 0;
@@ -43,6 +38,5 @@ internal sealed class ServingQueue<T>(ISyncHost host)
         return _isTurnTaken;
     }
 
-    /// <summary>A bond has ended.</summary>
     public void Forget(BondView requester) => _waiting.RemoveAll(w => w.Requester == requester);
 }

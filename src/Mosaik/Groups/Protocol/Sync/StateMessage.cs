@@ -6,9 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>
-/// The messages by which states travel, behind those of log replay (docs/protocol/groups.md#snapshots).
-/// </summary>
+/// <summary>The messages of snapshot transfer, which extend those of log replay (docs/protocol/groups.md#snapshots).</summary>
 internal abstract record StateMessage
 {
     private const int MaxSmall = 128 + MessageTail.MaxLength;
@@ -32,7 +30,7 @@ internal abstract record StateMessage
     public static bool IsOne(ReadOnlySpan<byte> message) =>
         message.Length > 1 && message[1] is >= (byte)Kind.Compare and <= (byte)Kind.Unavailable;
 
-    /// <summary>Reads one; bytes are slices of it.</summary>
+    /// <summary>Returns null for a malformed message. A piece is a slice of the message.</summary>
     public static StateMessage? Read(ReadOnlyMemory<byte> message, int voters)
     {
         var reader = new PostcardReader(message.Span);
@@ -40,15 +38,13 @@ internal abstract record StateMessage
             return null;
         StateMessage? value = (Kind)kind switch
         {
-            Kind.Compare => TryReadCursor(ref reader, out var cursor) ? new Compare(cursor, null) : null,
-            Kind.Compared => TryReadCursor(ref reader, out var cursor) && reader.TryReadBool(out var isSame)
-                ? new Compared(cursor, isSame)
-                : null,
-            Kind.Request => reader.TryReadUInt64(out var id) ? new Request(id) : null,
+            Kind.Compare => new Compare(reader.ReadCursor(), null),
+            Kind.Compared => new Compared(reader.ReadCursor(), reader.ReadBool()),
+            Kind.Request => new Request(reader.ReadUInt64()),
             Kind.Offer => ReadOffer(ref reader, voters),
-            Kind.Next => reader.TryReadUInt64(out var id) ? new Next(id) : null,
-            Kind.Piece => ReadPiece(ref reader, message),
-            Kind.Unavailable => reader.TryReadUInt64(out var id) ? new Unavailable(id) : null,
+            Kind.Next => new Next(reader.ReadUInt64()),
+            Kind.Piece => new Piece(reader.ReadUInt64(), reader.ReadBool(), reader.ReadSlice(message)),
+            Kind.Unavailable => new Unavailable(reader.ReadUInt64()),
             _ => null,
         };
         if (value is Offer plain && TermHistory.FindIn(reader) is { IsEmpty: false } found)
@@ -57,7 +53,7 @@ internal abstract record StateMessage
             value = TermHistory.Read(ref field) is { } terms && terms.Last == plain.Anchor ? plain with { Terms = terms } : null;
         }
 
-        if (value is null || !MessageTail.TryRead(ref reader, isExtended: true, out var tail))
+        if (value is null || !reader.IsValid() || !MessageTail.TryRead(ref reader, isExtended: true, out var tail))
             return null;
         return value switch
         {
@@ -67,12 +63,11 @@ internal abstract record StateMessage
         };
     }
 
-    /// <summary>Serializes it.</summary>
     public SharedFrame ToFrame()
     {
-        var roster = this is Offer { VoterSet: { } entry } ? entry.Entry.Encode().ToArray() : null;
+        var config = this is Offer { VoterSet: { } entry } ? entry.Entry.Encode().ToArray() : null;
         var rest = this is Piece { Bytes.Length: var length } ? length : this is Offer ? TermHistory.MaxLength : 0;
-        var frame = SharedFrame.Rent(checked(MaxSmall + (roster?.Length ?? 0) + rest));
+        var frame = SharedFrame.Rent(checked(MaxSmall + (config?.Length ?? 0) + rest));
         var writer = RaftFrames.Begin(frame, RaftMessageKind.StateSync);
         switch (this)
         {
@@ -92,11 +87,11 @@ internal abstract record StateMessage
             case Offer offer:
                 WriteId(ref writer, Kind.Offer, offer.Id);
                 offer.Anchor.Write(ref writer);
-                writer.WriteOption(roster is not null);
+                writer.WriteOption(config is not null);
                 if (offer.VoterSet is { } last)
                 {
                     last.Index.Write(ref writer);
-                    writer.WriteBytes(roster);
+                    writer.WriteBytes(config);
                 }
 
                 new MessageTail(offer.Lineage, null).Write(ref writer);
@@ -133,50 +128,42 @@ internal abstract record StateMessage
         writer.WriteBytes(value.Written);
     }
 
-    private static bool TryReadCursor(scoped ref PostcardReader reader, out LogCursor cursor) =>
-        LogCursor.TryRead(ref reader, out cursor) && RaftWire.IsSane(cursor);
-
     private static Offer? ReadOffer(scoped ref PostcardReader reader, int voters)
     {
-        if (!reader.TryReadUInt64(out var id) || !TryReadCursor(ref reader, out var anchor)
-            || anchor.Index.IsZero || !reader.TryReadOption(out var hasRoster) || hasRoster != (voters > 0))
+        var offer = new Offer(reader.ReadUInt64(), reader.ReadCursor(), null, null);
+        if (offer.Anchor.Index.IsZero || reader.ReadBool() != (voters > 0))
             return null;
-        if (!hasRoster)
-            return new Offer(id, anchor, null, null);
-        return LogIndex.TryRead(ref reader, out var index) && index <= anchor.Index && reader.TryReadBytes(out var bytes)
-            && ConfigEntry.TryRead(bytes, voters, out var entry) && entry is not null
-                ? new Offer(id, anchor, (index, entry), null)
-                : null;
+        if (voters == 0)
+            return offer;
+        var index = reader.ReadIndex();
+        return index <= offer.Anchor.Index && ConfigEntry.TryRead(reader.ReadBytes(), voters, out var entry) && entry is not null
+            ? offer with { VoterSet = (index, entry) }
+            : null;
     }
 
-    private static Piece? ReadPiece(scoped ref PostcardReader reader, ReadOnlyMemory<byte> message) =>
-        reader.TryReadUInt64(out var id) && reader.TryReadBool(out var isEnd) && reader.TryReadBytes(out var bytes)
-            ? new Piece(id, isEnd, message.Slice(reader.Position - bytes.Length, bytes.Length))
-            : null;
-
-    /// <summary>Is this entry in your log, and everything behind it?</summary>
+    /// <summary>Asks the leader whether its log has an entry and all later ones.</summary>
     internal sealed record Compare(LogCursor Cursor, UniqueId? Lineage) : StateMessage;
 
-    /// <summary>The leader's answer.</summary>
+    /// <summary>The response to <see cref="Compare"/>.</summary>
     internal sealed record Compared(LogCursor Cursor, bool IsSame) : StateMessage;
 
-    /// <summary>Save your state for me.</summary>
+    /// <summary>Asks a member to take a snapshot.</summary>
     internal sealed record Request(ulong Id) : StateMessage;
 
-    /// <summary>It is that after this entry. In Majority with the roster it stands on.</summary>
+    /// <summary>Offers a snapshot that ends at the anchor, with its voter configuration if the group has one.</summary>
     internal sealed record Offer(
         ulong Id, LogCursor Anchor, (LogIndex Index, ConfigEntry Entry)? VoterSet, UniqueId? Lineage) : StateMessage
     {
-        /// <summary>In Available: what the state has come from.</summary>
+        /// <summary>With Safety.Available, the terms of the snapshot's history.</summary>
         public TermHistory? Terms { get; init; }
     }
 
-    /// <summary>The next piece.</summary>
+    /// <summary>Requests the next piece.</summary>
     internal sealed record Next(ulong Id) : StateMessage;
 
-    /// <summary>A piece, or the end of it.</summary>
+    /// <summary>A piece of the snapshot, or its end.</summary>
     internal sealed record Piece(ulong Id, bool IsEnd, ReadOnlyMemory<byte> Bytes) : StateMessage;
 
-    /// <summary>Not from here.</summary>
+    /// <summary>Refuses or aborts a transfer.</summary>
     internal sealed record Unavailable(ulong Id) : StateMessage;
 }

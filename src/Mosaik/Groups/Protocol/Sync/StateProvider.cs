@@ -3,30 +3,21 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>
-/// Serves entries of the retained tail, and the state: saved when a member asks, read piece by piece as fast as it takes
-/// them.
-/// </summary>
-/// <remarks>At most one state per member is under way; one that nobody reads for a while is dropped.</remarks>
-internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedTail tail, TermHistory terms) : ISyncProvider
+/// <summary>Serves the retained log tail and snapshots. A snapshot is taken on request, and is read at the pace of its receiver.</summary>
+/// <remarks>Each member has at most one transfer, which expires when it is idle.</remarks>
+internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedTail tail, TermHistory terms) : SyncProvider
 {
-    private static readonly TimeSpan LongestPause = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(2);
 
     private readonly LogReplayProvider _entries = new(host);
     private readonly SortedDictionary<PeerId, Transfer> _transfers = [];
     private readonly ServingQueue<ulong> _asked = new(host);
 
-    /// <inheritdoc/>
-    public LogIndex SafeToPrune => tail.SafeToPrune;
+    public override TermHistory? Terms => terms;
 
-    /// <inheritdoc/>
-    public TermHistory? Terms => terms;
+    public override RetainedTail? Tail => tail;
 
-    /// <inheritdoc/>
-    public RetainedTail? Tail => tail;
-
-    /// <inheritdoc/>
-    public TimeSpan NextDeadline
+    public override TimeSpan NextDeadline
     {
         get
         {
@@ -37,8 +28,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
         }
     }
 
-    /// <inheritdoc/>
-    public SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message)
+    public override SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
         if (!StateMessage.IsOne(message.Span))
             return _entries.Receive(sender, message);
@@ -62,29 +52,20 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
         }
     }
 
-    /// <inheritdoc/>
-    public void Committed(LogCursor committed)
+    public override void Committed(LogCursor committed)
     {
-        tail.Advance(committed.Index);
+        base.Committed(committed);
         if (!host.Settings.IsMajority)
             terms.Advance(host.Log, committed);
     }
 
-    /// <inheritdoc/>
-    public void BondUp(BondView bond)
-    {
-        // Members that catch up ask.
-    }
-
-    /// <inheritdoc/>
-    public void BondDown(BondView bond)
+    public override void BondDown(BondView bond)
     {
         End(bond.Peer);
         _asked.Forget(bond);
     }
 
-    /// <inheritdoc/>
-    public void Advance(TimeSpan now)
+    public override void Advance(TimeSpan now)
     {
         if (_asked.TryNext(out var requester, out var id))
             Continue(requester, id);
@@ -96,7 +77,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     {
         var isServed = IsServed(sender, compare);
 
-        // What the member has committed behind this is lost, which it cannot see: the state it gets may be further.
+        // The member cannot detect its rollback from the snapshot, which may have a higher index, so it is told the divergence point.
         if (!isServed && LogDivergence.Before(host, compare.Cursor) is { } shared)
             Send(sender, new StateMessage.Compared(shared, IsSame: true));
         Send(sender, new StateMessage.Compared(compare.Cursor, isServed));
@@ -120,7 +101,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
         }
 
         var state = store is IFetchingStore fetching ? fetching.Offer() : store.Save();
-        _transfers.Add(sender.Peer, new Transfer(id, state) { Until = host.Now + LongestPause });
+        _transfers.Add(sender.Peer, new Transfer(id, state) { Until = host.Now + IdleTimeout });
         Send(sender, new StateMessage.Offer(id, host.Committed, host.CommittedConfigEntry, host.LineageToSend)
         {
             Terms = terms.Last == host.Committed ? terms : null,
@@ -135,7 +116,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
             return;
         }
 
-        transfer.Until = host.Now + LongestPause;
+        transfer.Until = host.Now + IdleTimeout;
         var found = transfer.State.TakeNext(out var piece);
         if (found != SnapshotPiece.Piece)
             End(sender.Peer);
@@ -152,12 +133,8 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
 
     private void Send(BondView to, StateMessage message) => host.Send(to.Peer, message.ToFrame());
 
-    private sealed class Transfer(ulong id, ISnapshotReader state)
+    private sealed record Transfer(ulong Id, ISnapshotReader State)
     {
-        public ulong Id => id;
-
-        public ISnapshotReader State => state;
-
         public TimeSpan Until { get; set; }
     }
 }

@@ -3,14 +3,11 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>
-/// Where each term of a history ends. Term and index name one entry everywhere, so two of these tell exactly where their histories part,
-/// though neither log goes back so far.
-/// </summary>
-/// <remarks>In groups with Rust members two leaders can have one term: the place that is found may be too late then.</remarks>
+/// <summary>The last index of each term. Two term histories give the exact divergence point of two logs, even after compaction.</summary>
+/// <remarks>With Rust members, two leaders can share a term, so the computed point may be too late.</remarks>
 internal sealed class TermHistory
 {
-    /// <summary>The TLV whose value begins with them.</summary>
+    /// <summary>The TLV whose value starts with a term history.</summary>
     public const ulong TlvType = 0x15;
 
     /// <summary>The most bytes <see cref="Write"/> takes.</summary>
@@ -22,13 +19,13 @@ internal sealed class TermHistory
 
     private TermHistory(List<LogCursor> ends) => _ends = ends;
 
-    /// <summary>The last entry of each term, ascending. Begins with the place before the first entry, as long as it is known from there on.</summary>
+    /// <summary>The last entry of each term, in ascending order. A complete history starts with the zero cursor.</summary>
     public IReadOnlyList<LogCursor> All => _ends;
 
     /// <summary>The last entry.</summary>
     public LogCursor Last => _ends[^1];
 
-    /// <summary>Those of a history of which nothing is known before an entry.</summary>
+    /// <summary>Creates a history that is unknown before an entry.</summary>
     public static TermHistory Since(LogCursor first) => new([first]);
 
     /// <summary>Reads what <see cref="Write"/> wrote; null when it is malformed.</summary>
@@ -48,7 +45,7 @@ internal sealed class TermHistory
         return new TermHistory(ends);
     }
 
-    /// <summary>The value of that TLV among those behind a message; empty when it is not there.</summary>
+    /// <summary>Returns the value of that TLV in a message's tail, or an empty span.</summary>
     public static ReadOnlySpan<byte> FindIn(PostcardReader tail)
     {
         while (!tail.IsAtEnd && tail.TryReadUInt64(out var type) && tail.TryReadBytes(out var value))
@@ -60,7 +57,7 @@ internal sealed class TermHistory
         return default;
     }
 
-    /// <summary>The history goes on to an entry, without a term in between.</summary>
+    /// <summary>Extends the history to an entry of the same or the next term in the log.</summary>
     public void Advance(LogCursor last)
     {
         if (_ends[^1].Term == last.Term)
@@ -74,7 +71,9 @@ internal sealed class TermHistory
         _ends.Add(last);
     }
 
-    /// <summary>The history goes on to an entry of a log. One that does not have <see cref="Last"/> is all that is known.</summary>
+    /// <summary>
+    /// Extends the history to an entry of a log. If the log lacks <see cref="Last"/>, the history restarts where the log does.
+    /// </summary>
     public void Advance(ILogStore log, LogCursor last)
     {
         var start = log.Available.Start;
@@ -91,14 +90,13 @@ internal sealed class TermHistory
         LogCursor At(LogIndex index) => new(log.TermAt(index) ?? last.Term, index);
     }
 
-    /// <summary>The history is another one.</summary>
     public void ResetTo(TermHistory other)
     {
         _ends.Clear();
         _ends.AddRange(other._ends);
     }
 
-    /// <summary>A copy that goes on to an entry, and no further.</summary>
+    /// <summary>Returns a copy that is extended to an entry.</summary>
     public TermHistory At(LogCursor last)
     {
         var copy = new TermHistory([.. _ends]);
@@ -106,14 +104,14 @@ internal sealed class TermHistory
         return copy;
     }
 
-    /// <summary>Those of another history that has an entry: before its term, if this one has that term too, both are the same.</summary>
+    /// <summary>Infers another log's history from one of its entries. If both have that term, the earlier terms are equal.</summary>
     public TermHistory Towards(LogCursor entry)
     {
         var at = _ends.FindLastIndex(e => e.Term == entry.Term);
         return at > 0 && _ends[at - 1].Index < entry.Index ? new([.. _ends[..at], entry]) : Since(entry);
     }
 
-    /// <summary>The last entry that two histories of one founding have in common; null when that is too long ago.</summary>
+    /// <summary>The last common entry of two histories of one bootstrap, or null if it is older than either history.</summary>
     public LogCursor? LastShared(TermHistory other)
     {
         for (var i = _ends.Count - 1; i >= 0; i--)
@@ -126,10 +124,9 @@ internal sealed class TermHistory
         return null;
     }
 
-    /// <summary>The last entry that a history which ends in a term can have, too; null when that is too long ago.</summary>
+    /// <summary>The last entry whose term is at most the given one, or null if it is older than this history.</summary>
     public LogCursor? LastUpTo(Term term) => _ends.FindLastIndex(e => e.Term <= term) is >= 0 and var at ? _ends[at] : null;
 
-    /// <summary>Writes them.</summary>
     public void Write(ref PostcardWriter writer)
     {
         writer.WriteCount(_ends.Count);

@@ -1,4 +1,5 @@
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
@@ -35,11 +36,11 @@ internal abstract record ForwardMessage
         {
             Kind.Command => ReadCommand(ref reader, message),
             Kind.CommandAck => ReadAck(ref reader),
-            Kind.Query => ReadQuery(ref reader, message),
-            Kind.QueryResponse => ReadResponse(ref reader, message),
+            Kind.Query => new Query(reader.ReadSlice(message), reader.ReadUInt64()),
+            Kind.QueryResponse => new QueryResponse(reader.ReadUInt64(), reader.ReadSlice(message), reader.ReadIndex()),
             _ => null,
         };
-        if (value is null || !MessageTail.TryRead(ref reader, isExtended, out var tail))
+        if (value is null || !reader.IsValid() || !MessageTail.TryRead(ref reader, isExtended, out var tail))
             return null;
         if (value is Command command)
             command.Term = tail.Term;
@@ -51,14 +52,9 @@ internal abstract record ForwardMessage
         if (!reader.TryReadCount(1, out var count) || count == 0)
             return null;
         var commands = new List<ReadOnlyMemory<byte>>(PostcardReader.InitialCapacity(count, 16));
-        for (var i = 0; i < count; i++)
-        {
-            if (!reader.TryReadBytes(out var command))
-                return null;
-            commands.Add(message.Slice(reader.Position - command.Length, command.Length));
-        }
-
-        return RaftWire.TryReadOptional(ref reader, out var id) ? new Command(commands, id) : null;
+        for (var i = 0; i < count && reader.IsValid(); i++)
+            commands.Add(reader.ReadSlice(message));
+        return new Command(commands, reader.ReadBool() ? reader.ReadUInt64() : null);
     }
 
     private static CommandAck? ReadAck(scoped ref PostcardReader reader) =>
@@ -66,24 +62,6 @@ internal abstract record ForwardMessage
         && RaftWire.IsSane(range.End) && !range.Start.IsZero && !range.IsEmpty
             ? new CommandAck(id, range)
             : null;
-
-    private static Query? ReadQuery(scoped ref PostcardReader reader, ReadOnlyMemory<byte> message)
-    {
-        if (!reader.TryReadBytes(out var query))
-            return null;
-        var bytes = message.Slice(reader.Position - query.Length, query.Length);
-        return reader.TryReadUInt64(out var id) ? new Query(bytes, id) : null;
-    }
-
-    private static QueryResponse? ReadResponse(scoped ref PostcardReader reader, ReadOnlyMemory<byte> message)
-    {
-        if (!reader.TryReadUInt64(out var id) || !reader.TryReadBytes(out var result))
-            return null;
-        var bytes = message.Slice(reader.Position - result.Length, result.Length);
-        return LogIndex.TryRead(ref reader, out var position) && RaftWire.IsSane(position)
-            ? new QueryResponse(id, bytes, position)
-            : null;
-    }
 
     /// <summary>Commands to append, without kind bytes. A request id asks for an acknowledgement.</summary>
     internal sealed record Command(List<ReadOnlyMemory<byte>> Commands, ulong? RequestId) : ForwardMessage

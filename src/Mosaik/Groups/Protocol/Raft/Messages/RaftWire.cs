@@ -57,18 +57,12 @@ internal static class RaftWire
             && LogCursor.TryRead(ref reader, out _) && reader.TryReadUInt64(out var count) && count > 0;
     }
 
-    /// <summary>Reads an optional 64-bit integer.</summary>
-    public static bool TryReadOptional(scoped ref PostcardReader reader, out ulong? value)
-    {
-        value = null;
-        if (!reader.TryReadOption(out var isSome))
-            return false;
-        if (!isSome)
-            return true;
-        var read = reader.TryReadUInt64(out var number);
-        value = number;
-        return read;
-    }
+    /// <summary>Reads a cursor in the manner of <see cref="PostcardFields"/>, and checks its range.</summary>
+    public static LogCursor ReadCursor(this ref PostcardReader reader) =>
+        LogCursor.TryRead(ref reader, out var cursor) && reader.Require(IsSane(cursor)) ? cursor : default;
+
+    /// <summary>Reads an index in the manner of <see cref="PostcardFields"/>, and checks its range.</summary>
+    public static LogIndex ReadIndex(this ref PostcardReader reader) => new(reader.ReadUInt64(NumberLimit - 1));
 }
 
 /// <summary>The wire tags of the Raft messages.</summary>

@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// By terms alone, the side that had to elect a leader would win, which is the side of the flaky node. Both sides compare the same two
 /// descriptions, so they agree. No description is sent once all bonds are old, so no refusal is permanent.
 /// </remarks>
-internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, BootstrapHistory history, ISyncProvider provider)
+internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, BootstrapHistory history, SyncProvider provider)
 {
     /// <summary>How long a bond counts as new. This exceeds the time that the sides need to agree on a leader.</summary>
     private static readonly TimeSpan MeetingTime = TimeSpan.FromSeconds(10);

@@ -5,29 +5,25 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-/// <summary>
-/// The roster that a state stands on, in groups that have one: the entry as it is in the log, and its index.
-/// </summary>
-internal sealed class RosterAt(LogIndex index, ReadOnlyMemory<byte> entry)
+/// <summary>The voter configuration of a snapshot: its encoded log entry and that entry's index.</summary>
+internal sealed class SnapshotVoters(LogIndex index, ReadOnlyMemory<byte> entry)
 {
     private const int MaxVarint = 10;
 
-    /// <summary>The roster of a group's committed state; null where there is none.</summary>
-    public static RosterAt? Of((LogIndex Index, ConfigEntry Entry)? roster) =>
-        roster is { } known ? new RosterAt(known.Index, known.Entry.Encode()) : null;
+    public static SnapshotVoters? Of((LogIndex Index, ConfigEntry Entry)? config) =>
+        config is { } known ? new SnapshotVoters(known.Index, known.Entry.Encode()) : null;
 
     /// <summary>Reads what <see cref="Encode"/> wrote.</summary>
-    public static bool TryRead(ReadOnlySpan<byte> bytes, out RosterAt? roster)
+    public static bool TryRead(ReadOnlySpan<byte> bytes, out SnapshotVoters? config)
     {
         var reader = new PostcardReader(bytes);
-        roster = null;
+        config = null;
         if (!LogIndex.TryRead(ref reader, out var index) || !RaftWire.IsSane(index))
             return false;
-        roster = new RosterAt(index, reader.Unread.ToArray());
+        config = new SnapshotVoters(index, reader.Unread.ToArray());
         return true;
     }
 
-    /// <summary>Index and entry.</summary>
     public ReadOnlyMemory<byte> Encode()
     {
         var bytes = new byte[MaxVarint + entry.Length];
@@ -37,11 +33,10 @@ internal sealed class RosterAt(LogIndex index, ReadOnlyMemory<byte> entry)
         return bytes.AsMemory(0, writer.Position);
     }
 
-    /// <summary>The roster in a group of so many voters; null when the entry is none for it.</summary>
+    /// <summary>Decodes the entry. Returns null if it is invalid for a group with this number of voters.</summary>
     public (LogIndex Index, ConfigEntry Entry)? In(int voters) =>
         ConfigEntry.TryRead(entry.Span, voters, out var read) && read is not null ? (index, read) : null;
 
-    /// <summary>Whether two say the same.</summary>
-    public static bool AreSame(RosterAt? one, RosterAt? other) =>
+    public static bool AreSame(SnapshotVoters? one, SnapshotVoters? other) =>
         (one?.Encode() ?? default).Span.SequenceEqual((other?.Encode() ?? default).Span);
 }

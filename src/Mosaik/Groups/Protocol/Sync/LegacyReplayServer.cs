@@ -4,23 +4,18 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>
-/// Serves entries to plain members, which send no extension block (docs/protocol/groups.md#plain-members).
-/// </summary>
+/// <summary>Serves entries to legacy peers, such as Rust members (docs/protocol/groups.md#plain-members).</summary>
 /// <remarks>
-/// <para>A Rust member shares out what it lacks among all that offer it, and takes an answer for all that it asked for:
-/// after a shorter or an empty one it may wait for ever. So it gets the whole range; what cannot be served yet is served
-/// as soon as it can be.</para>
-/// <para>It asks only once what there is, and is told when there is more. Only whole messages count as signs of life there,
-/// for about 4 s: it is offered what fits into one answer, and the next part behind that answer. Where its log ends is not
-/// known before it asks for entries: if it does not, it needs later ones, and everything is offered.</para>
+/// A Rust member can wait forever after a partial response, so a request is held until its whole range can be served. It also times out
+/// after about 4 s without a complete message, so it is offered only what fits into one response, and more after each response. Its log
+/// position is unknown until its first request: if none arrives, the whole log is offered.
 /// </remarks>
-internal sealed class PlainReaders(ISyncHost host, Func<LogRange> served)
+internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
 {
     private const int PerEntry = 20;
     private const long MostBytes = RaftWire.MaxPayload - RaftWire.Overhead;
-    private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan LongestAnswer = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan OfferTimeout = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Retry = TimeSpan.FromMilliseconds(100);
 
     private readonly SortedDictionary<PeerId, Reader> _readers = [];
@@ -37,11 +32,11 @@ internal sealed class PlainReaders(ISyncHost host, Func<LogRange> served)
         }
     }
 
-    // Under a leader that is not plain that one serves alone: only so does it know what the next part is.
+    // A .NET leader serves alone, because only then does it know which range comes next.
     private ulong LastOffered => host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { IsExtended: false })
         ? served().End.Value : 0;
 
-    /// <summary>A member begins to catch up, and wants to know what there is.</summary>
+    /// <summary>Handles an availability request.</summary>
     public void Offer(BondView member)
     {
         if (!_readers.TryGetValue(member.Peer, out var reader))
@@ -51,7 +46,6 @@ internal sealed class PlainReaders(ISyncHost host, Func<LogRange> served)
         Offer(member.Peer, reader, EndOfAnswer(reader.Next));
     }
 
-    /// <summary>A member asks for entries.</summary>
     public void Fetch(BondView member, LogRange asked)
     {
         if (!_readers.TryGetValue(member.Peer, out var reader))
@@ -63,10 +57,9 @@ internal sealed class PlainReaders(ISyncHost host, Func<LogRange> served)
         TryServe(member.Peer, reader);
     }
 
-    /// <summary>The bond is gone.</summary>
     public void Forget(PeerId member) => _readers.Remove(member);
 
-    /// <summary>Serves what had to wait, and offers what is new.</summary>
+    /// <summary>Serves held requests, and offers new entries.</summary>
     public void Advance(TimeSpan now)
     {
         if (now < NextDeadline)
@@ -75,7 +68,7 @@ internal sealed class PlainReaders(ISyncHost host, Func<LogRange> served)
         {
             if (now >= reader.EndsAt)
             {
-                // It has given up the request by then, and asks anew if it still catches up.
+                // The peer's request has timed out by now. It asks again if it still lags.
                 _readers.Remove(member);
                 continue;
             }
@@ -88,7 +81,7 @@ internal sealed class PlainReaders(ISyncHost host, Func<LogRange> served)
             else if (LastOffered > reader.Offered)
                 Offer(member, reader, LastOffered);
             else
-                reader.WakeAt = now + Patience;
+                reader.WakeAt = now + OfferTimeout;
         }
     }
 
@@ -101,7 +94,7 @@ internal sealed class PlainReaders(ISyncHost host, Func<LogRange> served)
         long bytes = 0;
         for (var index = asked.Start.Value; index <= asked.End.Value && host.Log.TryGet(new LogIndex(index), out var entry); index++)
         {
-            // No frame holds more.
+            // The frame size is a hard limit.
             bytes += entry.Bytes.Length + PerEntry;
             if (entries.Count > 0 && bytes > MostBytes)
                 break;
@@ -119,7 +112,7 @@ internal sealed class PlainReaders(ISyncHost host, Func<LogRange> served)
     private void Offer(PeerId member, Reader reader, ulong end)
     {
         reader.Offered = end;
-        reader.WakeAt = host.Now + (reader.HasAsked ? LongestAnswer : Patience);
+        reader.WakeAt = host.Now + (reader.HasAsked ? ResponseTimeout : OfferTimeout);
         host.Send(member, ReplayMessage.AvailabilityResponseFrame(LogRange.Of(served().Start.Value, end), host.LineageToSend));
     }
 
@@ -143,19 +136,19 @@ internal sealed class PlainReaders(ISyncHost host, Func<LogRange> served)
         /// <summary>The first entry it may lack.</summary>
         public ulong Next { get; set; } = 1;
 
-        /// <summary>Up to where it was offered entries.</summary>
+        /// <summary>The last index that was offered.</summary>
         public ulong Offered { get; set; }
 
-        /// <summary>What it waits for.</summary>
+        /// <summary>The request that is held.</summary>
         public LogRange? Asked { get; set; }
 
         /// <summary>Whether it has ever asked for entries.</summary>
         public bool HasAsked { get; set; }
 
-        /// <summary>When to look again.</summary>
+        /// <summary>When the next attempt is due.</summary>
         public TimeSpan WakeAt { get; set; }
 
-        /// <summary>When nothing is expected of it any more.</summary>
+        /// <summary>When this record expires.</summary>
         public TimeSpan EndsAt { get; set; }
     }
 }

@@ -2,32 +2,27 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>
-/// How many entries a plain member is asked for at once: it sends them all in one message, however large that is.
-/// </summary>
+/// <summary>Limits the entries per request to a legacy peer, which sends them in one message of any size.</summary>
 /// <remarks>
-/// It begins small, and doubles as long as answers stay small. A message above the limit of a frame ends the bond: if one ends
-/// while an answer is due, half of what was asked for is the most until a catch-up has come to its end.
+/// The limit starts small and doubles while responses stay small. An oversized message closes the bond, so the loss of a bond during a
+/// request halves the limit until a catch-up completes.
 /// </remarks>
-internal sealed class PlainPace(long answerBytes)
+internal sealed class LegacyBatchLimit(long answerBytes)
 {
-    /// <summary>What is asked for first.</summary>
     internal const int First = 16;
 
     private readonly Dictionary<PeerId, int> _open = [];
     private int _next = First;
     private int _most = int.MaxValue / 2;
 
-    /// <summary>How many may be asked for now.</summary>
+    /// <summary>The current limit.</summary>
     public int Count => Math.Min(_next, _most);
 
-    /// <summary>A catch-up begins: it may need other entries than the last one.</summary>
+    /// <summary>Starts small again, because a new catch-up may need larger entries.</summary>
     public void Begin() => _next = First;
 
-    /// <summary>A member was asked.</summary>
     public void Asked(PeerId member, ulong count) => _open[member] = (int)Math.Min(count, int.MaxValue);
 
-    /// <summary>It has answered.</summary>
     public void Answered(PeerId member, int count, long bytes)
     {
         _open.Remove(member);
@@ -37,13 +32,11 @@ internal sealed class PlainPace(long answerBytes)
         _next = (int)Math.Min(fitting, Math.Max(_next, count) * 2L);
     }
 
-    /// <summary>Its bond has ended.</summary>
     public void Gone(PeerId member)
     {
         if (_open.Remove(member, out var count))
             _most = Math.Max(1, Math.Min(_most, count) / 2);
     }
 
-    /// <summary>The log is that of the leader.</summary>
     public void Completed() => _most = int.MaxValue / 2;
 }

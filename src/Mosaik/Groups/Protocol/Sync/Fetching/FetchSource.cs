@@ -1,0 +1,53 @@
+namespace Mosaik.Groups.Protocol.Sync.Fetching;
+
+/// <summary>The request window, batch size and backoff of one source.</summary>
+internal sealed class FetchSource(FetchLimits limits)
+{
+    private const int FirstBatch = 8;
+    private const int SmallAnswer = 64 * 1024;
+    private const int LargeAnswer = 512 * 1024;
+    private const int MaxFailures = 3;
+    private const int MaxDoublings = 16;
+    private static readonly TimeSpan Quick = TimeSpan.FromMilliseconds(500);
+
+    private int _failures;
+
+    /// <summary>The smallest window, which keeps the source busy on a low-latency link.</summary>
+    public int MinWindow { get; } = Math.Min(2, limits.MaxWindow);
+
+    /// <summary>The limit of requests in flight. A quick response raises it by one, and a slow response lowers it.</summary>
+    public int Window { get; private set; } = Math.Min(2, limits.MaxWindow);
+
+    /// <summary>The positions per request. It grows while responses are small or take a fraction of the timeout.</summary>
+    public int Batch { get; private set; } = Math.Min(FirstBatch, limits.MaxBatch);
+
+    public TimeSpan AnsweredAt { get; private set; } = TimeSpan.MinValue;
+
+    public TimeSpan BackoffUntil { get; private set; }
+
+    /// <summary>Whether the source has timed out so often that it should be replaced.</summary>
+    public bool IsGone => _failures >= MaxFailures;
+
+    /// <summary>Adapts the limits to a response with <paramref name="count"/> of the <paramref name="asked"/> positions.</summary>
+    public void Succeed(int asked, int count, int bytes, TimeSpan took, TimeSpan now)
+    {
+        _failures = 0;
+        (AnsweredAt, BackoffUntil) = (now, TimeSpan.Zero);
+        Window = took <= Quick ? Math.Min(Window + 1, limits.MaxWindow) : Math.Max(Window - 1, MinWindow);
+        if (took > limits.Timeout / 2 && bytes > SmallAnswer)
+            Batch = Math.Max(1, count / 2);
+        else if (count < asked)
+            Batch = count; // no more fit into an answer
+        else if (bytes <= SmallAnswer || (took <= limits.Timeout / 4 && bytes < LargeAnswer))
+            Batch = (int)Math.Min(Math.Max(Batch, count * 2L), limits.MaxBatch);
+    }
+
+    /// <summary>Handles a timeout with exponential backoff.</summary>
+    public void Fail(TimeSpan now)
+    {
+        var rest = limits.Timeout * (1 << Math.Min(_failures++, MaxDoublings));
+        BackoffUntil = now + (rest < limits.MaxBackoff ? rest : limits.MaxBackoff);
+        Window = MinWindow;
+        Batch = Math.Max(1, Batch / 2);
+    }
+}

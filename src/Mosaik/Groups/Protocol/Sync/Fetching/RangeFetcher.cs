@@ -1,0 +1,148 @@
+using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Protocol.Sync.Fetching;
+
+/// <summary>Tracks a parallel fetch of ranges from several members: gaps, requests in flight, timeouts and reordering.</summary>
+/// <remarks>
+/// A position is a log index or the position of an item in a snapshot. The caller chooses the sources and verifies the content.
+/// </remarks>
+internal sealed class RangeFetcher<TContent>(FetchLimits limits)
+{
+    private readonly SortedDictionary<PeerId, FetchSource> _sources = [];
+
+    // Sorted and disjoint.
+    private readonly List<RequestedRange<TContent>> _ranges = [];
+
+    /// <summary>The first position that has not been consumed.</summary>
+    public ulong Next { get; private set; }
+
+    /// <summary>The exclusive end, which may move during the fetch.</summary>
+    public ulong End { get; set; }
+
+    /// <summary>The ranges that are in flight, or wait for earlier ranges.</summary>
+    public int Count => _ranges.Count;
+
+    /// <summary>The requests in flight.</summary>
+    public int OpenCount => _ranges.Count(static p => !p.HasArrived);
+
+    /// <summary>Restarts the fetch, and keeps the statistics of the sources.</summary>
+    public void Begin(ulong next, ulong end)
+    {
+        _ranges.Clear();
+        (Next, End) = (next, end);
+    }
+
+    public FetchSource SourceOf(PeerId peer)
+    {
+        if (!_sources.TryGetValue(peer, out var source))
+            _sources.Add(peer, source = new FetchSource(limits));
+        return source;
+    }
+
+    /// <summary>The requests in flight to one member.</summary>
+    public int OpenOf(PeerId peer) => _ranges.Count(p => p.Source == peer && !p.HasArrived);
+
+    /// <summary>Finds the first range that has not been requested.</summary>
+    public bool TryFindGap(out ulong start, out ulong end)
+    {
+        (start, end) = (Next, End);
+        foreach (var range in _ranges)
+        {
+            if (range.Start > start)
+            {
+                end = Math.Min(end, range.Start);
+                break;
+            }
+
+            start = range.End;
+        }
+
+        return start < end;
+    }
+
+    /// <summary>Records a request.</summary>
+    public void Ask(PeerId source, ulong start, ulong end, TimeSpan now)
+    {
+        _ = SourceOf(source);
+        _ranges.Insert(_ranges.FindLastIndex(p => p.Start < start) + 1, new RequestedRange<TContent>(source, start, end, now));
+        CheckInvariants();
+    }
+
+    /// <summary>Finds the request for a response. Returns null for a late or unsolicited response.</summary>
+    public RequestedRange<TContent>? FindOpen(PeerId source, Func<RequestedRange<TContent>, bool> isIt) =>
+        _ranges.Find(p => p.Source == source && !p.HasArrived && isIt(p));
+
+    /// <summary>Drops a request, so that its range is a gap again.</summary>
+    public void Drop(RequestedRange<TContent> range) => _ranges.Remove(range);
+
+    /// <summary>Drops the requests in flight to a member, and returns their number.</summary>
+    public int DropOpen(PeerId source) => _ranges.RemoveAll(p => p.Source == source && !p.HasArrived);
+
+    /// <summary>Drops a member's requests that have timed out.</summary>
+    public void DropLate(PeerId source, TimeSpan now) =>
+        _ranges.RemoveAll(p => p.Source == source && !p.HasArrived && DueAt(p) <= now);
+
+    /// <summary>Drops a member's requests and statistics.</summary>
+    public void Forget(PeerId source)
+    {
+        _sources.Remove(source);
+        DropOpen(source);
+    }
+
+    /// <summary>Takes the next range if it has arrived. The caller reports with <see cref="Advance"/> how much it has consumed.</summary>
+    public bool TryTake([NotNullWhen(true)] out RequestedRange<TContent>? range)
+    {
+        range = _ranges is [{ HasArrived: true } first, ..] && first.Start == Next ? first : null;
+        if (range is not null)
+            _ranges.Remove(range);
+        return range is not null;
+    }
+
+    public void Advance(ulong next)
+    {
+        Next = next;
+        CheckInvariants();
+    }
+
+    /// <summary>The members with a request that has timed out, ordered by id.</summary>
+    public PeerId[] LateSources(TimeSpan now) =>
+        [.. _sources.Keys.Where(s => _ranges.Exists(p => p.Source == s && !p.HasArrived && DueAt(p) <= now))];
+
+    /// <summary>The next request timeout or end of a backoff.</summary>
+    public TimeSpan NextDeadline(TimeSpan now)
+    {
+        var next = TimeSpan.MaxValue;
+        foreach (var source in _sources.Values)
+        {
+            if (source.BackoffUntil > now && source.BackoffUntil < next)
+                next = source.BackoffUntil;
+        }
+
+        foreach (var range in _ranges)
+        {
+            if (!range.HasArrived && DueAt(range) is var due && due < next)
+                next = due;
+        }
+
+        return next;
+    }
+
+    /// <summary>A member responds in order, so each response restarts the timeout of its next request, as does the end of a backoff.</summary>
+    private TimeSpan DueAt(RequestedRange<TContent> range)
+    {
+        var source = SourceOf(range.Source);
+        var since = range.AskedAt > source.AnsweredAt ? range.AskedAt : source.AnsweredAt;
+        return (since > source.BackoffUntil ? since : source.BackoffUntil) + limits.Timeout;
+    }
+
+    [Conditional("CHECKED")]
+    private void CheckInvariants()
+    {
+        Invariant.Holds(_ranges.Count == 0 || _ranges[0].Start >= Next);
+        for (var i = 1; i < _ranges.Count; i++)
+            Invariant.Holds(_ranges[i - 1].End <= _ranges[i].Start);
+    }
+}

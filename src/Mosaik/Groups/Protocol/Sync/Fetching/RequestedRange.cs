@@ -1,0 +1,28 @@
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Protocol.Sync.Fetching;
+
+/// <summary>A range that is in flight, or has arrived and waits for earlier ranges.</summary>
+internal sealed class RequestedRange<TContent>(PeerId source, ulong start, ulong end, TimeSpan askedAt)
+{
+    public PeerId Source => source;
+
+    public TimeSpan AskedAt => askedAt;
+
+    public ulong Start => start;
+
+    /// <summary>The exclusive end. A partial response lowers it.</summary>
+    public ulong End { get; private set; } = end;
+
+    [MemberNotNullWhen(true, nameof(Content))]
+    public bool HasArrived { get; private set; }
+
+    public TContent? Content { get; private set; }
+
+    public void Arrive(TContent content, ulong end)
+    {
+        (Content, End) = (content, end);
+        HasArrived = true;
+    }
+}

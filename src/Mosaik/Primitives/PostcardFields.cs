@@ -1,0 +1,59 @@
+using Mosaik.Postcard;
+
+namespace Mosaik.Primitives;
+
+/// <summary>
+/// Reads the fields of a hand-written message without a check after each one. A read that fails returns a default value, and the reader
+/// keeps the error. The caller must check <see cref="IsValid"/> before it uses the message.
+/// </summary>
+internal static class PostcardFields
+{
+    public delegate T ItemReader<out T>(ref PostcardReader reader);
+
+    public static bool IsValid(this in PostcardReader reader) => reader.Error == PostcardError.None;
+
+    /// <summary>Marks the input as invalid unless a condition holds. Returns whether the input is still valid.</summary>
+    public static bool Require(this ref PostcardReader reader, bool condition) => condition ? reader.IsValid() : reader.Fail(PostcardError.InvalidValue);
+
+    public static byte ReadByte(this ref PostcardReader reader) => reader.TryReadByte(out var value) ? value : default;
+
+    /// <summary>Reads a Boolean, or the tag of an optional value.</summary>
+    public static bool ReadBool(this ref PostcardReader reader) => reader.TryReadBool(out var value) && value;
+
+    public static ushort ReadUInt16(this ref PostcardReader reader) => reader.TryReadUInt16(out var value) ? value : default;
+
+    public static uint ReadUInt32(this ref PostcardReader reader, uint max = uint.MaxValue) =>
+        reader.TryReadUInt32(out var value) && reader.Require(value <= max) ? value : 0;
+
+    public static ulong ReadUInt64(this ref PostcardReader reader, ulong max = ulong.MaxValue) =>
+        reader.TryReadUInt64(out var value) && reader.Require(value <= max) ? value : 0;
+
+    public static ReadOnlySpan<byte> ReadBytes(this scoped ref PostcardReader reader, int maxLength = int.MaxValue) =>
+        reader.TryReadBytes(maxLength, out var bytes) ? bytes : default;
+
+    /// <summary>Reads bytes without copying them, as a slice of the message that the reader was created for.</summary>
+    public static ReadOnlyMemory<byte> ReadSlice(this ref PostcardReader reader, ReadOnlyMemory<byte> message) =>
+        reader.TryReadBytes(out var bytes) ? message.Slice(reader.Position - bytes.Length, bytes.Length) : default;
+
+    public static string ReadString(this ref PostcardReader reader, int maxLength) =>
+        reader.TryReadString(out var text) && reader.Require(text.Length <= maxLength) ? text : "";
+
+    public static UniqueId ReadId(this ref PostcardReader reader) => reader.TryReadRaw(UniqueId.Length, out var raw) ? UniqueId.FromRaw(raw) : default;
+
+    /// <summary>Reads a peer id without checking that it is a valid public key.</summary>
+    public static PeerId ReadPeerUnchecked(this ref PostcardReader reader) =>
+        reader.TryReadRaw(PeerId.Length, out var raw) ? PeerId.FromRawUnchecked(raw) : default;
+
+    /// <summary>Reads the length of a list. It must not exceed a limit, or the number of items that the remaining input can hold.</summary>
+    public static int ReadCount(this ref PostcardReader reader, int maxCount, int minItemBytes = 1) =>
+        reader.TryReadCount(minItemBytes, out var count) && reader.Require(count <= maxCount) ? count : 0;
+
+    /// <summary>Reads a list, whose length is checked as in <see cref="ReadCount"/>. The list is empty if the input is invalid.</summary>
+    public static T[] ReadList<T>(this ref PostcardReader reader, int maxCount, ItemReader<T> read, int minItemBytes = 1)
+    {
+        var items = new T[reader.ReadCount(maxCount, minItemBytes)];
+        for (var i = 0; i < items.Length && reader.IsValid(); i++)
+            items[i] = read(ref reader);
+        return reader.IsValid() ? items : [];
+    }
+}
