@@ -6,6 +6,7 @@
 #   bench/peers.sh stop [nats|redis|etcd]…    ends what was started here, by process id
 # etcd is a cluster of three: etcd1, etcd2 and etcd3 name one member. A member that was killed starts again with its data.
 # etcd-disk is another one, etcd4 to etcd6, with its data on the disk of MOSAIK_BENCH_DISK (/var/tmp); it is started only by its name.
+# etcd-defaults is a third, etcd7 to etcd9, with the default timeouts of etcd. It too is started only by its name.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 dir=artifacts/peers
@@ -14,7 +15,7 @@ nats_packages="nats-server"
 redis_packages="redis-server redis-tools libjemalloc2 liblua5.1-0 liblzf1 lua-bitop lua-cjson libhiredis0.14"
 
 etcd_packages="etcd-server"
-data_of() { if [ "$1" -le 3 ]; then echo "/dev/shm/mosaik-bench-etcd/n$1"; else echo "${MOSAIK_BENCH_DISK:-/var/tmp}/mosaik-bench-etcd-n$1"; fi; }
+data_of() { if [ "$1" -le 3 ] || [ "$1" -ge 7 ]; then echo "/dev/shm/mosaik-bench-etcd/n$1"; else echo "${MOSAIK_BENCH_DISK:-/var/tmp}/mosaik-bench-etcd-n$1"; fi; }
 
 say() { echo "peers: $*" >&2; }
 
@@ -44,13 +45,13 @@ fetch() {
 
 # Time-outs from 300 to 600 ms, as on all sides. This version cannot be told not to sync: where it shall not, its data lies on tmpfs.
 etcd_options() {
-    local i=$1 a=$(($1 <= 3 ? 1 : 4))
+    local i=$1 a=$((($1 - 1) / 3 * 3 + 1))
     local b=$((a + 1)) c=$((a + 2))
     echo --name "n$i" --data-dir "$(data_of "$i")" --initial-cluster-token bench --log-level error \
         --listen-client-urls "http://127.0.0.1:710$i" --advertise-client-urls "http://127.0.0.1:710$i" \
         --listen-peer-urls "http://127.0.0.1:711$i" --initial-advertise-peer-urls "http://127.0.0.1:711$i" \
-        --initial-cluster "n$a=http://127.0.0.1:711$a,n$b=http://127.0.0.1:711$b,n$c=http://127.0.0.1:711$c" \
-        --heartbeat-interval 50 --election-timeout 300
+        --initial-cluster "n$a=http://127.0.0.1:711$a,n$b=http://127.0.0.1:711$b,n$c=http://127.0.0.1:711$c"
+    [ "$i" -ge 7 ] || echo --heartbeat-interval 50 --election-timeout 300
 }
 
 is_running() { [ -f "$dir/$1.pid" ] && kill -0 "$(cat "$dir/$1.pid")" 2>/dev/null; }
@@ -86,10 +87,10 @@ shift || true
 [ $# -gt 0 ] || set -- nats redis etcd
 names=()
 for peer in "$@"; do
-    case $peer in etcd) names+=(etcd1 etcd2 etcd3) ;; etcd-disk) names+=(etcd4 etcd5 etcd6) ;; *) names+=("$peer") ;; esac
+    case $peer in etcd) names+=(etcd1 etcd2 etcd3) ;; etcd-disk) names+=(etcd4 etcd5 etcd6) ;; etcd-defaults) names+=(etcd7 etcd8 etcd9) ;; *) names+=("$peer") ;; esac
 done
 set -- "${names[@]}"
 case $command in
     fetch | start | stop | status) for peer in "$@"; do "$command" "$peer" || true; done ;;
-    *) sed -n '2,8p' "$0"; exit 64 ;;
+    *) sed -n '2,9p' "$0"; exit 64 ;;
 esac

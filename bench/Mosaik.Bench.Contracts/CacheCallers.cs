@@ -24,7 +24,7 @@ public abstract class CacheCallers : INodeRole
     public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
     {
         ArgumentNullException.ThrowIfNull(measure);
-        if (!_isFilled)
+        if (!_isFilled && _variant[0] == "get")
             await Task.WhenAll(_keys.Select(key => SetAsync(key, _value).AsTask()));
         _isFilled = true;
         var (meter, start, callers) = (new ResourceMeter(), Stopwatch.GetTimestamp(), int.Parse(_variant[2], CultureInfo.InvariantCulture));

@@ -19,6 +19,8 @@ public sealed partial class NodeProcess : INode
         _core = core;
     }
 
+    public Process Process => _process;
+
     /// <summary>
     /// Starts a role, bound to one core when <paramref name="core"/> is given. It is bound when it is ready, not from
     /// birth: a runtime that is born on one core believes that the machine has no other and compiles its code ten times

@@ -16,6 +16,7 @@ return args switch
         baseline, [.. rest.TakeWhile(static a => !a.StartsWith('-'))], rest is [.., "--require", "must"], Console.Out),
     ["table", .. var paths] when paths.Length > 0 => Table(paths),
     ["lines", .. var rest] when LongLineBench.Parse(rest) is { } lines => await lines.RunAsync(),
+    ["soak", var time] when int.TryParse(time, CultureInfo.InvariantCulture, out var seconds) && seconds > 0 => await ThrottledSoak.RunAsync(seconds),
     ["node", var role] => await NodeAsync(role),
     _ => Usage(),
 };
@@ -29,6 +30,7 @@ static int Usage()
         mosaik-bench run <ID…|all> [--quick|--full] [--rounds n] [--placement free|pinned|both] [--processes 1|2] [--variant v]… [--peer p]… [--no-floors] [--out file]
         mosaik-bench micro [catalog|codec]… [--quick|--full] [--rounds n] [--out file]
         unshare --net mosaik-bench lines [--megabits n] [--seconds n] [--round-trip ms] [--seed n]
+        mosaik-bench soak <seconds>
         mosaik-bench compare --baseline file new1 [new2] [--require must]
         mosaik-bench table file…
 

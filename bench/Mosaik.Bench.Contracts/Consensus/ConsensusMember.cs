@@ -19,6 +19,9 @@ public abstract class ConsensusMember : INodeRole
     /// <summary>Commands that count so far.</summary>
     protected virtual long Done => Interlocked.Read(ref _done);
 
+    /// <summary>Further results that the member reports with each measurement.</summary>
+    protected virtual IReadOnlyDictionary<string, double>? Figures => null;
+
     /// <summary>Opens the member, and begins to work when it leads.</summary>
     /// <param name="start">Address: its own endpoint; Key: the endpoints of all members, in the same order for all.</param>
     public async Task<NodeReady> StartAsync(NodeStart start)
@@ -44,7 +47,7 @@ public abstract class ConsensusMember : INodeRole
         var done = Done - before;
         var seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
         var resources = meter.Stop().Plus(new Resources(CpuSeconds: OtherCpuSeconds() - cpu));
-        return new NodeMeasured(done, seconds, resources, Plan.InFlight == 1 ? _latencies.Summary() : null);
+        return new NodeMeasured(done, seconds, resources, Plan.InFlight == 1 ? _latencies.Summary() : null) { Figures = Figures };
     }
 
     public async ValueTask DisposeAsync()

@@ -20,6 +20,9 @@ public sealed record ConsensusPlan(int Members, int InFlight, int Size, bool IsF
     /// <summary>Whether a map has JSON values.</summary>
     public bool IsJson { get; init; }
 
+    /// <summary>Whether the members use the default timeouts instead of <see cref="ElectionTimes"/>.</summary>
+    public bool HasDefaults { get; init; }
+
     public static ConsensusPlan Parse(string variant)
     {
         ArgumentNullException.ThrowIfNull(variant);
@@ -36,6 +39,7 @@ public sealed record ConsensusPlan(int Members, int InFlight, int Size, bool IsF
                 ["disk"] => plan with { IsOnDisk = true },
                 ["read"] => plan with { IsRead = true },
                 ["json"] => plan with { IsJson = true },
+                ["defaults"] => plan with { HasDefaults = true },
                 ["log"] => plan with { HasLog = true },
                 _ => throw new ArgumentOutOfRangeException(nameof(variant), part, "unknown part of a variant"),
             };

@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace Mosaik.Bench.Contracts.Consensus;
 
 /// <summary>
-/// A side of R4: its leader is killed again and again; what is measured is the time until something is committed without it.
+/// A side of R4 and R7: its leader is killed again and again; what is measured is the time until something is committed without it.
 /// </summary>
 public abstract class FailoverSide(string name) : IWorkloadSide
 {
@@ -18,6 +18,12 @@ public abstract class FailoverSide(string name) : IWorkloadSide
     public bool IsEncrypted { get; init; }
 
     public string? Missing { get; init; }
+
+    /// <summary>Whether the leader is frozen instead of killed, like a host that loses power.</summary>
+    public bool IsSilent { get; init; }
+
+    /// <summary>Whether the result is the median pause instead of the longest.</summary>
+    public bool ReportsMedian { get; init; }
 
     public abstract ValueTask StartAsync(RunPlan plan);
 
@@ -34,15 +40,25 @@ public abstract class FailoverSide(string name) : IWorkloadSide
         }
 
         gaps.Sort();
-        var (median, longest) = (gaps[gaps.Count / 2], gaps[^1]);
+        var (median, longest) = ((gaps[(gaps.Count - 1) / 2] + gaps[gaps.Count / 2]) / 2, gaps[^1]);
         // With so few of them the longest one is the 99th percentile.
-        return new Sample(longest, "ms", IsHigherBetter: false, gaps.Count, Stopwatch.GetElapsedTime(start).TotalSeconds)
+        return new Sample(ReportsMedian ? median : longest, "ms", IsHigherBetter: false, gaps.Count, Stopwatch.GetElapsedTime(start).TotalSeconds)
         {
             Latency = new LatencySummary(median * 1000, longest * 1000, longest * 1000, longest * 1000, gaps.Count),
         };
     }
 
     public abstract ValueTask StopAsync();
+
+    /// <summary>Kills or freezes the leader's process.</summary>
+    protected void Fail(Process leader)
+    {
+        ArgumentNullException.ThrowIfNull(leader);
+        if (IsSilent)
+            Signals.Freeze(leader);
+        else
+            leader.Kill();
+    }
 
     /// <summary>Kills the leader while clients of the others write.</summary>
     /// <returns>The time from the kill to the first commit under another leader, as its client sees it.</returns>

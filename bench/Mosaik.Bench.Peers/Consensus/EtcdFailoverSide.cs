@@ -10,15 +10,17 @@ using Mosaik.Bench.Peers.Messaging;
 namespace Mosaik.Bench.Peers.Consensus;
 
 /// <summary>
-/// etcd's side of R4: one of the three servers of bench/peers.sh is killed, while clients of the others begin a put every few
+/// etcd's side of R4 and R7: one of the three servers of bench/peers.sh is killed, while clients of the others begin a put every few
 /// milliseconds. It is started again with its data.
 /// </summary>
-public sealed class EtcdFailoverSide() : FailoverSide("etcd")
+public sealed class EtcdFailoverSide(IReadOnlyList<int> ports) : FailoverSide("etcd")
 {
     private static readonly TimeSpan Period = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan PutTime = TimeSpan.FromSeconds(2);
 
     private int _killed = -1;
+
+    private string KilledName => string.Create(CultureInfo.InvariantCulture, $"etcd{ports[_killed] % 10}");
 
     public override ValueTask StartAsync(RunPlan plan) => ValueTask.CompletedTask;
 
@@ -27,20 +29,20 @@ public sealed class EtcdFailoverSide() : FailoverSide("etcd")
     protected override async Task<TimeSpan> KillLeaderAsync()
     {
         _killed = await LeaderAsync();
-        var survivors = Enumerable.Range(0, Brokers.EtcdPorts.Count).Where(i => i != _killed)
-            .Select(static i => EtcdClientRole.Connect(Brokers.EtcdPorts[i])).ToList();
+        var survivors = Enumerable.Range(0, ports.Count).Where(i => i != _killed)
+            .Select(i => EtcdClientRole.Connect(ports[i])).ToList();
         var first = new TaskCompletionSource<long>(TaskCreationOptions.RunContinuationsAsynchronously);
         var (killedAt, deadSince) = (0L, long.MaxValue);
         var puts = new List<Task>();
         try
         {
-            using var server = Process.GetProcessById(await Brokers.EtcdProcessAsync(_killed));
+            using var server = Process.GetProcessById(await Brokers.ProcessOfAsync(KilledName));
             for (var i = 0; !first.Task.IsCompleted; i++)
             {
                 if (i == 10)
                 {
                     killedAt = Stopwatch.GetTimestamp();
-                    server.Kill();
+                    Fail(server);
                     await Task.Delay(Period);
                     deadSince = Stopwatch.GetTimestamp();
                 }
@@ -49,6 +51,7 @@ public sealed class EtcdFailoverSide() : FailoverSide("etcd")
                 await Task.WhenAny(first.Task, Task.Delay(Period));
             }
 
+            server.Kill();
             return Stopwatch.GetElapsedTime(killedAt, await first.Task);
         }
         finally
@@ -77,17 +80,17 @@ public sealed class EtcdFailoverSide() : FailoverSide("etcd")
 
     protected override async Task RestoreAsync()
     {
-        await Brokers.StartAsync(string.Create(CultureInfo.InvariantCulture, $"etcd{_killed + 1}"));
+        await Brokers.StartAsync(KilledName);
         await LeaderAsync();
     }
 
     /// <summary>Which server leads, when all of them are there.</summary>
-    private static async Task<int> LeaderAsync()
+    private async Task<int> LeaderAsync()
     {
         var patience = Stopwatch.StartNew();
         while (patience.Elapsed < TimeSpan.FromSeconds(30))
         {
-            var leads = await Task.WhenAll(Brokers.EtcdPorts.Select(EtcdClientRole.IsLeaderAsync));
+            var leads = await Task.WhenAll(ports.Select(EtcdClientRole.IsLeaderAsync));
             if (Array.TrueForAll(leads, static l => l is not null) && Array.FindIndex(leads, static l => l == true) is >= 0 and var leader)
                 return leader;
             await Task.Delay(Period);

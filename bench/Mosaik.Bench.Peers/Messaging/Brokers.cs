@@ -17,6 +17,9 @@ public static class Brokers
     /// <summary>The same of the cluster whose data lies on a disk.</summary>
     public static IReadOnlyList<int> EtcdDiskPorts { get; } = [7104, 7105, 7106];
 
+    /// <summary>The client ports of the cluster with default timeouts.</summary>
+    public static IReadOnlyList<int> EtcdDefaultsPorts { get; } = [7107, 7108, 7109];
+
     // The unit of /proc, USER_HZ, is 100 on every Linux.
     private const double TicksPerSecond = 100;
 
@@ -27,6 +30,7 @@ public static class Brokers
         "redis" => IsOpen(RedisPort) ? null : "redis-server is not running (bench/peers.sh start redis)",
         "etcd" => EtcdPorts.All(IsOpen) ? null : "etcd is not running (bench/peers.sh start etcd)",
         "etcd-disk" => EtcdDiskPorts.All(IsOpen) ? null : "etcd is not running on the disk (bench/peers.sh start etcd-disk)",
+        "etcd-defaults" => EtcdDefaultsPorts.All(IsOpen) ? null : "etcd is not running with its defaults (bench/peers.sh start etcd-defaults)",
         _ => null,
     };
 
@@ -36,9 +40,9 @@ public static class Brokers
     /// <summary>A program of the unpacked packages.</summary>
     internal static string ProgramOf(string name) => Path.Combine(Root(), "artifacts", "peers", "usr", "bin", name);
 
-    /// <summary>The process of one of the three members, counted from 0.</summary>
-    public static async Task<int> EtcdProcessAsync(int member) => int.Parse(
-        await File.ReadAllTextAsync(Path.Combine(Root(), "artifacts", "peers", $"etcd{member + 1}.pid")), CultureInfo.InvariantCulture);
+    /// <summary>The process id of a server.</summary>
+    public static async Task<int> ProcessOfAsync(string peer) => int.Parse(
+        await File.ReadAllTextAsync(Path.Combine(Root(), "artifacts", "peers", $"{peer}.pid")), CultureInfo.InvariantCulture);
 
     /// <summary>Starts a server that has ended.</summary>
     public static async Task StartAsync(string peer)

@@ -61,6 +61,9 @@ internal sealed record RatioLine(
 {
     public string Kind => "ratio";
 
+    /// <summary>The mean share of CPU time that the hypervisor withheld during the rounds, in percent.</summary>
+    public double StealPct { get; init; }
+
     /// <summary>Processor time per operation, all processes of the side, in microseconds: less sensitive to noise than rates.</summary>
     public double OursCpuUsPerOp { get; init; }
 

@@ -33,7 +33,7 @@ internal sealed class Summary(TextWriter output)
         var stretch = r.Stretch is { } s ? $", stretch {Number(s)} {(r.StretchMet == true ? "met" : "missed")}" : "";
         output.WriteLine(
             $"{Name(r)} {r.Metric}: {Number(r.Median)} ({Number(r.Min)} to {Number(r.Max)}),"
-            + $" ours {Number(r.OursMedian)}, theirs {Number(r.PeerMedian)} {r.Unit}{cpu}{memory}{floor}{noise}{target}{stretch}");
+            + $" ours {Number(r.OursMedian)}, theirs {Number(r.PeerMedian)} {r.Unit}{cpu}{memory}{floor}, steal {Number(r.StealPct)} %{noise}{target}{stretch}");
         if (r.MustMet == false)
             _missed.Add(Name(r));
     }

@@ -108,7 +108,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
             for (var i = 0; i < sides.Length; i++)
                 WriteSample(workload, plan, sides[i], i == 0 ? "ours" : "peer", round, samples[i], load, steal, !isKept, reason);
             if (isKept)
-                return new Round(samples[0], samples[1..], reason is not null);
+                return new Round(samples[0], samples[1..], reason is not null, steal);
             if (isLast)
                 return null;
             _repeatTime -= taken;
@@ -186,6 +186,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
             Median(theirs.ConvertAll(s => valueOf(s))), ours[0].Unit, floor, target?.Must, target?.Stretch,
             target is null ? null : judged >= target.Must, target?.Stretch is { } stretch ? judged >= stretch : null)
         {
+            StealPct = rounds.Average(static r => r.StealPercent),
             OursCpuUsPerOp = Median(ours.ConvertAll(CpuPerOperation)),
             PeerCpuUsPerOp = Median(theirs.ConvertAll(CpuPerOperation)),
             OursAllocBytesPerOp = Median(ours.ConvertAll(AllocatedPerOperation)),
@@ -211,5 +212,5 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
 
     private static string Better(bool isHigherBetter) => isHigherBetter ? "higher" : "lower";
 
-    private sealed record Round(Sample Ours, List<Sample> Peers, bool IsNoisy);
+    private sealed record Round(Sample Ours, List<Sample> Peers, bool IsNoisy, double StealPercent);
 }

@@ -77,7 +77,7 @@ internal static class Catalog
             CreateRole),
             static () => new QuinnSide((int)(GibiByte >> 20)),
         ],
-        Targets = static (_, peer) => peer switch { Encrypted => new Target(0.40, 0.70), "quinn" => new Target(1.3, 1.5), _ => null },
+        Targets = static (_, peer) => peer switch { Encrypted => new Target(0.60, 0.80), "quinn" => new Target(1.3, 1.5), _ => null },
         Floor = Encrypted,
     };
 

@@ -1,9 +1,10 @@
 using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Contracts.Consensus;
+using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Workloads.Collections;
 
-/// <summary>A side of W3: processes of one role, of which the last has the callers. Resources are those of that one.</summary>
+/// <summary>A side of W3: processes of one role, of which the last has the callers. CPU time is that of all, and of the Redis server.</summary>
 internal sealed class CacheSide(string name, string role, int processes) : IWorkloadSide
 {
     private readonly List<NodeProcess> _nodes = [];
@@ -26,9 +27,11 @@ internal sealed class CacheSide(string name, string role, int processes) : IWork
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        await CompilerRest.RehearseAsync(async work => (await _nodes[^1].MeasureAsync(work)).Resources);
-        var measured = await _nodes[^1].MeasureAsync(new NodeMeasure(0, plan.Window.TotalSeconds, 0));
-        return new Sample(measured.Operations / measured.Seconds, "1/s", true, measured.Operations, measured.Seconds) { Resources = measured.Resources };
+        var measure = await plan.PrepareAsync(async work => (await _nodes[^1].MeasureAsync(work)).Resources);
+        var before = OtherCpuSeconds();
+        var measured = await _nodes[^1].MeasureAsync(measure);
+        var resources = measured.Resources.Plus(new Resources(CpuSeconds: OtherCpuSeconds() - before));
+        return new Sample(measured.Operations / measured.Seconds, "1/s", true, measured.Operations, measured.Seconds) { Resources = resources };
     }
 
     public async ValueTask StopAsync()
@@ -36,4 +39,6 @@ internal sealed class CacheSide(string name, string role, int processes) : IWork
         await Task.WhenAll(_nodes.Select(static node => node.DisposeAsync().AsTask()));
         _nodes.Clear();
     }
+
+    private double OtherCpuSeconds() => Brokers.CpuSeconds("redis-server") + _nodes[..^1].Sum(static node => node.Process.TotalProcessorTime.TotalSeconds);
 }

@@ -72,6 +72,7 @@ internal static class CollectionWorkloads
         Targets = static (variant, peer) => (variant, peer) switch
         {
             ("idle,sources=1,entries=1000000", "quic-stream") => new Target(0.3, 0.5),
+            ("warm,sources=1,entries=1000000", "quic-stream") => new Target(0.4, 0.6),
             ("idle,sources=2,entries=1000000", OneSource) => new Target(1.3, null),
             _ => null,
         },
@@ -93,8 +94,8 @@ internal static class CollectionWorkloads
         ],
         Targets = static (variant, peer) => (variant, peer) switch
         {
-            (_, "postcard") => new Target(0.5, null),
-            ("read", "etcd") => new Target(5, null),
+            (_, "postcard") => new Target(0.7, null),
+            ("read", "etcd") => new Target(11, null),
             _ => null,
         },
     };
@@ -106,15 +107,16 @@ internal static class CollectionWorkloads
 
     private static Workload W3() => new(
         "W3", "a cache of three nodes: get and set of 1 KB; a set counts when the other two have it", "rate",
-        ["get,callers=64", "set,callers=64", "set,callers=1"], 3, [Placement.Free])
+        ["get,callers=64", "set,callers=64", "set,callers=1", "set,callers=64,first"], 3, [Placement.Free])
     {
-        QuickVariants = ["get,callers=64", "set,callers=64"],
+        QuickVariants = ["get,callers=64", "set,callers=64", "set,callers=64,first"],
         Ours = static _ => new CacheSide("mosaik", "cache-node", processes: 3),
         Peers = static _ => [static () => new CacheSide("redis", "redis-cache-client", processes: 1) { Missing = Brokers.WhyMissing("redis") }],
         Targets = static (variant, _) => variant switch
         {
-            "get,callers=64" => new Target(10, null),
-            "set,callers=64" => new Target(1, null),
+            "get,callers=64" => new Target(16, null),
+            "set,callers=64" => new Target(1, 1.3),
+            "set,callers=64,first" => new Target(0.4, 0.7),
             _ => null,
         },
     };

@@ -6,14 +6,19 @@ using Mosaik.Bench.Workloads.Groups;
 
 namespace Mosaik.Bench.Workloads.Disks;
 
-/// <summary>D1 to D3: groups and collections with a data directory on a real disk.</summary>
+/// <summary>D1 to D5: groups and collections with a data directory on a real disk.</summary>
 internal static class DiskWorkloads
 {
     private const string Etcd = "etcd-disk";
 
-    public static IReadOnlyList<Workload> All { get; } = [D1(), D2(), D3()];
+    public static IReadOnlyList<Workload> All { get; } = [D1(), D2(), D3(), D4(), D5()];
 
-    public static INodeRole? CreateRole(string name) => name == StoredMapNode.Role ? new StoredMapNode() : null;
+    public static INodeRole? CreateRole(string name) => name switch
+    {
+        StoredMapNode.Role => new StoredMapNode(),
+        StoredMapMember.Role => new StoredMapMember(),
+        _ => null,
+    };
 
     private static Workload D1() => new(
         "D1", "groups, execute on the leader, every member flushes", "rate", ["n=3,inflight=1", "n=3,inflight=128", "n=3,inflight=1024"], 2,
@@ -42,5 +47,23 @@ internal static class DiskWorkloads
         Ours = static variant => new StoredMapSide(int.Parse(variant.Split('=')[1], CultureInfo.InvariantCulture)),
         Peers = static _ => [static () => new FixedLimit("open-limit", 2000, "ms")],
         Targets = static (variant, _) => variant == "entries=1000000" ? new Target(1, null) : null,
+    };
+
+    private static Workload D4() => new(
+        "D4", "a map on three disks: 64 callers on the leader", "rate", ["inflight=64,size=1024", "inflight=64,size=16384"], 2, [Placement.Free])
+    {
+        Ours = static variant => new ClusterSide("mosaik", StoredMapMember.Role, variant, 3, "1/s", Catalog.CreateRole) { IsEncrypted = true },
+        Peers = static variant =>
+            [() => new ClusterSide(Etcd, "etcd-client", variant + ",disk", 1, "1/s", Catalog.CreateRole) { Missing = Brokers.WhyMissing(Etcd) }],
+        Targets = static (variant, _) => variant == "inflight=64,size=1024" ? new Target(5, 8) : new Target(3, 4),
+    };
+
+    private static Workload D5() => new(
+        "D5", "the longest write while a map of 100-byte values saves a snapshot", "longest", ["entries=5000000", "entries=1000000"], 1, [Placement.Free])
+    {
+        QuickVariants = ["entries=1000000"],
+        Ours = static variant => new SnapshotPauseSide(int.Parse(variant.Split('=')[1], CultureInfo.InvariantCulture)),
+        Peers = static _ => [static () => new FixedLimit("pause-limit", 300, "ms")],
+        Targets = static (_, _) => new Target(1, 3),
     };
 }

@@ -49,7 +49,7 @@ internal sealed class StoredMapNode : INodeRole
 
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
-    private static async Task FillAsync(Map<ulong, byte[]> map, int entries)
+    public static async Task FillAsync(Map<ulong, byte[]> map, int entries)
     {
         await map.When.Online().WaitAsync().AsTask().WaitAsync(Patience);
         foreach (var indexes in Enumerable.Range(0, entries).Chunk(Keys.AtOnce))

@@ -37,6 +37,10 @@ internal sealed class IdleSide(string name, int count, int maps, bool spins) : I
         return new Sample(measured.Average(static m => 100 * m.Resources.CpuSeconds / m.Seconds), Unit, IsHigherBetter: false, count, WindowSeconds)
         {
             Resources = measured.Aggregate(new Resources(), static (sum, m) => sum.Plus(m.Resources)),
+            Figures = new Dictionary<string, double>(StringComparer.Ordinal)
+            {
+                ["compilerPercent"] = measured.Average(static m => 100 * m.Resources.CompilerSeconds / m.Seconds),
+            },
         };
     }
 

@@ -29,10 +29,10 @@ internal sealed class BenchGroup : IAsyncDisposable
         var network = await StartNodeAsync(own, folder?.Path);
         var options = plan.IsAvailable ? new GroupOptions() : GroupOptions.Replicas(all.Length) with
         {
-            VoterReplacementDelay = ElectionTimes.Longest,
+            VoterReplacementDelay = plan.HasDefaults ? TimeSpan.FromSeconds(2) : ElectionTimes.Longest,
             Role = all.Contains(own) ? GroupRole.Voter : GroupRole.Learner,
         };
-        var group = network.Groups.Join(GroupKey.FromSecret("bench"), new CountingMachine(), options with
+        var group = network.Groups.Join(GroupKey.FromSecret("bench"), new CountingMachine(), plan.HasDefaults ? options : options with
         {
             Consensus = new ConsensusOptions
             {

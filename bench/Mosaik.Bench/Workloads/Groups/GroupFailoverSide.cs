@@ -4,7 +4,7 @@ using Mosaik.Bench.Contracts.Consensus;
 
 namespace Mosaik.Bench.Workloads.Groups;
 
-/// <summary>Our side of R4: three members as processes, the one that leads is killed.</summary>
+/// <summary>Our side of R4 and R7: three members as processes, the one that leads is killed.</summary>
 internal sealed class GroupFailoverSide(string variant) : FailoverSide("mosaik")
 {
     private readonly List<Member> _members = [];
@@ -33,8 +33,9 @@ internal sealed class GroupFailoverSide(string variant) : FailoverSide("mosaik")
         var survivors = _members.Where(m => m != leader).Select(static m => m.Node.MeasureAsync(GroupFailoverMember.WriteUntilNext)).ToList();
         await Task.Delay(TimeSpan.FromMilliseconds(50)); // their clients work
         var killedAt = Stopwatch.GetTimestamp() / (double)Stopwatch.Frequency;
-        leader.Node.Kill();
+        Fail(leader.Node.Process);
         var commits = await Task.WhenAll(survivors);
+        leader.Node.Kill();
         await leader.Node.DisposeAsync();
         _killed = leader;
         return TimeSpan.FromSeconds(commits.Min(static c => c.Seconds) - killedAt);

@@ -5,7 +5,7 @@ using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Workloads.Groups;
 
-/// <summary>R1 to R6: commands, elections, restarts and memory of a replicated group. Ours is Majority(n) unless the variant says <c>available</c>.</summary>
+/// <summary>R1 to R7: commands, elections, restarts and memory of a replicated group. Ours is Majority(n) unless the variant says <c>available</c>.</summary>
 internal static class GroupWorkloads
 {
     private const string Rate = "1/s";
@@ -14,7 +14,7 @@ internal static class GroupWorkloads
     // Feeding waits for nothing: this many commands under way are enough that it never does.
     private const string FeedVariant = ",inflight=4096,feed";
 
-    public static IReadOnlyList<Workload> All { get; } = [R1(), R2(), R3(), R4(), R5(), R6()];
+    public static IReadOnlyList<Workload> All { get; } = [R1(), R2(), R3(), R4(), R5(), R6(), R7()];
 
     public static INodeRole? CreateRole(string name) => name switch
     {
@@ -37,8 +37,8 @@ internal static class GroupWorkloads
         // "≤ k × the peer's time" is stored as a ratio of at least 1/k (B1).
         Targets = static (variant, peer) => (variant, peer) switch
         {
-            ("n=3", "dotnext") => new Target(1 / 4.0, 1 / 2.0),
-            ("n=3", "etcd") => new Target(1, null),
+            ("n=3", "dotnext") => new Target(1 / 2.0, 1),
+            ("n=3", "etcd") => new Target(4, null),
             _ => null,
         },
         Floor = "udp-round-trip",
@@ -53,7 +53,7 @@ internal static class GroupWorkloads
         Peers = static variant => Peers(variant, Rate, "dotnext", "dotnext-log"),
         Targets = static (variant, peer) => (variant, peer) switch
         {
-            ("n=3,inflight=128", "etcd") => new Target(5, null),
+            ("n=3,inflight=128", "etcd") => new Target(12, null),
             ("n=3,inflight=128", "dotnext-log") => new Target(1, null),
             ("n=3,inflight=128", "dotnext") => new Target(0, 0.5),
             _ => null,
@@ -67,7 +67,7 @@ internal static class GroupWorkloads
         QuickVariants = ["size=32"],
         Ours = static variant => Ours(variant + FeedVariant, Rate),
         Peers = static variant => [DotNext("dotnext", WithoutProfile(variant) + ",inflight=128", Rate)],
-        Targets = static (variant, _) => variant == "size=32" ? new Target(0.3, 1) : null,
+        Targets = static (variant, _) => variant == "size=32" ? new Target(2, null) : null,
     };
 
     private static Workload R4() => new(
@@ -78,7 +78,7 @@ internal static class GroupWorkloads
         [
             // The longest election time-out, and a little for everything else.
             static () => new FixedLimit("election-limit", ElectionTimes.Longest.TotalMilliseconds + 300, "ms"),
-            static () => new EtcdFailoverSide { Missing = Brokers.WhyMissing("etcd") },
+            static () => new EtcdFailoverSide(Brokers.EtcdPorts) { Missing = Brokers.WhyMissing("etcd") },
         ],
         // The limit is for the 99th of a hundred kills: every round has to meet it.
         JudgesWorstRound = true,
@@ -105,6 +105,23 @@ internal static class GroupWorkloads
         Peers = static variant => [() => new FixedLimit("memory-limit", GroupMemorySide.LimitOf(variant), "MB")],
         JudgesWorstRound = true,
         Targets = static (_, _) => new Target(1, null),
+    };
+
+    private static Workload R7() => new(
+        "R7", "groups with default timeouts, the leader is killed or frozen: time to the next commit", "p50", ["killed", "silent"], 2, [Placement.Free])
+    {
+        Ours = static variant => new GroupFailoverSide("n=3,defaults") { IsEncrypted = true, IsSilent = variant == "silent", ReportsMedian = true },
+        Peers = static variant =>
+        [
+            .. variant == "killed" ? [static () => new FixedLimit("crash-limit", 500, "ms")] : Array.Empty<Func<IWorkloadSide>>(),
+            () => new EtcdFailoverSide(Brokers.EtcdDefaultsPorts)
+            {
+                Missing = Brokers.WhyMissing("etcd-defaults"),
+                IsSilent = variant == "silent",
+                ReportsMedian = true,
+            },
+        ],
+        Targets = static (_, peer) => peer == "etcd" ? new Target(1, 1 / 0.75) : new Target(1, 2.5),
     };
 
     private static ClusterSide Ours(string variant, string metric) =>

@@ -30,7 +30,7 @@ internal static class StreamWorkloads
             : [Peer("nats", variant)],
         Targets = static (variant, peer) => (variant, peer) switch
         {
-            ("size=64", "nats") => new Target(2, 3),
+            ("size=64", "nats") => new Target(2.3, 3),
             ("size=64", "redis") => new Target(1.5, null),
             _ => null,
         },
@@ -51,7 +51,7 @@ internal static class StreamWorkloads
         ],
         Targets = static (variant, peer) => (variant, peer) switch
         {
-            ("size=65536", "sslstream") => new Target(0.15, 0.3),
+            ("size=65536", "sslstream") => new Target(0.6, 1),
             ("size=1200", "sslstream") => new Target(1.5, null),
             _ => null,
         },
@@ -64,7 +64,7 @@ internal static class StreamWorkloads
         QuickVariants = ["1to8"],
         Ours = static variant => Ours(variant),
         Peers = static variant => [Peer("nats", variant)],
-        Targets = static (variant, peer) => variant == "1to8" ? new Target(0.4, 1) : null,
+        Targets = static (variant, peer) => variant == "1to8" ? new Target(1, null) : null,
         Floor = Encrypted,
     };
 

@@ -32,14 +32,14 @@ internal sealed class WebSide(string server, string? load, int count, bool usesR
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        await CompilerRest.RehearseAsync(async work => (await AllAsync(work)).Aggregate(new Resources(), static (sum, m) => sum.Plus(m.Resources)));
+        var measure = await plan.PrepareAsync(async work => (await AllAsync(work)).Aggregate(new Resources(), static (sum, m) => sum.Plus(m.Resources)));
         var before = Brokers.CpuSeconds("redis-server");
-        var measured = await AllAsync(new NodeMeasure(0, plan.Window.TotalSeconds, 0));
+        var measured = await AllAsync(measure);
         var broker = new Resources(CpuSeconds: Brokers.CpuSeconds("redis-server") - before);
         var operations = measured.Sum(static m => m.Operations);
         return operations == 0
             ? throw new InvalidDataException("nothing was done while it was measured")
-            : new Sample(measured.Sum(static m => m.Operations / m.Seconds), "1/s", IsHigherBetter: true, operations, plan.Window.TotalSeconds)
+            : new Sample(measured.Sum(static m => m.Operations / m.Seconds), "1/s", IsHigherBetter: true, operations, measure.WindowSeconds)
             {
                 Resources = measured.Aggregate(broker, static (sum, m) => sum.Plus(m.Resources)),
             };

@@ -8,8 +8,9 @@ internal static class WebWorkloads
 {
     public static IReadOnlyList<Workload> All { get; } =
     [
-        Row("W1", "SignalR on three servers: 100 bytes to all clients, deliveries", ["clients=30", "clients=3"], "hub-server", "hub-clients", must: 1),
-        Row("W2", "rate limits of three servers: decisions, so many callers on each", ["callers=20", "callers=200", "callers=1"], "limit-server", null, must: 2),
+        Row("W1", "SignalR on three servers: 100 bytes to all clients, deliveries", ["clients=30", "clients=3"], "hub-server", "hub-clients", must: 1.7),
+        Row("W2", "rate limits of three servers: decisions, so many callers on each", ["callers=20", "callers=200", "callers=1", "callers=20,first"],
+            "limit-server", null, must: 2),
     ];
 
     /// <summary>The target is that of the first variant.</summary>
@@ -22,5 +23,5 @@ internal static class WebWorkloads
             Targets = (variant, _) => variant == variants[0] ? new Target(must, null) : null,
         };
 
-    private static int CountOf(string variant) => int.Parse(variant.Split('=')[1], CultureInfo.InvariantCulture);
+    private static int CountOf(string variant) => int.Parse(variant.Split('=', ',')[1], CultureInfo.InvariantCulture);
 }
