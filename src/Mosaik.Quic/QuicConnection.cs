@@ -18,6 +18,9 @@ public sealed class QuicConnection : IAsyncDisposable
     /// <summary>What is behind the handle, for tests. Its core may be looked at between turns only.</summary>
     internal ConnectionDriver Driver => _driver;
 
+    /// <summary>Runs inside a turn when the peer's host reports that the port of the current path is closed. The connection stays open.</summary>
+    internal Action? PortClosed { get; set; }
+
     /// <summary>An id that is unique among the connections of this process.</summary>
     public long Id => _driver.Id;
 

@@ -125,6 +125,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
         options = options with
         {
             Discovery = options.Discovery with { Tags = [.. settings.Tags] },
+            Groups = options.Groups with { ElectionTimeout = settings.ElectionTimeout },
             ShutdownTimeout = settings.ShutdownTimeout ?? options.ShutdownTimeout,
             CongestionControl = settings.CongestionControl ?? options.CongestionControl,
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,

@@ -14,7 +14,8 @@ internal sealed record NodeSettings
     public static readonly string[] Names =
     [
         "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Mdns", "DhtNodes", "Relays", "RelayToken", "RelayOnly",
-        "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name", "Groups", "Collections", "Networks",
+        "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
+        "Groups", "Collections", "Networks",
     ];
 
     /// <summary>The network's name; null = not set.</summary>
@@ -74,6 +75,9 @@ internal sealed record NodeSettings
     /// <summary>How long leaving may take; null = the default.</summary>
     public TimeSpan? ShutdownTimeout { get; init; }
 
+    /// <summary>The election timeout of groups and collections; null = the default.</summary>
+    public TimeSpan? ElectionTimeout { get; init; }
+
     /// <summary>Bytes of the largest datagram; null = the default.</summary>
     public int? MaxDatagramSize { get; init; }
 
@@ -110,6 +114,7 @@ internal sealed record NodeSettings
             PortGuessing = section.Value(nameof(PortGuessing), SwitchText.Parse, true),
             Tags = section.List(nameof(Tags), static text => Tag.From(SettingText.Read(text))),
             ShutdownTimeout = section.Value(nameof(ShutdownTimeout), static text => (TimeSpan?)DurationText.Parse(text), null),
+            ElectionTimeout = section.Value(nameof(ElectionTimeout), static text => (TimeSpan?)DurationText.Parse(text), null),
             DataDirectory = section.Value<string?>(nameof(DataDirectory), PathText.Read, null),
             CongestionControl = section.Value(nameof(CongestionControl), ReadCongestionControl, null),
             MaxDatagramSize = section.Value(nameof(MaxDatagramSize), static text => (int?)int.Parse(text, CultureInfo.InvariantCulture), null),

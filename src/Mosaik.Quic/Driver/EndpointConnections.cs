@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Quic.Connection;
 using Mosaik.Quic.Endpoint;
+using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Driver;
 
@@ -10,10 +11,13 @@ namespace Mosaik.Quic.Driver;
 /// </summary>
 internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpointCore core, ILogger logger)
 {
+    private const int MaxQueuedReports = 64;
+
     private readonly LinkedList<ConnectionDriver> _all = new();
     private readonly LinkedList<ConnectionDriver> _ready = new();
     private readonly WaitingLine<QuicConnection> _accepting = new();
     private readonly List<ConnectionDriver> _sayingGoodbye = [];
+    private int _queuedReports;
 
     /// <summary>Gives a connection its handle.</summary>
     public ConnectionDriver Adopt(QuicConnectionCore connectionCore)
@@ -63,6 +67,16 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         }
     }
 
+    /// <summary>Handles ICMP "port unreachable" for the datagram that starts with these bytes. Any thread may call it.</summary>
+    public void OnPortClosed(ReadOnlySpan<byte> quoted)
+    {
+        // Only established connections are of interest, and their packets have a short header.
+        if (quoted is not [< 0x80, .. var destination] || Volatile.Read(ref _queuedReports) >= MaxQueuedReports)
+            return;
+        Interlocked.Increment(ref _queuedReports);
+        driver.Turns.Run(static state => state.Self.ReportPortClosed(state.Destination), (Self: this, Destination: destination.ToArray()));
+    }
+
     /// <summary>A connection has ended.</summary>
     public void OnClosed(ConnectionDriver connection, QuicCloseInfo info) =>
         Log.Closed(logger, connection.Id, connection.RemoteEndPoint, info);
@@ -108,6 +122,18 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         _ready.Clear();
         _sayingGoodbye.Clear();
         driver.Turns.FineTimers.Need(false);
+    }
+
+    // ICMP is not authenticated. A sender that is not on the path cannot guess the connection id (RFC 9000, section 14.2.1).
+    private void ReportPortClosed(byte[] destination)
+    {
+        Interlocked.Decrement(ref _queuedReports);
+        foreach (var connection in _all)
+        {
+            if (connection is { Connection.PortClosed: { } report, Core.RemoteIds.Current: { IsEmpty: false } current }
+                && ConnectionId.TryRead(destination, current.Length, out var id) && id == current)
+                report();
+        }
     }
 
     private void OnAccepted(QuicConnectionCore connectionCore) => core.OnAccepted(connectionCore);

@@ -63,6 +63,8 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
 
     public void OnDrained() => driver.Turns.Request();
 
+    public void OnPortClosed(ReadOnlySpan<byte> quoted) => driver.Connections.OnPortClosed(quoted);
+
     public void OnFailed(Exception exception) => driver.OnSocketFailed(this, exception);
 
     private sealed class ReceiveWork(QuicEndpointDriver driver, ReceivedDatagrams datagrams, EndpointSocket entry) : IWork

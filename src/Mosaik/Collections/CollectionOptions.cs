@@ -96,6 +96,13 @@ public sealed record CollectionOptions
     public TimeSpan ReunionTimeout { get => RejoinTimeout; init => RejoinTimeout = value; }
 
     /// <summary>
+    /// How long the leader may be silent before this node starts an election. It must be longer than 500 ms and at most 30 s, and may differ
+    /// between nodes. If null (the default), <see cref="GroupsOptions.ElectionTimeout"/> applies. The first handle that this node opens
+    /// determines the value.
+    /// </summary>
+    public TimeSpan? ElectionTimeout { get; init; }
+
+    /// <summary>
     /// The serialization format of values. If null (the default), <see cref="NetworkOptions.Format"/> applies. Keys,
     /// priorities and the elements of a set always use postcard. The format's name is part of the collection's
     /// identity, so existing data cannot be opened with another format.
@@ -151,6 +158,7 @@ public sealed record CollectionOptions
     {
         OptionCheck.NotNull(Sync);
         Sync.Validate();
+        ConsensusOptions.ValidateInherited(ElectionTimeout);
         OptionCheck.AtLeast(MaxCommandBytes, 1);
         OptionCheck.Require(Enum.IsDefined(PriorityOrder), nameof(PriorityOrder), "must be ByMembers or ByComparer");
         OptionCheck.NotNegative(WriteTimeout);

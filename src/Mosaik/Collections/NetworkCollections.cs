@@ -102,6 +102,7 @@ public sealed partial class NetworkCollections
             AllowEmptyStart = options.AllowEmptyStart,
             ConflictFix = options.ConflictFix,
             RejoinTimeout = options.RejoinTimeout,
+            Consensus = new ConsensusOptions { InheritedElectionTimeout = options.ElectionTimeout },
             Label = $"{kind.Name} {store} of {string.Join(", ", names)}",
             Collection = (store.Name, IsTold: options.Secret is null),
         };

@@ -34,16 +34,19 @@ public sealed record ConsensusOptions
     public uint MaxMissedHeartbeats { get; init; } = 10;
 
     /// <summary>
-    /// How long a follower waits without hearing from the leader before it starts an election. The default is 2 s.
+    /// How long a follower waits without hearing from the leader before it starts an election. The default is
+    /// <see cref="GroupsOptions.ElectionTimeout"/> if that is set, and otherwise two heartbeat intervals, but 1 to 2 s. In
+    /// a group with Rust nodes or with a release that lacks pre-vote, the latter is 2 s.
     /// </summary>
     public TimeSpan ElectionTimeout
     {
-        get => _electionTimeout ?? TimeSpan.FromSeconds(2);
+        get => _electionTimeout ?? InheritedElectionTimeout ?? TimeSpan.FromSeconds(Math.Clamp(2 * HeartbeatInterval.TotalSeconds, 1, 2));
         init => _electionTimeout = value;
     }
 
     /// <summary>
     /// The maximum random time added to each election timeout. The default is 500 ms, and zero disables jitter.
+    /// Only a quarter of it is added to the default timeout of 1 s.
     /// </summary>
     public TimeSpan ElectionTimeoutJitter { get; init; } = TimeSpan.FromMilliseconds(500);
 
@@ -66,6 +69,12 @@ public sealed record ConsensusOptions
     /// <summary>The timeout of a strong query (leader read). The default is 2 s.</summary>
     public TimeSpan QueryTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
+    /// <summary>The election timeout of the node or the collection. Unlike an explicit one, it does not delay the bootstrap.</summary>
+    internal TimeSpan? InheritedElectionTimeout { get; init; }
+
+    /// <summary>The election timeout wherever no pre-vote guards against a false alarm.</summary>
+    internal TimeSpan FallbackElectionTimeout => _electionTimeout ?? InheritedElectionTimeout ?? TimeSpan.FromSeconds(2);
+
     /// <summary>Whether nobody has said how long the first candidacy is to wait.</summary>
     internal bool MayStartEarly => _electionTimeout is null && _bootstrapDelay is null;
 
@@ -74,13 +83,13 @@ public sealed record ConsensusOptions
     /// This does not change the group id.
     /// </summary>
     /// <param name="factor">
-    /// The multiplier for <see cref="ElectionTimeout"/> and <see cref="BootstrapDelay"/>. It must be at least 1.
+    /// The multiplier for <see cref="ElectionTimeout"/> (2 s unless it is set) and <see cref="BootstrapDelay"/>. It must be at least 1.
     /// </param>
     /// <returns>The modified copy.</returns>
     public ConsensusOptions Deprioritized(int factor = 3)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(factor, 1);
-        return this with { ElectionTimeout = ElectionTimeout * factor, BootstrapDelay = BootstrapDelay * factor };
+        return this with { ElectionTimeout = FallbackElectionTimeout * factor, BootstrapDelay = BootstrapDelay * factor };
     }
 
     /// <summary>Validates the options.</summary>
@@ -99,4 +108,8 @@ public sealed record ConsensusOptions
         OptionCheck.Positive(ForwardTimeout);
         OptionCheck.Positive(QueryTimeout);
     }
+
+    /// <summary>Checks the timeout of a node or collection against the default heartbeat interval and voter replacement delay.</summary>
+    internal static void ValidateInherited(TimeSpan? electionTimeout) => OptionCheck.Require(
+        electionTimeout is null or { TotalSeconds: > 0.5 and <= 30 }, nameof(ElectionTimeout), "must be longer than 500 ms and at most 30 s");
 }

@@ -251,8 +251,8 @@ public sealed record GroupOptions
         else
             OptionCheck.Require(Role is null, nameof(Role), "must not be set with Safety.Available");
         OptionCheck.Require(
-            VoterReplacementDelay == Timeout.InfiniteTimeSpan || VoterReplacementDelay >= Consensus.ElectionTimeout,
+            VoterReplacementDelay == Timeout.InfiniteTimeSpan || VoterReplacementDelay >= Consensus.FallbackElectionTimeout,
             nameof(VoterReplacementDelay),
-            "must be at least Consensus.ElectionTimeout");
+            "must be at least Consensus.ElectionTimeout, or 2 s if that is not set");
     }
 }

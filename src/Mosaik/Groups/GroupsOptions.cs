@@ -9,6 +9,12 @@ public sealed record GroupsOptions
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
+    /// The election timeout of all groups and collections that do not set their own. It must be longer than 500 ms and at
+    /// most 30 s, and may differ between nodes. Null (the default) means 1 s with the default heartbeat interval.
+    /// </summary>
+    public TimeSpan? ElectionTimeout { get; init; }
+
+    /// <summary>
     /// Whether members propagate the trace context of commands, so that one distributed trace shows how each member
     /// applied a command. The default is true. Only recorded traces are propagated, and only to members of the group.
     /// </summary>
@@ -22,5 +28,9 @@ public sealed record GroupsOptions
 
     /// <summary>Validates the options.</summary>
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
-    public void Validate() => OptionCheck.Positive(HandshakeTimeout);
+    public void Validate()
+    {
+        OptionCheck.Positive(HandshakeTimeout);
+        ConsensusOptions.ValidateInherited(ElectionTimeout);
+    }
 }

@@ -238,6 +238,8 @@ public sealed class NetworkGroups
     {
         ArgumentNullException.ThrowIfNull(key);
         options = WithSafety(options ?? new GroupOptions(), () => machine.Preference);
+        if (options.Consensus is { InheritedElectionTimeout: null } consensus)
+            options = options with { Consensus = consensus with { InheritedElectionTimeout = Context.Options.ElectionTimeout } };
         options.Validate();
         options = ForThisNode(options);
         if (options.AnnouncedRole == GroupRole.Voter && machine.Preference.IsObserver)
@@ -404,6 +406,8 @@ public sealed class NetworkGroups
             HeartbeatInterval = consensus.HeartbeatInterval,
             MayQuiesce = true,
             ElectionTimeout = consensus.ElectionTimeout,
+            FallbackElectionTimeout = consensus.FallbackElectionTimeout,
+            UsesPreVote = !options.IsPlain,
             ElectionTimeoutJitter = consensus.ElectionTimeoutJitter,
             BootstrapDelay = consensus.BootstrapDelay,
             MayStartEarly = consensus.MayStartEarly,

@@ -130,7 +130,13 @@ internal sealed partial class DisksWorld
         if (place.Process is { } process)
         {
             foreach (var wire in process.Bonds.Values)
+            {
                 Hang(wire.To, wire.Number, 3000);
+
+                // The report may be so late that the process has restarted and leads again.
+                if (!losesPower)
+                    Later(_script.NextBelow(4) == 0 ? 5000 : 50, () => wire.To.Give(() => wire.To.Core.OnPortClosed(place.Peer, Loop.Now, wire.To.Effects)));
+            }
         }
 
         (place.Process, place.Disk.OperationsLeft, place.Disk.FailsNextFlush, place.Disk.Capacity) = (null, int.MaxValue, false, long.MaxValue);
@@ -179,7 +185,7 @@ internal sealed partial class DisksWorld
     private void Bond(Process one, Process other)
     {
         var number = ++_bonds;
-        var traits = BondTraits.SupportsBootstrapQuorum | BondTraits.Durable | BondTraits.AnnouncesDeparture;
+        var traits = BondTraits.SupportsBootstrapQuorum | BondTraits.Durable | BondTraits.AnnouncesDeparture | BondTraits.PreVote;
         foreach (var (near, far) in new[] { (one, other), (other, one) })
         {
             near.Give(() =>

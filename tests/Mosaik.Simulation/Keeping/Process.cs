@@ -36,6 +36,7 @@ internal sealed class Process : IStateStore
             DesiredVoters = place.DesiredVoters,
             Zone = place.Zone,
             MayFound = !opened.IsRenewed && !place.OnlyJoins,
+            UsesPreVote = true,
             BootstrapDelay = TimeSpan.FromSeconds(1),
             ElectionTimeoutJitter = TimeSpan.FromSeconds(1),
             VoterReplacementDelay = TimeSpan.FromSeconds(4),

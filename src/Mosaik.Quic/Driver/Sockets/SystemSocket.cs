@@ -27,6 +27,12 @@ internal abstract class SystemSocket(Socket socket) : IDisposable
     /// <summary>Sets the options of the system. Called once, before the socket is bound.</summary>
     public abstract void Prepare();
 
+    /// <summary>Reports the first bytes of datagrams that met a closed port, on the thread that receives or sends. Call it before either starts.</summary>
+    public virtual void ReportClosedPorts(Action<ReadOnlySpan<byte>> onPortClosed)
+    {
+        // Only Linux returns the datagram, without which a forged report cannot be recognized.
+    }
+
     /// <summary>Makes the buffers of the kernel larger than it allows to everybody; false if that is not possible.</summary>
     public virtual bool TryForceBuffers(int size) => false;
 

@@ -94,7 +94,12 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     }
 
     /// <inheritdoc/>
-    public void Start(IDatagramReceiver receiver) => _loop = new ReceiveLoop(_socket, receiver, $"quic {LocalEndPoint}", _busyPolling);
+    public void Start(IDatagramReceiver receiver)
+    {
+        if (receiver is EndpointSocket endpoint)
+            _socket.ReportClosedPorts(endpoint.OnPortClosed);
+        _loop = new ReceiveLoop(_socket, receiver, $"quic {LocalEndPoint}", _busyPolling);
+    }
 
     /// <inheritdoc/>
     public DatagramSendResult Send(in OutgoingDatagrams datagrams)

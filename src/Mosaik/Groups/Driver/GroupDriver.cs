@@ -281,8 +281,11 @@ internal sealed partial class GroupDriver : IBondObserver
         foreach (var bond in _bonds.All)
         {
             if (bond.Pulse is { } pulse)
-                _core.OnPulse(bond.PeerId, pulse.HeardAt, pulse.AnsweredAt, _context.Now, _batches.Filling);
+                _core.OnPulse(bond.PeerId, CoveredBy(pulse.HeardAt), CoveredBy(pulse.AnsweredAt), _context.Now, _batches.Filling);
         }
+
+        // Silence starts when the next pulse is due. Otherwise an idle group would tolerate shorter pauses than a busy one.
+        TimeSpan CoveredBy(TimeSpan pulse) => new(Math.Min((pulse + _parts.Settings.HeartbeatInterval).Ticks, _context.Now.Ticks));
     }
 
     private void TakeCatalog()
@@ -301,6 +304,8 @@ internal sealed partial class GroupDriver : IBondObserver
                 Receive(bond, message);
             if (bond.TakeProgress())
                 _core.Moving(bond.PeerId, _context.Now, _batches.Filling);
+            if (bond.Pulse is { Connection.IsPortClosed: true })
+                _core.OnPortClosed(bond.PeerId, _context.Now, _batches.Filling);
         }
     }
 

@@ -25,6 +25,9 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
     public TransportCloseInfo? CloseInfo =>
         connection.CloseInfo is { } info ? QuicErrors.Translate(info) : null;
 
+    /// <summary>Sets the handler for reports that the peer's port is closed. The handler must not block.</summary>
+    public void WatchPort(Action onClosed) => connection.PortClosed = onClosed;
+
     public async ValueTask<ITransportStream> OpenStreamAsync(
         TransportStreamDirection direction, CancellationToken cancellationToken = default)
     {

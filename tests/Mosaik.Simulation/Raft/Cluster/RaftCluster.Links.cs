@@ -162,7 +162,8 @@ internal sealed partial class RaftCluster
             Seen(peer, isExtended),
             isExtended,
             peer.Settings.IsVoter,
-            Announces(node.Name) && Announces(peer.Name) ? BondTraits.AnnouncesDeparture : BondTraits.None,
+            (Announces(node.Name) && Announces(peer.Name) ? BondTraits.AnnouncesDeparture : BondTraits.None)
+                | (node.Settings.UsesPreVote && peer.Settings.UsesPreVote ? BondTraits.PreVote : BondTraits.None),
             Announces(node.Name) && Announces(peer.Name) ? peer.Core.Profile : default));
 
     private void Part(ClusterNode node, ClusterNode peer, bool hasDeparted) => Turn(node, new ClusterEvent(

@@ -9,6 +9,7 @@ internal static unsafe partial class LinuxCalls
 {
     public const int FlagTruncated = 0x20;
     public const int FlagDontWait = 0x40;
+    public const int FlagErrorQueue = 0x2000;
 
     /// <summary>Waits for the first message, and takes what else is there.</summary>
     public const int FlagWaitForOne = 0x10000;

@@ -7,15 +7,26 @@ internal static class LinuxError
 {
     public const int Interrupted = 4;
     public const int WouldBlock = 11;
+    public const int NoBuffers = 105;
     public const int ConnectionRefused = 111;
 
     private const int Io = 5;
+    private const int AccessDenied = 13;
     private const int Invalid = 22;
+    private const int NoNetwork = 64;
+    private const int Protocol = 71;
     private const int MessageSize = 90;
+    private const int NoProtocol = 92;
+    private const int NotSupported = 95;
     private const int AddressNotAvailable = 99;
     private const int NetworkUnreachable = 101;
     private const int ConnectionAborted = 103;
-    private const int NoBuffers = 105;
+    private const int HostDown = 112;
+    private const int HostUnreachable = 113;
+
+    /// <summary>Whether Linux reports an ICMP message with this error. It then concerns an earlier datagram, and not the call that failed.</summary>
+    public static bool MayBeIcmp(int errno) => errno is ConnectionRefused or HostUnreachable or NetworkUnreachable or HostDown or MessageSize
+        or AccessDenied or NoNetwork or Protocol or NoProtocol or NotSupported;
 
     /// <summary>
     /// The base class library's name of an error, as far as anybody here asks for it; EIO has the general one there, too.

@@ -51,6 +51,19 @@ internal static class LinuxMessages
         return result;
     }
 
+    /// <summary>Whether the control messages of an entry of the error queue report ICMP "port unreachable".</summary>
+    public static bool IsPortUnreachable(ReadOnlySpan<byte> control)
+    {
+        while (Layout.TryTake(ref control, out var level, out var type, out var data))
+        {
+            // struct sock_extended_err starts with the error number.
+            if ((level, type) is (LinuxOption.LevelIp, LinuxOption.ReceiveErrors) or (LinuxOption.LevelIpv6, LinuxOption.Ipv6ReceiveErrors))
+                return MemoryMarshal.TryRead(data, out int errno) && errno == LinuxError.ConnectionRefused;
+        }
+
+        return false;
+    }
+
     /// <summary>Writes the message that names the address from which datagrams leave; the system chooses the interface.</summary>
     public static int WriteSource(Span<byte> buffer, IPAddress source)
     {

@@ -20,10 +20,12 @@ internal static class LinuxOption
     public const int Tos = 1;
     public const int PacketInfo = 8;
     private const int MtuDiscover = 10;
+    public const int ReceiveErrors = 11;
     public const int ReceiveTos = 13;
 
     // LevelIpv6
     private const int Ipv6MtuDiscover = 23;
+    public const int Ipv6ReceiveErrors = 25;
     public const int Ipv6ReceivePacketInfo = 49;
     public const int Ipv6PacketInfo = 50;
     public const int Ipv6ReceiveTrafficClass = 66;

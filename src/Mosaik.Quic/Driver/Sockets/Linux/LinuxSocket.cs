@@ -12,7 +12,11 @@ namespace Mosaik.Quic.Driver.Sockets.Linux;
 internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, LinuxMessages.Addresses)
 {
     private const int MessagesPerCall = 4;
+    private const int MaxErrorsPerCall = 64;
+    private const int MaxSendAttempts = 4;
+    private const int QuotedBytes = 32;
 
+    private Action<ReadOnlySpan<byte>>? _onPortClosed;
     private Ecn _ecnInForce;
     private bool _hasSegmentation;
 
@@ -30,6 +34,13 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
             (LinuxOption.LevelIp, LinuxOption.PacketInfo, 1),
             (LinuxOption.LevelIpv6, LinuxOption.Ipv6ReceiveTrafficClass, 1),
             (LinuxOption.LevelIpv6, LinuxOption.Ipv6ReceivePacketInfo, 1));
+    }
+
+    /// <inheritdoc/>
+    public override void ReportClosedPorts(Action<ReadOnlySpan<byte>> onPortClosed)
+    {
+        _onPortClosed = onPortClosed;
+        SetOptions((LinuxOption.LevelIp, LinuxOption.ReceiveErrors, 1), (LinuxOption.LevelIpv6, LinuxOption.Ipv6ReceiveErrors, 1));
     }
 
     /// <inheritdoc/>
@@ -64,11 +75,12 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
             Socket.SafeHandle, messages, (uint)offered, mayWait ? LinuxCalls.FlagWaitForOne : LinuxCalls.FlagDontWait, null);
         if (received < 0)
         {
-            return Marshal.GetLastPInvokeError() switch
-            {
-                LinuxError.WouldBlock or LinuxError.Interrupted or LinuxError.ConnectionRefused => 0,
-                var errno => throw new SocketException((int)LinuxError.ToSocketError(errno)),
-            };
+            var errno = Marshal.GetLastPInvokeError();
+            if (LinuxError.MayBeIcmp(errno))
+                DrainErrors();
+            else if (errno is not (LinuxError.WouldBlock or LinuxError.Interrupted))
+                throw new SocketException((int)LinuxError.ToSocketError(errno));
+            return 0;
         }
 
         for (var i = 0; i < received; i++)
@@ -93,10 +105,15 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
             };
             try
             {
-                while (LinuxCalls.SendMessage(Socket.SafeHandle, &message, 0) < 0)
+                for (var attempt = 1; LinuxCalls.SendMessage(Socket.SafeHandle, &message, 0) < 0; attempt++)
                 {
                     var errno = Marshal.GetLastPInvokeError();
-                    if (errno != LinuxError.Interrupted)
+                    if (errno == LinuxError.NoBuffers)
+                        break; // the interface's queue has dropped the datagram, which is ordinary packet loss
+                    var mayBeIcmp = LinuxError.MayBeIcmp(errno);
+                    if (mayBeIcmp)
+                        DrainErrors();
+                    if (errno != LinuxError.Interrupted && (!mayBeIcmp || attempt >= MaxSendAttempts))
                         return LinuxError.ToSocketError(errno);
                 }
             }
@@ -123,6 +140,25 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
         }
 
         return source is null ? 0 : LinuxMessages.WriteSource(buffer, source);
+    }
+
+    /// <summary>Empties the error queue, which shares the receive buffer. Its entries fail the next call, whether that receives or sends.</summary>
+    private void DrainErrors()
+    {
+        var quoted = stackalloc byte[QuotedBytes];
+        var control = stackalloc byte[ControlLayout.BufferLength];
+        var vector = new LinuxCalls.IoVector { Base = quoted, Length = QuotedBytes };
+        for (var i = 0; i < MaxErrorsPerCall && _onPortClosed is not null; i++)
+        {
+            var message = new LinuxCalls.ReceivedMessage
+            {
+                Header = new() { Vectors = &vector, VectorCount = 1, Control = control, ControlLength = ControlLayout.BufferLength },
+            };
+            if (LinuxCalls.ReceiveMessages(Socket.SafeHandle, &message, 1, LinuxCalls.FlagErrorQueue | LinuxCalls.FlagDontWait, null) <= 0)
+                return;
+            if (LinuxMessages.IsPortUnreachable(new ReadOnlySpan<byte>(control, (int)message.Header.ControlLength)))
+                _onPortClosed(new ReadOnlySpan<byte>(quoted, (int)Math.Min(message.Length, QuotedBytes)));
+        }
     }
 
     private void Describe(ReceivedDatagrams datagrams, in LinuxCalls.ReceivedMessage message)

@@ -26,7 +26,7 @@ internal sealed partial class BondConnection
         {
             var payload = await _link.Receiver.ReceiveAsync(CancellationToken.None).ConfigureAwait(false);
             var delivered = false;
-            _progress.Reading.OnWhole();
+            _progress.Reading.OnWhole(_context.Node.TimeOf(LastReadAt));
             do
             {
                 _context.Metrics.Bonds.Received(payload.Length);

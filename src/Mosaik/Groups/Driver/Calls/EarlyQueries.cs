@@ -14,7 +14,7 @@ internal sealed class EarlyQueries(GroupOptions options)
         get
         {
             var timing = options.Consensus;
-            return timing.BootstrapDelay + timing.ElectionTimeout + timing.ElectionTimeoutJitter + timing.QueryTimeout;
+            return timing.BootstrapDelay + timing.FallbackElectionTimeout + timing.ElectionTimeoutJitter + timing.QueryTimeout;
         }
     }
 

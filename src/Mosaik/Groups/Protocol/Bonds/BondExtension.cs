@@ -36,6 +36,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>It announces its departure, and as a leader it releases members that leave.</summary>
     public const ulong AnnouncesDeparture = 32;
 
+    /// <summary>The sender understands the pre-vote messages.</summary>
+    public const ulong PreVote = 64;
+
     private const uint Version = 1;
     private const uint RoleType = 1;
     private const uint IncarnationType = 2;
@@ -61,7 +64,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>What consensus needs to know of it.</summary>
     public BondTraits Traits => (Start is null ? BondTraits.None : BondTraits.Durable)
         | TraitOf(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | TraitOf(IsNew, BondTraits.New) | TraitOf(IsEager, BondTraits.Eager)
-        | TraitOf(AnnouncesDeparture, BondTraits.AnnouncesDeparture);
+        | TraitOf(AnnouncesDeparture, BondTraits.AnnouncesDeparture) | TraitOf(PreVote, BondTraits.PreVote);
 
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;
 

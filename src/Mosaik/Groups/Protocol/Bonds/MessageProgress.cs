@@ -9,16 +9,19 @@ internal sealed class MessageProgress(ConsensusOptions options)
     private const int PerHeartbeat = 4;
 
     private TimeSpan? _toldAt;
+    private TimeSpan? _completedAt;
 
     /// <summary>A part has moved, and more is to come. Whether to tell.</summary>
     public bool OnPart(TimeSpan now)
     {
-        var isDue = now - (_toldAt ??= now) >= options.HeartbeatInterval / PerHeartbeat;
+        // After a silence, waiting for the second part could exceed the election timeout.
+        var endsSilence = _toldAt is null && now - _completedAt >= options.HeartbeatInterval;
+        var isDue = now - (_toldAt ??= now) >= options.HeartbeatInterval / PerHeartbeat || endsSilence;
         if (isDue)
             _toldAt = now;
         return isDue;
     }
 
-    /// <summary>The message is through.</summary>
-    public void OnWhole() => _toldAt = null;
+    /// <summary>The message is complete. Only a receiver passes the time.</summary>
+    public void OnWhole(TimeSpan? receivedAt = null) => (_toldAt, _completedAt) = (null, receivedAt);
 }

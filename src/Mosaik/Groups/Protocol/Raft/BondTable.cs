@@ -15,6 +15,9 @@ internal sealed class BondTable
     /// <summary>Whether a bonded member has shown that it has log entries.</summary>
     public bool AnyHasLog => _bonds.Exists(static bond => bond.HasLog);
 
+    /// <summary>Whether no bonded member is a Rust node or of a release without pre-vote.</summary>
+    public bool AllSupportPreVote => _bonds.TrueForAll(static bond => bond.SupportsPreVote);
+
     public List<BondView>.Enumerator GetEnumerator() => _bonds.GetEnumerator();
 
     public BondView? Find(PeerId peer)

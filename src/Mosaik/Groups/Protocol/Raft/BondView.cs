@@ -40,6 +40,15 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <inheritdoc cref="BondTraits.AnnouncesDeparture"/>
     public bool AnnouncesDeparture => (traits & BondTraits.AnnouncesDeparture) != BondTraits.None;
 
+    /// <inheritdoc cref="BondTraits.PreVote"/>
+    public bool SupportsPreVote => (traits & BondTraits.PreVote) != BondTraits.None;
+
+    /// <summary>The peer's last pre-vote request, if this node ignored it because it still heard the leader.</summary>
+    public (PreVote Request, TimeSpan At)? IgnoredPreVote { get; set; }
+
+    /// <summary>Whether the peer led until its port closed or a quorum stopped hearing it, and has sent nothing since.</summary>
+    public bool IsFailedLeader { get; set; }
+
     /// <summary>The peer's voter count and zone.</summary>
     public MemberProfile Profile { get; init; }
 
@@ -78,4 +87,32 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
 
     /// <summary>The peer's side of a partition, as described in its last heartbeat.</summary>
     public PartitionSide? Part { get; set; }
+}
+
+/// <summary>The optional capabilities and facts that a peer announces in its handshake.</summary>
+[Flags]
+internal enum BondTraits
+{
+    None = 0,
+
+    /// <summary>The peer supports bootstrapping with more than n voters, by the rules of <see cref="Voting.BootstrapQuorum"/>.</summary>
+    SupportsBootstrapQuorum = 1,
+
+    /// <summary>The peer has a disk. In Majority, it acknowledges only durable entries and restarts as the same member.</summary>
+    Durable = 2,
+
+    /// <summary>The peer had seen no term, in this run or an earlier one.</summary>
+    New = 4,
+
+    /// <summary>The peer is new, and starts an <see cref="Voting.EarlyElection"/> if it can.</summary>
+    Eager = 8,
+
+    /// <summary>The connection has a coalesced heartbeat (pulse), which can replace Raft heartbeats and their responses.</summary>
+    Pulsed = 16,
+
+    /// <summary>The peer announces its departure and, as a leader, releases leaving members.</summary>
+    AnnouncesDeparture = 32,
+
+    /// <summary>The peer understands the pre-vote messages.</summary>
+    PreVote = 64,
 }

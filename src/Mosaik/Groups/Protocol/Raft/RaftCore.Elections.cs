@@ -58,7 +58,10 @@ internal sealed partial class RaftCore
 
         if (MayCampaign && _quorum.MayRequestVotes(_log.Last))
         {
-            BecomeCandidate();
+            if (NeedsPreVote)
+                StartPreVote();
+            else
+                BecomeCandidate();
             return;
         }
 
@@ -101,7 +104,7 @@ internal sealed partial class RaftCore
 
         LeaveTerm();
         BeginTerm(next, _settings.Member);
-        _election = new Election(_settings.Member, _bonds);
+        _election = NewTally();
         _timer.OnCandidacy();
         _timer.Restart();
         _step.Raise(new RaftEvent.ElectionStarted(_term));
@@ -113,6 +116,7 @@ internal sealed partial class RaftCore
     {
         var progress = _quorum.Elect(election, _log.Last);
         _election = null;
+        _preVote = null;
         _leading = new Leadership(_settings, _step, _bonds, _log, _pending, progress, _tieBreak, _departure, _term);
         _timer.Stop();
         _restartBarrier.OnElected();
@@ -159,6 +163,7 @@ internal sealed partial class RaftCore
             _history.Forget();     // a leader that wrote no entry has not bootstrapped the group
         _following?.End();
         (_leading, _election, _following) = (null, null, null);
+        _preVote = null;
         if (!_carried.TryCarry(_term))
             _pending.FailAll(_step.Effects);
     }
@@ -238,6 +243,7 @@ internal sealed partial class RaftCore
 
     private Vote Record(GroupMember candidate, Vote vote)
     {
+        _preVote = null;
         _vote = candidate;
         if (Role == RaftRole.Follower)
             _timer.Restart();

@@ -25,6 +25,7 @@ internal sealed partial class RaftCore
         var isAccepted = message.Term == _term && _following?.Member == bond.Member;
         if ((isAccepted ? _following : TryAccept(bond, message)) is not { } leader)
             return true;
+        _preVote = null;
         leader.HeardAt = _step.Now;
         _timer.Restart();
         if (message.Entries.Count > 0)

@@ -27,6 +27,7 @@ internal sealed partial class RaftCore
         Invariant.Holds(_log.Configs.LastIndex <= _log.Last.Index.Value);
         Invariant.Holds(_leading is null || (_election is null && _following is null));
         Invariant.Holds(_election is null || _following is null);
+        Invariant.Holds(_leading is null || _preVote is null);
         Invariant.Holds((_leading is not null) == (_timer.Deadline == TimeSpan.MaxValue));
         Invariant.Holds(_following is null || _following.Term == _term);
         Invariant.Holds(!IsQuiescent || (_leading?.Waiting == 0 && _log.Committed == _log.Last) || _following is { CatchUp: null });

@@ -31,6 +31,7 @@ internal sealed partial class RaftCore
         _leading?.OnMoving(bond, _step.Now + _settings.QueryTimeout);
         if (_following is not { } leader || leader.Member != bond.Member)
             return;
+        _preVote = null;
         leader.HeardAt = _step.Now;
         _timer.Restart();
         ExtendDeadlines(bond, 0);

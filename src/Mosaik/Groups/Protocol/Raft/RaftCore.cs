@@ -16,7 +16,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// conflicting history repairs its own log (<see cref="CatchUp"/>). <see cref="QuorumPolicy"/> defines the quorum. In the safety mode
 /// Available, it is a majority of the connected members, so an isolated node elects itself. Striped terms and the lineage distinguish
 /// conflicting histories, and the losing side rolls back and reports that. Majority(n) has a voter set of n members, check-quorum, leader
-/// stickiness, ReadIndex reads, and single-server membership changes that replace lost voters. There is no pre-vote.</para>
+/// stickiness, ReadIndex reads, and single-server membership changes that replace lost voters. Both modes use pre-vote.</para>
 /// <para>The state of a role exists only while the role lasts: <see cref="Leadership"/>, <see cref="Election"/> or <see cref="AcceptedLeader"/>.
 /// <see cref="RaftLog"/> holds the entries and the state machine. The core dispatches messages and switches roles.</para>
 /// <para>The driver, which owns the core, must do the following in each step. Safety depends on this order:</para>
@@ -93,7 +93,7 @@ internal sealed partial class RaftCore
         _quorum = settings.IsMajority
             ? new MajorityQuorumPolicy(settings, _step, _bonds, _log.Configs, machine, _departure)
             : new AvailableQuorumPolicy(settings, _bonds, machine, random, _restartBarrier);
-        _timer = new ElectionTimer(settings, _step, machine, _quorum, random);
+        _timer = new ElectionTimer(settings, _step, _bonds, machine, _quorum, random);
         _earlyElection = new EarlyElection(settings, _step, _bonds, machine, _quorum);
         _provider = _sync.CreateProvider(this);
         _tieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _history, _provider);
@@ -340,6 +340,7 @@ internal sealed partial class RaftCore
             return false;
         var kind = (RaftMessageKind)message.Span[0];
         EndQuiescenceOfLeader(kind);
+        bond.IsFailedLeader = false;
         return kind switch
         {
             RaftMessageKind.AppendEntries =>
@@ -358,6 +359,7 @@ internal sealed partial class RaftCore
             RaftMessageKind.DurableWatermark => _rollbackDetector.TryReceive(bond, message.Span, _term),
             RaftMessageKind.Wake => bond.IsPulsed,
             RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span),
+            RaftMessageKind.PreVote or RaftMessageKind.PreVoteGranted => TryHandlePreVote(bond, kind, message.Span),
             _ => false,
         };
     }

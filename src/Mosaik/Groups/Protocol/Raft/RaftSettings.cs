@@ -49,6 +49,12 @@ internal sealed record RaftSettings
     /// <summary>The minimum time without a leader before a node campaigns.</summary>
     public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
+    /// <summary>The election timeout wherever no pre-vote guards against a false alarm. The default is <see cref="ElectionTimeout"/>.</summary>
+    public TimeSpan FallbackElectionTimeout { get => field > TimeSpan.Zero ? field : ElectionTimeout; init; }
+
+    /// <summary>Whether this node holds a pre-vote before it campaigns, if all its bonds support that.</summary>
+    public bool UsesPreVote { get; init; }
+
     /// <summary>The maximum random time that is added to the election timeout.</summary>
     public TimeSpan ElectionTimeoutJitter { get; init; } = TimeSpan.FromMilliseconds(500);
 

@@ -23,6 +23,9 @@ internal sealed class SharedConnection
 
     private static readonly TimeSpan OpenDeadline = TimeSpan.FromSeconds(10);
 
+    // Bytes that a process sent before it exited may be read this long after the report of its closed port.
+    private static readonly TimeSpan ReadLag = TimeSpan.FromMilliseconds(100);
+
     private readonly Lock _lock = new();
     private readonly SortedDictionary<long, StreamConnection> _links = []; // they end in the same order in every run
     private readonly HashSet<StreamConnection> _admitted = [];
@@ -31,6 +34,7 @@ internal sealed class SharedConnection
     private int _opening;
     private int _allowed = FirstAllowance;
     private long _heardAt;
+    private long _portClosedAt;
     private bool _isOver;
 
     /// <summary>Takes a connection over; <see cref="RunAsync"/> serves it.</summary>
@@ -39,7 +43,14 @@ internal sealed class SharedConnection
         (Context, Carried, Connection, _idleAfter) = (context, carried, connection, idleAfter);
         MadeAt = _heardAt = context.TimeProvider.GetTimestamp();
         _idle = context.TimeProvider.StartTimer(static self => ((SharedConnection)self!).OnIdle(), this, idleAfter, Timeout.InfiniteTimeSpan);
+        (connection as QuicTransportConnection)?.WatchPort(OnPortClosed);
     }
+
+    /// <summary>Raised when <see cref="IsPortClosed"/> becomes true. Handlers must not block.</summary>
+    public event EventHandler? PortClosed;
+
+    /// <summary>Whether the peer's host has reported that its port is closed, and the peer has been silent since.</summary>
+    public bool IsPortClosed => Volatile.Read(ref _portClosedAt) is not 0 and var at && Context.TimeProvider.GetElapsedTime(at, HeardAt) < ReadLag;
 
     public LinkContext Context { get; }
 
@@ -137,6 +148,14 @@ internal sealed class SharedConnection
 
         if (isSilent)
             Abort(info.Code);
+    }
+
+    private void OnPortClosed()
+    {
+        if (IsPortClosed)
+            return;
+        Volatile.Write(ref _portClosedAt, Context.TimeProvider.GetTimestamp());
+        PortClosed?.Invoke(this, EventArgs.Empty);
     }
 
     private StreamConnection Add(ITransportStream stream, bool isDialler)

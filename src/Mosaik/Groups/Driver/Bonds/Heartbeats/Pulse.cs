@@ -56,12 +56,9 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
     /// <summary>Looks after the bonds, and sends. Once an interval, by one caller at a time.</summary>
     public void Beat(TimeSpan now)
     {
-        PulsedHeartbeat[] bonds;
-        lock (_lock)
-            bonds = _list ??= [.. _bonds];
         var heardAt = node.TimeOf(connection.HeardAt);
         PulsedHeartbeat? quietest = null;
-        foreach (var bond in bonds)
+        foreach (var bond in ListBonds())
         {
             bond.Beat(now, heardAt);
 
@@ -72,5 +69,18 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
 
         var hears = now - heardAt <= timing.HeartbeatInterval + timing.HeartbeatJitter;
         quietest?.Bond.SendPulse(hears ? BondMessage.PulseFrame : BondMessage.DeafPulseFrame);
+    }
+
+    /// <summary>Wakes the groups of all bonds, so that those whose leader has crashed elect another.</summary>
+    public void OnPortClosed(object? sender, EventArgs e)
+    {
+        foreach (var bond in ListBonds())
+            bond.WakeGroup();
+    }
+
+    private PulsedHeartbeat[] ListBonds()
+    {
+        lock (_lock)
+            return _list ??= [.. _bonds];
     }
 }

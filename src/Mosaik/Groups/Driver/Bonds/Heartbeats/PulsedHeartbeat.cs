@@ -57,9 +57,11 @@ internal sealed class PulsedHeartbeat : IBondHeartbeat
         var timing = _context.Options.Consensus;
         if (isLost)
             Bond.Close(CloseCode.Timeout);
-        else if (_pulse.AnsweredAt + timing.ElectionTimeout <= now + timing.HeartbeatInterval)
-            _context.Loop.Wake(); // a rest may be over before the next beat
+        else if (_pulse.AnsweredAt + timing.ElectionTimeout <= now)
+            WakeGroup(); // quiescence may end before the next beat
     }
+
+    public void WakeGroup() => _context.Loop.Wake();
 
     /// <inheritdoc/>
     public ValueTask EndAsync()

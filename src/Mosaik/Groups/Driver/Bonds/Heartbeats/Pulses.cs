@@ -26,6 +26,7 @@ internal sealed class Pulses(GroupsContext node)
             if (!_entries.TryGetValue(key, out var entry))
             {
                 _entries[key] = entry = new Entry(new Pulse(node, connection, timing)) { DueAt = NextBeat(node.Now, timing.HeartbeatInterval) };
+                connection.PortClosed += entry.Pulse.OnPortClosed;
                 _timer ??= node.TimeProvider.StartTimer(
                     static self => ((Pulses)self!).Beat(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
                 SetTimer();
@@ -43,7 +44,11 @@ internal sealed class Pulses(GroupsContext node)
         {
             var key = (pulse.Connection, pulse.Interval);
             if (--_entries[key].Bonds == 0)
+            {
                 _entries.Remove(key);
+                pulse.Connection.PortClosed -= pulse.OnPortClosed;
+            }
+
             if (_entries.Count > 0)
                 return;
             _timer?.Dispose();

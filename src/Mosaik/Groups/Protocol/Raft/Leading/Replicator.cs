@@ -108,6 +108,10 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     {
         step.Broadcast(frame, kind);
         Deadline = step.Now + settings.HeartbeatInterval;
+
+        // The interval is part of the group id, so it cannot shrink with the election timeout of the followers.
+        if (settings.ElectionTimeout / 4 < settings.HeartbeatInterval && bonds is { Count: > 0, AllSupportPreVote: true })
+            Deadline = step.Now + (settings.ElectionTimeout / 4);
         _announcedCommit = log.Committed.Index.Value;
         _isWanted = false;
     }

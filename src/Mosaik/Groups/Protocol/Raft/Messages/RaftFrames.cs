@@ -128,6 +128,15 @@ internal static class RaftFrames
         return Seal(frame, ref writer);
     }
 
+    public static SharedFrame PreVote(RaftMessageKind kind, in PreVote request)
+    {
+        var frame = SharedFrame.Rent(MaxSmall);
+        var writer = Begin(frame, kind);
+        request.Term.Write(ref writer);
+        request.Last.Write(ref writer);
+        return Seal(frame, ref writer);
+    }
+
     public static SharedFrame Wake()
     {
         var frame = SharedFrame.Rent(MaxSmall);

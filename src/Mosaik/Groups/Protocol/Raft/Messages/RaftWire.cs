@@ -94,4 +94,10 @@ internal enum RaftMessageKind : byte
 
     /// <summary>A step of a graceful departure; only between members that announce departures.</summary>
     Leaving = 66,
+
+    /// <summary>The sender hears no leader and asks whether it may campaign; only between members that support pre-vote.</summary>
+    PreVote = 67,
+
+    /// <summary>The response of a member that hears no leader either.</summary>
+    PreVoteGranted = 68,
 }

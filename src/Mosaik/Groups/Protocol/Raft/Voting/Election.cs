@@ -9,12 +9,15 @@ internal sealed class Election
     private readonly SortedSet<GroupMember> _granted = [];
     private readonly SortedSet<GroupMember> _abstained = [];
 
-    public Election(GroupMember self, BondTable bonds)
+    public Election(GroupMember self, BondTable bonds, bool asksFailedLeader)
     {
         _requested.Add(self);
         _granted.Add(self);
         foreach (var bond in bonds)
-            _requested.Add(bond.Member);
+        {
+            if (asksFailedLeader || !bond.IsFailedLeader)
+                _requested.Add(bond.Member);
+        }
     }
 
     /// <summary>The members that were asked, including the candidate, in ascending order.</summary>

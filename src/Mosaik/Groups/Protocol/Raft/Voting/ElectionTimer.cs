@@ -4,15 +4,16 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>The randomized election timeout, with the bootstrap delay and backoff (docs/protocol/groups.md#elections).</summary>
 internal sealed class ElectionTimer(
-    RaftSettings settings, StepContext step, IRaftMachine machine, QuorumPolicy quorumPolicy, RandomSource random)
+    RaftSettings settings, StepContext step, BondTable bonds, IRaftMachine machine, QuorumPolicy quorumPolicy, RandomSource random)
 {
     private const int OutsiderFactor = 3;
     private const int MostVainLeads = 4;
     private const int MostVainCatchUps = 4;
+    private const int CrashDivisor = 50;
     private static readonly TimeSpan LeastCorrection = TimeSpan.FromMilliseconds(100);
 
     private TimeSpan _joinedAt;
-    private TimeSpan _firstTimeout;
+    private TimeSpan _firstTimeout = settings.BootstrapDelay;
     private bool _hasCampaigned;
 
     // How often this node was elected from outside the voter set since a voter last led.
@@ -36,6 +37,10 @@ internal sealed class ElectionTimer(
     private TimeSpan Earliest => _hasCampaigned ? TimeSpan.MinValue : _joinedAt + (_firstTimeout * Factor);
 
     private bool IsOutsider => quorumPolicy.IsOutsider(settings.Member);
+
+    // A pre-vote makes a false alarm harmless and a split vote rare, so the default timeout and its jitter can be short.
+    private bool UsesShortTimeout => settings.ElectionTimeout < settings.FallbackElectionTimeout && bonds.AllSupportPreVote
+        && (bonds.Count > 0 || (settings.IsMajority && _firstTimeout == TimeSpan.Zero)) && quorumPolicy is { IsVoter: true, IsCandidate: true };
 
     private double Factor => (double)machine.Preference.Factor * (IsOutsider ? OutsiderFactor : 1);
 
@@ -80,6 +85,17 @@ internal sealed class ElectionTimer(
             Deadline = soon;
     }
 
+    /// <summary>Shortens the timeout after the leader has crashed. The fraction that remains keeps the order of the leadership preferences.</summary>
+    public void OnLeaderCrashed()
+    {
+        Restart();
+        Deadline = step.Now + ((Deadline - step.Now) / CrashDivisor);
+        Postpone(Earliest);
+    }
+
+    /// <summary>Keeps the timer from firing before a time.</summary>
+    public void Postpone(TimeSpan until) => Deadline = Deadline < until ? until : Deadline;
+
     /// <summary>Makes the timer fire no later than when the first candidacy is allowed.</summary>
     public void FireWhenOpen()
     {
@@ -121,5 +137,7 @@ internal sealed class ElectionTimer(
 
     private TimeSpan DrawUpTo(TimeSpan most) => TimeSpan.FromTicks((long)random.NextBelow((ulong)most.Ticks + 1));
 
-    private TimeSpan DrawTimeout() => settings.ElectionTimeout + DrawUpTo(settings.ElectionTimeoutJitter);
+    private TimeSpan DrawTimeout() => UsesShortTimeout
+        ? settings.ElectionTimeout + DrawUpTo(settings.ElectionTimeoutJitter / 4)
+        : settings.FallbackElectionTimeout + DrawUpTo(settings.ElectionTimeoutJitter);
 }

@@ -1,0 +1,21 @@
+using System.Runtime.InteropServices;
+using Mosaik.Postcard;
+
+namespace Mosaik.Groups.Protocol.Raft.Messages;
+
+/// <summary>A pre-vote request. The grant repeats it.</summary>
+/// <param name="Term">The current term of the member that asks.</param>
+/// <param name="Last">The last entry of its log.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct PreVote(Term Term, LogCursor Last)
+{
+    public static bool TryRead(ReadOnlySpan<byte> message, out PreVote value)
+    {
+        value = default;
+        var reader = new PostcardReader(message);
+        if (!reader.TryReadByte(out _) || !Term.TryRead(ref reader, out var term) || !LogCursor.TryRead(ref reader, out var last))
+            return false;
+        value = new PreVote(term, last);
+        return RaftWire.IsSane(term) && RaftWire.IsSane(last) && last.Term <= term;
+    }
+}
