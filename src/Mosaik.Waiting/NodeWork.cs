@@ -1,11 +1,14 @@
+using System.ComponentModel;
+
 namespace Mosaik.Waiting;
 
 /// <summary>Distinguishes the work of a node, which must continue while the thread pool is starved, from the work of the application.</summary>
 /// <remarks>
 /// The same wait may be awaited by a node's loop or, through any number of Mosaik's async methods, by the application. Only the root of
-/// the call chain decides, so the root puts a marker into its execution context. <see cref="StandbyThread"/> runs only marked work.
+/// the call chain decides, so the root puts a marker into its execution context. The standby thread runs only marked work.
 /// </remarks>
-internal static class NodeWork
+[EditorBrowsable(EditorBrowsableState.Never)]
+public static class NodeWork
 {
     private static readonly AsyncLocal<object?> Marker = new();
 
@@ -16,13 +19,13 @@ internal static class NodeWork
     /// Not null while a blocking call is starting its operation on this thread. Waits add their registration here, so that none resumes
     /// before the async methods above it have awaited each other: the runtime queues a continuation to the pool if it loses that race.
     /// </summary>
-    public static List<Action>? Deferred => DeferredRegistrations;
+    internal static List<Action>? Deferred => DeferredRegistrations;
 
     /// <summary>Whether the calling code is node work.</summary>
-    public static bool IsCurrent => Marker.Value is not null;
+    internal static bool IsCurrent => Marker.Value is not null;
 
     /// <summary>Marks the calling code and all async methods that it starts, until the scope is disposed.</summary>
-    public static Scope Enter()
+    internal static Scope Enter()
     {
         var scope = new Scope(Marker.Value);
         Marker.Value = Marker;
@@ -72,7 +75,7 @@ internal static class NodeWork
     }
 
     /// <summary>Restores the marker when it is disposed.</summary>
-    public readonly struct Scope(object? previous) : IDisposable
+    internal readonly struct Scope(object? previous) : IDisposable
     {
         public void Dispose() => Marker.Value = previous;
     }

@@ -1,6 +1,7 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Telling;
+using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 
@@ -18,11 +19,11 @@ namespace Mosaik.Collections.Driver;
 /// <param name="context">The node's clock and scheduler.</param>
 internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext context)
 {
-    /// <summary>The longest pause after a failed round. A newly elected leader ends the pause early.</summary>
-    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(100);
+    // Each caller has its own timeout, so the shared query waits for a leader until the collection is closed.
+    private static readonly CallOptions UntilAnswered = new() { Timeout = Timeout.InfiniteTimeSpan };
 
     private readonly Lock _lock = new();
-    private Completion<Exception?>? _nextRound;
+    private Completion<LogIndex>? _nextRound;
     private bool _isRunning;
 
     /// <summary>How many queries have been started.</summary>
@@ -31,36 +32,47 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     private ObservedValue<GroupStatus> Status => instance.Group.When.Status;
 
     /// <summary>Waits until the local state is current.</summary>
-    /// <param name="timeout">How long failed rounds are retried.</param>
+    /// <param name="timeout">How long to wait. While a leader is known, one query is always given time to complete.</param>
     /// <param name="cancellationToken">Cancels this caller's wait only.</param>
     public async ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var deadline = context.Now + timeout;
-        while (await JoinNextRound().WaitAsync(cancellationToken).ConfigureAwait(false) is { } failure)
+        var group = instance.Group;
+        var queryTimeout = group.IsOnline ? group.Options.Consensus.QueryTimeout : TimeSpan.Zero;
+        using var deadline = new Deadline(context.TimeProvider, TimeMath.Max(timeout, queryTimeout), "The read", cancellationToken: cancellationToken);
+        try
+        {
+            var index = await JoinNextRound().WaitAsync(deadline.Token).ConfigureAwait(false);
+            if (!HasApplied(Status.Current, index))
+                await Status.WaitAsync(status => HasApplied(status, index), deadline.Token).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is GroupQueryOfflineException<Unit> || (error is OperationCanceledException && deadline.IsExpired))
         {
             instance.ThrowIfFailed();
-            if (failure is not (GroupQueryOfflineException<Unit> or TimeoutException))
-                throw failure is GroupTerminatedException ended ? new CollectionClosedException(instance.StoreId, ended) : new CollectionClosedException(instance.StoreId);
-            if (context.Now >= deadline)
-            {
-                var reason = (failure as GroupQueryOfflineException<Unit>)?.Reason ?? OfflineReason.QueryTimeout;
-                throw new CollectionOfflineException<Unit>(instance.StoreId, default, reason, instance.Group.MissingVoters, failure);
-            }
+            var reason = (error as GroupQueryOfflineException<Unit>)?.Reason ?? (group.Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout);
+            throw new CollectionOfflineException<Unit>(instance.StoreId, default, reason, group.MissingVoters, error);
+        }
+        catch (Exception error) when (error is MosaikException or ObjectDisposedException)
+        {
+            instance.ThrowIfFailed();
+            throw error is GroupTerminatedException ended ? new CollectionClosedException(instance.StoreId, ended) : new CollectionClosedException(instance.StoreId);
         }
     }
 
-    private Completion<Exception?> JoinNextRound()
+    // Under Safety.Available, a member that is not online may still hold another history with the same indexes.
+    private static bool HasApplied(GroupStatus status, LogIndex index) => status.IsOnline && status.Committed.Index >= index;
+
+    private Completion<LogIndex> JoinNextRound()
     {
         lock (_lock)
         {
             if (!_isRunning)
                 context.Scheduler.Post(RunAsync);
             _isRunning = true;
-            return _nextRound ??= new Completion<Exception?>(context.Scheduler);
+            return _nextRound ??= new Completion<LogIndex>(context.Scheduler);
         }
     }
 
-    private Completion<Exception?>? TakeRound()
+    private Completion<LogIndex>? TakeRound()
     {
         lock (_lock)
         {
@@ -75,36 +87,14 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         while (TakeRound() is { } round)
         {
             Rounds++;
-            var arrivals = Status.Current.Arrivals;
-            var failure = await AttemptAsync(ReadIndexAsync).ConfigureAwait(false);
-            round.TrySetResult(failure);
-            if (failure is not null)
-                _ = await AttemptAsync(() => WaitForAsync(s => s.Arrivals != arrivals, RetryPause)).ConfigureAwait(false); // the next round reports any error
+            try
+            {
+                round.TrySetResult((await instance.Group.QueryAsync(default, Consistency.Strong, UntilAnswered).ConfigureAwait(false)).Position);
+            }
+            catch (Exception error) when (error is MosaikException or ObjectDisposedException)
+            {
+                round.TrySetException(error);
+            }
         }
     }
-
-    private static async ValueTask<Exception?> AttemptAsync(Func<ValueTask> step)
-    {
-        try
-        {
-            await step().ConfigureAwait(false);
-            return null;
-        }
-        catch (Exception error) when (error is MosaikException or TimeoutException or ObjectDisposedException)
-        {
-            return error;
-        }
-    }
-
-    private async ValueTask ReadIndexAsync()
-    {
-        var index = (await instance.Group.QueryAsync(default, Consistency.Strong).ConfigureAwait(false)).Position;
-
-        // Under Safety.Available, a member that is not online may still hold another history with the same indexes.
-        await WaitForAsync(s => s.IsOnline && s.Committed.Index >= index, instance.Group.Options.Consensus.QueryTimeout).ConfigureAwait(false);
-    }
-
-    private ValueTask WaitForAsync(Func<GroupStatus, bool> condition, TimeSpan timeout) => condition(Status.Current)
-        ? default
-        : GroupCondition.On(Status, condition).WaitAsync(timeout);
 }

@@ -6,6 +6,7 @@ using Mosaik.Mainline.Driver;
 using Mosaik.Mainline.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Discovery.Driver;
 
@@ -112,6 +113,4 @@ internal sealed class SharedRecordSearch : DhtSearch
 
     private bool Contact(IEnumerable<RecordEntry> entries) =>
         entries.Aggregate(false, (found, entry) => Contact(new EndpointAddress(entry.Peer, entry.Addresses)) || found);
-
-    private static TimeSpan Min(TimeSpan x, TimeSpan y) => x < y ? x : y;
 }

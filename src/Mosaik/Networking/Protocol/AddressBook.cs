@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using Mosaik.Primitives;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Networking.Protocol;
 
@@ -153,8 +154,6 @@ internal sealed class AddressBook
         TransportAddress.Relay => true,
         _ => false,
     };
-
-    private static TimeSpan Min(TimeSpan x, TimeSpan y) => x < y ? x : y;
 
     private static Item Put(Peer entry, int source, TransportAddress address, TimeSpan expiry, TimeSpan now)
     {

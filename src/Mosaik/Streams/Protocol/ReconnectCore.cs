@@ -2,6 +2,7 @@ using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Waiting;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Streams.Protocol;
 
@@ -140,6 +141,4 @@ internal sealed class ReconnectCore
     }
 
     private TimeSpan Spread(TimeSpan mean, double share) => mean * (1 + share * (2 * _random.NextDouble() - 1));
-
-    private static TimeSpan Min(TimeSpan a, TimeSpan b) => a < b ? a : b;
 }

@@ -1,5 +1,6 @@
 using Mosaik.Primitives;
 using Mosaik.Quic;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Discovery.Protocol.Announcing;
 
@@ -398,6 +399,4 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     }
 
     private TimeSpan Jittered(double seconds) => TimeSpan.FromSeconds(seconds * (0.8 + (0.4 * random.NextDouble())));
-
-    private static TimeSpan Min(TimeSpan x, TimeSpan y) => x < y ? x : y;
 }

@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Waiting;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Groups.Protocol.Calls;
 
@@ -126,8 +127,6 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     // An abandoned call in doubt stays: if it ended as unknown, the calls before it could not be retried.
     private static bool IsFutile(RetriedCall call) =>
         (call.IsAbandoned && call.Phase != RetryPhase.InDoubt) || call.Failure.Reason is OfflineReason.Diverged or OfflineReason.TooLarge;
-
-    private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
 
     private void Send(RetriedCall call, TimeSpan now, RaftEffects effects)
     {

@@ -4,6 +4,7 @@ using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Waiting;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Networking.Transport.Relay;
 
@@ -86,8 +87,6 @@ internal sealed class PathKeeper(
             // The connection has ended, or the node stops.
         }
     }
-
-    private static TimeSpan Min(TimeSpan x, TimeSpan y) => x < y ? x : y;
 
     private async ValueTask LookAsync(bool isSilent, CancellationToken stop)
     {

@@ -5,6 +5,7 @@ using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Relay;
 using Mosaik.Waiting;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Networking.Transport.Relay;
 
@@ -292,8 +293,6 @@ internal sealed class RelayPaths : IAsyncDisposable
             RelayLog.CloseFailed(_logger, e);
         }
     }
-
-    private static TimeSpan Min(TimeSpan x, TimeSpan y) => x < y ? x : y;
 
     /// <summary>What one relay brings.</summary>
     private sealed class Listener(RelayPaths owner, string url) : IRelayListener
