@@ -49,9 +49,6 @@ internal abstract class DhtSearch : ISubsystem
     protected bool IsAlone => Discovery.IsAlone;
 
     /// <inheritdoc/>
-    public ValueTask StartAsync(CancellationToken cancellationToken) => default;
-
-    /// <inheritdoc/>
     public void OnOnline() => _loop = Options.Scheduler.Start(RunAsync);
 
     /// <inheritdoc/>

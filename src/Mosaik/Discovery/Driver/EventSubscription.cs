@@ -1,5 +1,5 @@
 using Mosaik.Networking;
-using Mosaik.Waiting;
+using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
@@ -18,13 +18,9 @@ internal sealed class EventSubscription(
     DiscoveryEventOptions options, int backlog, TaskScheduler scheduler, Action<EventSubscription, bool> setAwaited)
     : IAsyncEnumerable<DiscoveryEvent>
 {
-    private readonly Lock _lock = new();
-    private readonly Queue<DiscoveryEvent> _queue = new();
-    private readonly Signal _signal = new(scheduler);
+    private readonly EventQueue<DiscoveryEvent> _queue = new(backlog, scheduler);
     private CancellationToken _cancellationToken;
     private volatile bool _abandoned;
-    private long _missed;
-    private bool _ended;
     private Exception? _failure;
     private bool _enumerated;
 
@@ -33,29 +29,16 @@ internal sealed class EventSubscription(
 
     public void Post(DiscoveryEvent item)
     {
-        if (!options.IncludeKeepAlives && item is DiscoveryEvent.PeerUpdated { ContentChanged: false })
-            return;
-        lock (_lock)
-        {
-            if (_ended || _abandoned)
-                return;
-            if (_queue.Count == backlog)
-            {
-                _queue.Dequeue();
-                _missed++;
-            }
-            _queue.Enqueue(item);
-        }
-        _signal.Set();
+        if (options.IncludeKeepAlives || item is not DiscoveryEvent.PeerUpdated { ContentChanged: false })
+            _queue.Post(item);
     }
 
     /// <summary>Nothing more will come; what is queued can still be read.</summary>
     /// <param name="failure">Why the node has failed, if it has: what is queued comes first, then an exception.</param>
     public void End(Exception? failure)
     {
-        lock (_lock)
-            (_ended, _failure) = (true, failure);
-        _signal.Set();
+        _failure = failure;
+        _queue.End();
     }
 
     /// <summary>Ties the subscription to the token it was made with.</summary>
@@ -67,30 +50,18 @@ internal sealed class EventSubscription(
 
     public async IAsyncEnumerator<DiscoveryEvent> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
-        lock (_lock)
-        {
-            if (_enumerated)
-                throw new InvalidOperationException("An event subscription can be enumerated only once. Create a new subscription.");
-            _enumerated = true;
-        }
-        using var both = CancellationTokenSource.CreateLinkedTokenSource(_cancellationToken, cancellationToken);
+        if (Interlocked.Exchange(ref _enumerated, true))
+            throw new InvalidOperationException("An event subscription can be enumerated only once. Create a new subscription.");        using var both = CancellationTokenSource.CreateLinkedTokenSource(_cancellationToken, cancellationToken);
         try
         {
-            while (true)
+            for (var isOpen = true; isOpen;)
             {
-                while (TryTake() is { } item)
+                while (_queue.TryRead(static missed => new DiscoveryEvent.Lagged(missed), out var item))
                     yield return item;
-                if (HasEnded)
-                {
-                    if (_failure is not null) // written before the end, for good
-                        throw new NetworkClosedException(_failure);
-                    yield break;
-                }
-
                 setAwaited(this, true);
                 try
                 {
-                    await _signal.WaitAsync(both.Token).ConfigureAwait(false);
+                    isOpen = await _queue.WaitToReadAsync(both.Token).ConfigureAwait(false);
                 }
                 finally
                 {
@@ -102,26 +73,8 @@ internal sealed class EventSubscription(
         {
             _abandoned = true;
         }
-    }
 
-    private bool HasEnded
-    {
-        get
-        {
-            lock (_lock)
-                return _ended && _queue.Count == 0;
-        }
-    }
-
-    private DiscoveryEvent? TryTake()
-    {
-        lock (_lock)
-        {
-            if (_missed == 0)
-                return _queue.TryDequeue(out var item) ? item : null;
-            var lagged = new DiscoveryEvent.Lagged(_missed);
-            _missed = 0;
-            return lagged;
-        }
+        if (_failure is not null)
+            throw new NetworkClosedException(_failure);
     }
 }

@@ -46,9 +46,6 @@ internal sealed partial class HostNameSearch(
     }
 
     /// <inheritdoc/>
-    public ValueTask LeaveAsync(CancellationToken cancellationToken) => default;
-
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await _tasks.WhenEmptyAsync().ConfigureAwait(false);
 
     /// <inheritdoc/>

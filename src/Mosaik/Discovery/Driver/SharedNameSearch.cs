@@ -37,17 +37,11 @@ internal sealed partial class SharedNameSearch(
     private bool IsAlone => discovery.IsAlone;
 
     /// <inheritdoc/>
-    public ValueTask StartAsync(CancellationToken cancellationToken) => default;
-
-    /// <inheritdoc/>
     public void OnOnline()
     {
         foreach (var name in names) // each by itself: a name that does not exist may take a long time to fail
             _tasks.Start(() => FollowAsync(name, _node.Termination));
     }
-
-    /// <inheritdoc/>
-    public ValueTask LeaveAsync(CancellationToken cancellationToken) => default;
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await _tasks.WhenEmptyAsync().ConfigureAwait(false);

@@ -62,12 +62,6 @@ internal sealed class GroupsSubsystem : ISubsystem
     }
 
     /// <inheritdoc/>
-    public void OnOnline()
-    {
-        // Groups are announced by discovery.
-    }
-
-    /// <inheritdoc/>
     public async ValueTask LeaveAsync(CancellationToken cancellationToken)
     {
         if (_context.Traces is { } traces)

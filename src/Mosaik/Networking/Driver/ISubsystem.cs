@@ -18,11 +18,13 @@ internal interface ISubsystem : IAsyncDisposable
     /// Registers protocols with <see cref="LocalNode.Router"/> and starts loops. Inbound work is served when it
     /// returns.
     /// </summary>
-    ValueTask StartAsync(CancellationToken cancellationToken);
+    ValueTask StartAsync(CancellationToken cancellationToken) => default;
 
     /// <summary>The node is online for the first time: announcing may begin. Quick.</summary>
-    void OnOnline();
+    void OnOnline()
+    {
+    }
 
     /// <summary>Says goodbye. Bounded by itself and by the token.</summary>
-    ValueTask LeaveAsync(CancellationToken cancellationToken);
+    ValueTask LeaveAsync(CancellationToken cancellationToken) => default;
 }

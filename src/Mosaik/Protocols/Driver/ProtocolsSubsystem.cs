@@ -99,15 +99,6 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     }
 
     /// <inheritdoc/>
-    public ValueTask StartAsync(CancellationToken cancellationToken) => ValueTask.CompletedTask;
-
-    /// <inheritdoc/>
-    public void OnOnline()
-    {
-        // Protocols are not announced.
-    }
-
-    /// <inheritdoc/>
     public async ValueTask LeaveAsync(CancellationToken cancellationToken)
     {
         // Handlers may need the dialled links for what they are finishing.

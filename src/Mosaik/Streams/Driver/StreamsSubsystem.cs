@@ -33,12 +33,6 @@ internal sealed class StreamsSubsystem : ISubsystem
     }
 
     /// <inheritdoc/>
-    public void OnOnline()
-    {
-        // Producers are announced by discovery.
-    }
-
-    /// <inheritdoc/>
     public ValueTask LeaveAsync(CancellationToken cancellationToken) => Streams.StopAsync();
 
     /// <inheritdoc/>

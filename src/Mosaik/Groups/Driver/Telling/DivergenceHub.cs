@@ -1,4 +1,4 @@
-using Mosaik.Waiting;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Telling;
 
@@ -17,7 +17,7 @@ internal sealed class DivergenceHub<T>(TaskScheduler scheduler)
     /// <summary>Begins to read: everything from now on.</summary>
     public Reader Subscribe()
     {
-        var reader = new Reader(new Signal(scheduler));
+        var reader = new Reader(scheduler);
         lock (_lock)
         {
             if (_ended is null)
@@ -56,56 +56,5 @@ internal sealed class DivergenceHub<T>(TaskScheduler scheduler)
     }
 
     /// <summary>One reader.</summary>
-    internal sealed class Reader(Signal signal)
-    {
-        private readonly Lock _lock = new();
-        private readonly Queue<T> _waiting = new();
-        private long _missed;
-        private bool _ended;
-
-        /// <summary>The next one and how many were missed before it; null when there will be none.</summary>
-        public async ValueTask<(T Divergence, long Missed)?> NextAsync(CancellationToken cancellationToken)
-        {
-            while (true)
-            {
-                lock (_lock)
-                {
-                    if (_waiting.TryDequeue(out var next))
-                    {
-                        var missed = _missed;
-                        _missed = 0;
-                        return (next, missed);
-                    }
-
-                    if (_ended)
-                        return null;
-                }
-
-                await signal.WaitAsync(cancellationToken).ConfigureAwait(false);
-            }
-        }
-
-        public void Post(T divergence)
-        {
-            lock (_lock)
-            {
-                if (_waiting.Count == Backlog)
-                {
-                    _waiting.Dequeue();
-                    _missed++;
-                }
-
-                _waiting.Enqueue(divergence);
-            }
-
-            signal.Set();
-        }
-
-        public void End()
-        {
-            lock (_lock)
-                _ended = true;
-            signal.Set();
-        }
-    }
+    internal sealed class Reader(TaskScheduler scheduler) : EventQueue<T>(Backlog, scheduler);
 }

@@ -1,0 +1,85 @@
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Waiting;
+
+namespace Mosaik.Primitives;
+
+/// <summary>A bounded queue for one subscriber. It never blocks the publisher: when it is full, the oldest event is dropped and counted.</summary>
+internal class EventQueue<T>(int capacity, TaskScheduler scheduler)
+{
+    private readonly Lock _lock = new();
+    private readonly Queue<T> _queue = new();
+    private readonly Signal _signal = new(scheduler);
+    private long _missed;
+    private bool _hasEnded;
+
+    public void Post(T item)
+    {
+        lock (_lock)
+        {
+            if (_hasEnded)
+                return;
+            if (_queue.Count == capacity)
+            {
+                _queue.Dequeue();
+                _missed++;
+            }
+
+            _queue.Enqueue(item);
+        }
+
+        _signal.Set();
+    }
+
+    /// <summary>Accepts no further events. The queued events remain readable.</summary>
+    public void End()
+    {
+        lock (_lock)
+            _hasEnded = true;
+        _signal.Set();
+    }
+
+    /// <summary>Takes the next event. If events were dropped, it first returns the event that <paramref name="lagged"/> creates for their count.</summary>
+    public bool TryRead(Func<long, T> lagged, [MaybeNullWhen(false)] out T item)
+    {
+        lock (_lock)
+        {
+            if (_missed == 0)
+                return _queue.TryDequeue(out item);
+            item = lagged(Interlocked.Exchange(ref _missed, 0));
+            return true;
+        }
+    }
+
+    /// <summary>Waits for the next event, and returns it with the number of events that were dropped before it. Returns null at the end.</summary>
+    public async ValueTask<(T Item, long Missed)?> NextAsync(CancellationToken cancellationToken)
+    {
+        if (!await WaitToReadAsync(cancellationToken).ConfigureAwait(false))
+            return null;
+        lock (_lock)
+            return (_queue.Dequeue(), Interlocked.Exchange(ref _missed, 0));
+    }
+
+    /// <summary>Waits until an event is queued. Returns false if the queue has ended and is empty.</summary>
+    public async ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken = default)
+    {
+        while (true)
+        {
+            lock (_lock)
+            {
+                if (_queue.Count > 0 || _hasEnded)
+                    return _queue.Count > 0;
+            }
+
+            await _signal.WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    protected void Clear()
+    {
+        lock (_lock)
+        {
+            _queue.Clear();
+            _missed = 0;
+        }
+    }
+}
