@@ -55,6 +55,14 @@ public ref partial struct PostcardWriter
         }
     }
 
+    /// <summary>Returns a copy of the output and disposes the writer. If an exception skips this call, the buffer is garbage-collected.</summary>
+    internal byte[] Finish()
+    {
+        var bytes = Written.ToArray();
+        Dispose();
+        return bytes;
+    }
+
     /// <summary>Discards the written bytes, so that the buffer can be reused.</summary>
     public void Reset()
     {

@@ -19,34 +19,27 @@ internal static class LayoutCodec
     public static byte[] Encode(Layout layout)
     {
         var writer = new PostcardWriter([]);
-        try
+        writer.WriteByte(Version);
+        writer.WriteCount(layout.Nodes.Length);
+        foreach (var node in layout.Nodes)
         {
-            writer.WriteByte(Version);
-            writer.WriteCount(layout.Nodes.Length);
-            foreach (var node in layout.Nodes)
+            writer.WriteByte((byte)node.Kind);
+            writer.WriteString(node.Name);
+            writer.WriteCount(node.Size);
+            writer.WriteCount(node.Members.Length);
+            foreach (var member in node.Members)
             {
-                writer.WriteByte((byte)node.Kind);
-                writer.WriteString(node.Name);
-                writer.WriteCount(node.Size);
-                writer.WriteCount(node.Members.Length);
-                foreach (var member in node.Members)
-                {
-                    writer.WriteString(member.Name);
-                    writer.WriteCount(member.Type + 1);
-                    writer.WriteUInt64(member.Tag);
-                    writer.WriteByte(
-                        (byte)((member.Default is null ? 0 : HasDefault) | (member.MayBeAbsent ? MayBeAbsent : 0) | (member.IsRemoved ? IsRemoved : 0)));
-                    if (member.Default is { } bytes)
-                        writer.WriteBytes(bytes);
-                }
+                writer.WriteString(member.Name);
+                writer.WriteCount(member.Type + 1);
+                writer.WriteUInt64(member.Tag);
+                writer.WriteByte(
+                    (byte)((member.Default is null ? 0 : HasDefault) | (member.MayBeAbsent ? MayBeAbsent : 0) | (member.IsRemoved ? IsRemoved : 0)));
+                if (member.Default is { } bytes)
+                    writer.WriteBytes(bytes);
             }
+        }
 
-            return writer.Written.ToArray();
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        return writer.Finish();
     }
 
     public static Layout? Decode(ReadOnlySpan<byte> bytes)

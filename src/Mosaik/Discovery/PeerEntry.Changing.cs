@@ -124,29 +124,22 @@ public sealed partial class PeerEntry
         if (changes is null)
             return this;
         var writer = new PostcardWriter(stackalloc byte[1024]);
-        try
+        writer.WriteRaw(bytes[.._layout.VersionStart]);
+        Advanced(now).Write(ref writer);
+        writer.WriteRaw(bytes[_layout.AddressStart..list.CountStart]);
+        writer.WriteCount(list.Count + (isAdded ? changes.Count : -changes.Count));
+        var copied = list.Start;
+        foreach (var id in changes)
         {
-            writer.WriteRaw(bytes[.._layout.VersionStart]);
-            Advanced(now).Write(ref writer);
-            writer.WriteRaw(bytes[_layout.AddressStart..list.CountStart]);
-            writer.WriteCount(list.Count + (isAdded ? changes.Count : -changes.Count));
-            var copied = list.Start;
-            foreach (var id in changes)
-            {
-                var place = list.Find(bytes, id.AsSpan());
-                var at = list.Start + ((isAdded ? ~place : place) * UniqueId.Length);
-                writer.WriteRaw(bytes[copied..at]);
-                if (isAdded)
-                    writer.WriteRaw(id.AsSpan());
-                copied = isAdded ? at : at + UniqueId.Length;
-            }
-            writer.WriteRaw(bytes[copied..]);
-            return OfCanonical(writer.Written.ToArray());
+            var place = list.Find(bytes, id.AsSpan());
+            var at = list.Start + ((isAdded ? ~place : place) * UniqueId.Length);
+            writer.WriteRaw(bytes[copied..at]);
+            if (isAdded)
+                writer.WriteRaw(id.AsSpan());
+            copied = isAdded ? at : at + UniqueId.Length;
         }
-        finally
-        {
-            writer.Dispose();
-        }
+        writer.WriteRaw(bytes[copied..]);
+        return OfCanonical(writer.Finish());
     }
 
     private PeerEntry WithTickets(ImmutableSortedDictionary<UniqueId, Ticket> tickets, DateTimeOffset now)
@@ -154,18 +147,11 @@ public sealed partial class PeerEntry
         // The lists are copied as bytes, because a node with thousands of groups changes a ticket whenever it opens one.
         var bytes = _bytes.Span;
         var writer = new PostcardWriter(stackalloc byte[1024]);
-        try
-        {
-            writer.WriteRaw(bytes[.._layout.VersionStart]);
-            Advanced(now).Write(ref writer);
-            writer.WriteRaw(bytes[_layout.AddressStart..(_layout.Groups.Start + (_layout.Groups.Count * UniqueId.Length))]);
-            WriteTickets(ref writer, tickets);
-            return OfCanonical(writer.Written.ToArray());
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        writer.WriteRaw(bytes[.._layout.VersionStart]);
+        Advanced(now).Write(ref writer);
+        writer.WriteRaw(bytes[_layout.AddressStart..(_layout.Groups.Start + (_layout.Groups.Count * UniqueId.Length))]);
+        WriteTickets(ref writer, tickets);
+        return OfCanonical(writer.Finish());
     }
 
     private PeerVersion Advanced(DateTimeOffset now) => Version.Next(now.ToUnixTimeMilliseconds());

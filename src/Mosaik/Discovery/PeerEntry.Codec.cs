@@ -17,28 +17,21 @@ public sealed partial class PeerEntry
                 throw new ArgumentException($"A relay URL in a peer entry must be in canonical form: {relay}", nameof(fields));
         }
         var writer = new PostcardWriter(stackalloc byte[1024]);
-        try
-        {
-            writer.WriteString(fields.Protocol);
-            writer.WriteRaw(fields.Network.AsSpan());
-            fields.Version.Write(ref writer);
-            fields.Address.Write(ref writer);
-            writer.WriteCount(fields.Tags.Count);
-            foreach (var tag in fields.Tags)
-                writer.WriteRaw(tag.AsSpan());
-            writer.WriteCount(fields.Streams.Count);
-            foreach (var stream in fields.Streams)
-                writer.WriteRaw(stream.AsSpan());
-            writer.WriteCount(fields.Groups.Count);
-            foreach (var group in fields.Groups)
-                writer.WriteRaw(group.AsSpan());
-            WriteTickets(ref writer, fields.Tickets);
-            return OfCanonical(writer.Written.ToArray());
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        writer.WriteString(fields.Protocol);
+        writer.WriteRaw(fields.Network.AsSpan());
+        fields.Version.Write(ref writer);
+        fields.Address.Write(ref writer);
+        writer.WriteCount(fields.Tags.Count);
+        foreach (var tag in fields.Tags)
+            writer.WriteRaw(tag.AsSpan());
+        writer.WriteCount(fields.Streams.Count);
+        foreach (var stream in fields.Streams)
+            writer.WriteRaw(stream.AsSpan());
+        writer.WriteCount(fields.Groups.Count);
+        foreach (var group in fields.Groups)
+            writer.WriteRaw(group.AsSpan());
+        WriteTickets(ref writer, fields.Tickets);
+        return OfCanonical(writer.Finish());
     }
 
     internal static void WriteTickets(ref PostcardWriter writer, ImmutableSortedDictionary<UniqueId, Ticket> tickets)
@@ -65,17 +58,10 @@ public sealed partial class PeerEntry
     {
         var bytes = _bytes.Span;
         var writer = new PostcardWriter(stackalloc byte[1024]);
-        try
-        {
-            writer.WriteRaw(bytes[.._layout.VersionStart]);
-            version.Write(ref writer);
-            writer.WriteRaw(bytes[_layout.AddressStart..]);
-            return OfCanonical(writer.Written.ToArray());
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        writer.WriteRaw(bytes[.._layout.VersionStart]);
+        version.Write(ref writer);
+        writer.WriteRaw(bytes[_layout.AddressStart..]);
+        return OfCanonical(writer.Finish());
     }
 
     private Fields Decode() => new(ProtocolVersion, NetworkId, Version, Address, Tags, Streams, Groups, Tickets);

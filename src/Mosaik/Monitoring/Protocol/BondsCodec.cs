@@ -1,3 +1,4 @@
+using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -28,31 +29,19 @@ internal static class BondsCodec
         }
     }
 
-    /// <summary>Reads them, if they are there.</summary>
-    public static bool TryRead(ref PostcardReader reader, GroupFigures[] groups, out Dictionary<GroupId, IReadOnlyList<PeerId>> bonds)
+    public static Dictionary<GroupId, IReadOnlyList<PeerId>> Read(ref PostcardReader reader, GroupFigures[] groups)
     {
-        bonds = [];
-        if (reader.Unread is not [Mark, ..])
-            return true;
-        if (!reader.TryReadByte(out _) || !reader.TryReadCount(PeerId.Length, out var count) || count > MaxPeers
-            || !reader.TryReadRaw(count * PeerId.Length, out var peers))
-            return false;
+        Dictionary<GroupId, IReadOnlyList<PeerId>> bonds = [];
+        if (!reader.TryReadMark(Mark))
+            return bonds;
+        var peers = reader.ReadList(MaxPeers, PostcardFields.ReadPeerUnchecked, PeerId.Length);
         var left = MaxBonds;
         foreach (var group in groups)
         {
-            if (!reader.TryReadCount(1, out var length) || (left -= length) < 0)
-                return false;
-            var list = new PeerId[length];
-            for (var i = 0; i < length; i++)
-            {
-                if (!reader.TryReadVariant((uint)count, out var at))
-                    return false;
-                list[i] = PeerId.FromRawUnchecked(peers.Slice((int)at * PeerId.Length, PeerId.Length));
-            }
-
-            bonds[group.Id] = list;
+            bonds[group.Id] = reader.ReadList(left, (ref r) => r.TryReadVariant((uint)peers.Length, out var at) ? peers[at] : default);
+            left -= bonds[group.Id].Count;
         }
 
-        return true;
+        return bonds;
     }
 }

@@ -31,69 +31,41 @@ internal static class FiguresCodec
     public static byte[] Encode(NodeFigures figures)
     {
         var writer = new PostcardWriter([]);
-        try
-        {
-            writer.WriteUInt64((ulong)figures.Uptime.TotalMilliseconds);
-            writer.WriteString(Shorten(figures.Version));
-            writer.WriteCount(Math.Min(figures.Streams.Count, MaxListed));
-            foreach (var stream in figures.Streams.Take(MaxListed))
-                Write(ref writer, stream);
-            writer.WriteCount(Math.Min(figures.Groups.Count, MaxListed));
-            foreach (var group in figures.Groups.Take(MaxListed))
-                Write(ref writer, group);
-            writer.WriteUInt32((uint)(figures.Omitted
-                + Math.Max(0, figures.Streams.Count - MaxListed) + Math.Max(0, figures.Groups.Count - MaxListed)));
-            BondsCodec.Write(ref writer, figures);
-            KeepingCodec.Write(ref writer, figures);
-            DetailsCodec.Write(ref writer, figures);
-            return writer.Written.ToArray();
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        writer.WriteUInt64((ulong)figures.Uptime.TotalMilliseconds);
+        writer.WriteString(Shorten(figures.Version));
+        writer.WriteCount(Math.Min(figures.Streams.Count, MaxListed));
+        foreach (var stream in figures.Streams.Take(MaxListed))
+            Write(ref writer, stream);
+        writer.WriteCount(Math.Min(figures.Groups.Count, MaxListed));
+        foreach (var group in figures.Groups.Take(MaxListed))
+            Write(ref writer, group);
+        writer.WriteUInt32((uint)(figures.Omitted
+            + Math.Max(0, figures.Streams.Count - MaxListed) + Math.Max(0, figures.Groups.Count - MaxListed)));
+        BondsCodec.Write(ref writer, figures);
+        KeepingCodec.Write(ref writer, figures);
+        DetailsCodec.Write(ref writer, figures);
+        return writer.Finish();
     }
 
     /// <summary>Reads the figures of a peer.</summary>
     public static bool TryDecode(ReadOnlySpan<byte> payload, PeerId peer, [NotNullWhen(true)] out NodeFigures? figures)
     {
         var reader = new PostcardReader(payload);
-        figures = null;
-        if (!reader.TryReadUInt64(out var uptimeMs) || uptimeMs > LongestUptimeMs || !TryReadName(ref reader, out var version)
-            || !reader.TryReadCount(SmallestStream, out var count) || count > MaxListed)
-            return false;
-        var streams = new StreamFigures[count];
-        for (var i = 0; i < count; i++)
-        {
-            if (!TryRead(ref reader, out streams[i]))
-                return false;
-        }
-
-        if (!reader.TryReadCount(SmallestGroup, out count) || count > MaxListed)
-            return false;
-        var groups = new GroupFigures[count];
-        for (var i = 0; i < count; i++)
-        {
-            if (!TryRead(ref reader, out groups[i]))
-                return false;
-        }
-
-        if (!reader.TryReadUInt32(out var omitted) || !BondsCodec.TryRead(ref reader, groups, out var bonds)
-            || !KeepingCodec.TryRead(ref reader, groups) || !DetailsCodec.TryRead(reader.Unread, out var name, out var details))
-            return false;
-        figures = new NodeFigures
+        GroupFigures[] groups;
+        var read = new NodeFigures
         {
             Peer = peer,
-            Name = name,
-            Details = details,
-            Uptime = TimeSpan.FromMilliseconds(uptimeMs),
-            Version = version,
-            Streams = streams,
-            Groups = groups,
-            Bonds = bonds,
-            Omitted = (int)Math.Min(omitted, int.MaxValue),
+            Uptime = TimeSpan.FromMilliseconds(reader.ReadUInt64(LongestUptimeMs)),
+            Version = ReadName(ref reader),
+            Streams = reader.ReadList(MaxListed, ReadStream, SmallestStream),
+            Groups = groups = reader.ReadList(MaxListed, ReadGroup, SmallestGroup),
+            Omitted = (int)Math.Min(reader.ReadUInt32(), int.MaxValue),
+            Bonds = BondsCodec.Read(ref reader, groups),
         };
-        return true;
+        KeepingCodec.ReadInto(ref reader, groups);
+        read = DetailsCodec.Read(ref reader, read);
+        figures = reader.IsValid() ? read : null;
+        return figures is not null;
     }
 
     private static void Write(ref PostcardWriter writer, StreamFigures stream)
@@ -107,26 +79,16 @@ internal static class FiguresCodec
         writer.WriteUInt64((ulong)stream.Missed);
     }
 
-    private static bool TryRead(ref PostcardReader reader, out StreamFigures stream)
+    private static StreamFigures ReadStream(ref PostcardReader reader) => new()
     {
-        stream = null!; // the caller gives up on false
-        if (!reader.TryReadRaw(UniqueId.Length, out var id) || !TryReadName(ref reader, out var datum)
-            || !reader.TryReadByte(out var flags) || !TryReadNumber(ref reader, out var connected)
-            || !TryReadNumber(ref reader, out var datums) || !TryReadNumber(ref reader, out var bytes)
-            || !TryReadNumber(ref reader, out var missed))
-            return false;
-        stream = new StreamFigures
-        {
-            Id = StreamId.FromRaw(id),
-            Datum = datum,
-            IsProducer = (flags & IsProducer) != 0,
-            Connected = (int)Math.Min(connected, int.MaxValue),
-            Datums = datums,
-            Bytes = bytes,
-            Missed = missed,
-        };
-        return true;
-    }
+        Id = (StreamId)reader.ReadId(),
+        Datum = ReadName(ref reader),
+        IsProducer = (reader.ReadByte() & IsProducer) != 0,
+        Connected = (int)reader.ReadNumber(int.MaxValue),
+        Datums = reader.ReadNumber(),
+        Bytes = reader.ReadNumber(),
+        Missed = reader.ReadNumber(),
+    };
 
     private static void Write(ref PostcardWriter writer, GroupFigures group)
     {
@@ -145,70 +107,27 @@ internal static class FiguresCodec
         writer.WriteUInt64((ulong)(group.Items ?? 0));
     }
 
-    private static bool TryRead(ref PostcardReader reader, out GroupFigures group)
+    private static GroupFigures ReadGroup(ref PostcardReader reader)
     {
-        group = null!; // the caller gives up on false
-        if (!reader.TryReadRaw(UniqueId.Length, out var id) || !TryReadName(ref reader, out var machine)
-            || !reader.TryReadByte(out var flags))
-            return false;
-        PeerId? leader = null;
-        if ((flags & HasLeader) != 0)
+        var (id, machine, flags) = (reader.ReadId(), ReadName(ref reader), reader.ReadByte());
+        return new GroupFigures
         {
-            if (!reader.TryReadRaw(PeerId.Length, out var bytes))
-                return false;
-            leader = PeerId.FromRawUnchecked(bytes);
-        }
-
-        if (!reader.TryReadUInt64(out var committed) || !reader.TryReadUInt64(out var logEnd)
-            || !TryReadNumber(ref reader, out var bonds))
-            return false;
-        (StoreId? store, long? items) = (null, null);
-        if ((flags & IsCollection) != 0)
-        {
-            if (!reader.TryReadRaw(UniqueId.Length, out var name) || !TryReadNumber(ref reader, out var count))
-                return false;
-            (store, items) = (StoreId.FromRaw(name), count);
-        }
-
-        group = new GroupFigures
-        {
-            Id = GroupId.FromRaw(id),
+            Id = (GroupId)id,
             Machine = machine,
             Role = (flags & IsVoter) != 0 ? GroupRole.Voter : GroupRole.Learner,
             IsOnline = (flags & IsOnline) != 0,
-            Leader = leader,
-            Committed = new LogIndex(committed),
-            LogEnd = new LogIndex(logEnd),
-            Bonds = (int)Math.Min(bonds, int.MaxValue),
-            Store = store,
-            Items = items,
+            Leader = (flags & HasLeader) != 0 ? reader.ReadPeerUnchecked() : null,
+            Committed = new LogIndex(reader.ReadUInt64()),
+            LogEnd = new LogIndex(reader.ReadUInt64()),
+            Bonds = (int)reader.ReadNumber(int.MaxValue),
+            Store = (flags & IsCollection) != 0 ? (StoreId)reader.ReadId() : default(StoreId?),
+            Items = (flags & IsCollection) != 0 ? reader.ReadNumber() : null,
         };
-        return true;
     }
 
-    /// <summary>A number that a <see cref="long"/> can hold.</summary>
-    private static bool TryReadNumber(ref PostcardReader reader, out long value)
-    {
-        var isRead = reader.TryReadUInt64(out var number);
-        value = (long)Math.Min(number, long.MaxValue);
-        return isRead;
-    }
-
-    private static bool TryReadName(ref PostcardReader reader, out string name) => TryReadText(ref reader, MaxName, out name);
-
-    /// <summary>A text that can be shown as it is.</summary>
-    public static bool TryReadText(ref PostcardReader reader, int longest, out string name)
-    {
-        name = "";
-        if (!reader.TryReadString(out var text) || text.Length > longest)
-            return false;
-        name = string.Create(text.Length, text, static (span, text) =>
-        {
-            for (var i = 0; i < span.Length; i++)
-                span[i] = IsHarmless(text[i]) ? text[i] : '?';
-        });
-        return true;
-    }
+    /// <summary>Reads a string, and replaces the characters that a terminal could interpret.</summary>
+    public static string ReadName(ref PostcardReader reader, int maxLength = MaxName) =>
+        string.Concat(reader.ReadString(maxLength).Select(static c => IsHarmless(c) ? c : '?'));
 
     /// <summary>A text that is not longer than allowed, and ends with a whole character.</summary>
     public static string Shorten(string text, int longest = MaxName) => text.Length <= longest

@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -9,7 +10,6 @@ internal static class KeepingCodec
 {
     private const byte Mark = 0xb1;
     private const int MaxClause = 160, MaxVoters = 32, SmallestItem = 4;
-    private const ulong LongestMicroseconds = 100UL * 365 * 24 * 3600 * 1_000_000;
 
     public static void Write(ref PostcardWriter writer, NodeFigures figures)
     {
@@ -37,44 +37,20 @@ internal static class KeepingCodec
         }
     }
 
-    /// <summary>Reads them, if they are there, into the groups.</summary>
-    public static bool TryRead(ref PostcardReader reader, GroupFigures[] groups)
+    /// <summary>Reads the section, if it is present, and adds its fields to the groups.</summary>
+    public static void ReadInto(ref PostcardReader reader, GroupFigures[] groups)
     {
-        if (reader.Unread is not [Mark, ..])
-            return true;
-        if (!reader.TryReadByte(out _) || !reader.TryReadCount(SmallestItem, out var count) || count > groups.Length)
-            return false;
-        for (var i = 0; i < count; i++)
+        var count = reader.TryReadMark(Mark) ? reader.ReadCount(groups.Length, SmallestItem) : 0;
+        for (var i = 0; i < count && reader.TryReadVariant((uint)groups.Length, out var at); i++)
         {
-            if (!reader.TryReadVariant((uint)groups.Length, out var at) || !FiguresCodec.TryReadText(ref reader, MaxClause, out var clause)
-                || !reader.TryReadCount(PeerId.Length, out var size) || size > MaxVoters || !reader.TryReadRaw(size * PeerId.Length, out var ids)
-                || !TryRead(ref reader, out var disk))
-                return false;
-            var voters = new PeerId[size];
-            for (var v = 0; v < size; v++)
-                voters[v] = PeerId.FromRawUnchecked(ids.Slice(v * PeerId.Length, PeerId.Length));
+            var clause = FiguresCodec.ReadName(ref reader, MaxClause);
+            var voters = reader.ReadList(MaxVoters, PostcardFields.ReadPeerUnchecked, PeerId.Length);
+            DiskTotals? disk = reader.ReadBool() ? new(reader.ReadNumber(), reader.ReadNumber(), reader.ReadTime()) : null;
             groups[at] = groups[at] with
             {
                 MissingVoters = clause.Length > 0 ? clause : null,
-                Keeping = size > 0 || disk is not null ? new KeepingFigures(voters, disk) : null,
+                Keeping = voters.Length > 0 || disk is not null ? new KeepingFigures(voters, disk) : null,
             };
         }
-
-        return true;
-    }
-
-    private static bool TryRead(ref PostcardReader reader, out DiskTotals? disk)
-    {
-        disk = null;
-        if (!reader.TryReadBool(out var isThere))
-            return false;
-        if (!isThere)
-            return true;
-        if (!reader.TryReadUInt64(out var bytes) || !reader.TryReadUInt64(out var flushes) || !reader.TryReadUInt64(out var microseconds))
-            return false;
-        disk = new DiskTotals(
-            (long)Math.Min(bytes, long.MaxValue), (long)Math.Min(flushes, long.MaxValue),
-            TimeSpan.FromMicroseconds((long)Math.Min(microseconds, LongestMicroseconds)));
-        return true;
     }
 }

@@ -12,15 +12,8 @@ public sealed partial class EndpointAddress
     public byte[] Encode()
     {
         var writer = new PostcardWriter(stackalloc byte[512]);
-        try
-        {
-            Write(ref writer);
-            return writer.Written.ToArray();
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        Write(ref writer);
+        return writer.Finish();
     }
 
     /// <summary>Decodes an address from the postcard binary format. Trailing bytes are ignored.</summary>

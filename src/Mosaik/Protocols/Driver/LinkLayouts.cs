@@ -58,15 +58,8 @@ internal sealed class LinkLayouts
     private byte[] Encode()
     {
         var writer = new PostcardWriter([]);
-        try
-        {
-            writer.WriteBytes(BytesOf(_sent));
-            writer.WriteBytes(BytesOf(_received));
-            return writer.Written.ToArray();
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        writer.WriteBytes(BytesOf(_sent));
+        writer.WriteBytes(BytesOf(_received));
+        return writer.Finish();
     }
 }

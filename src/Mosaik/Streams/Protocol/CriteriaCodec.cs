@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Streams.Protocol;
 
@@ -31,18 +32,11 @@ internal static class CriteriaCodec
         if (conditions.IsEmpty)
             return [];
         var writer = new PostcardWriter(stackalloc byte[512]);
-        try
-        {
-            writer.WriteRaw(Mark);
-            writer.WriteCount(conditions.Length);
-            foreach (var condition in conditions)
-                Write(ref writer, condition);
-            return writer.Written.ToArray();
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        writer.WriteRaw(Mark);
+        writer.WriteCount(conditions.Length);
+        foreach (var condition in conditions)
+            Write(ref writer, condition);
+        return writer.Finish();
     }
 
     /// <summary>Reads what follows the ids of a handshake; false when it is malformed.</summary>
@@ -54,17 +48,10 @@ internal static class CriteriaCodec
         if (extension.Length > Criteria.MaxBytes)
             return false;
         var reader = new PostcardReader(extension[Mark.Length..]);
-        if (!reader.TryReadCount(2, out var count) || count is 0 or > Criteria.MaxConditions)
+        var conditions = reader.ReadList(Criteria.MaxConditions, ReadCondition, minItemBytes: 2);
+        if (!reader.Require(conditions.Length > 0))
             return false;
-        var conditions = ImmutableArray.CreateBuilder<Criterion>(count);
-        for (var i = 0; i < count; i++)
-        {
-            if (!TryRead(ref reader, out var condition))
-                return false;
-            conditions.Add(condition!); // set on success
-        }
-
-        criteria = Criteria.FromWire(conditions.MoveToImmutable());
+        criteria = Criteria.FromWire([.. conditions]);
         return true;
     }
 
@@ -91,54 +78,19 @@ internal static class CriteriaCodec
             writer.WriteBytes(value);
     }
 
-    private static bool TryRead(ref PostcardReader reader, out Criterion? condition)
+    private static Criterion ReadCondition(ref PostcardReader reader)
     {
-        condition = null;
         var start = reader.Position;
-        if (!reader.TryReadString(out var member) || reader.Position - start > Criteria.MaxMemberBytes + 2
-            || !reader.TryReadVariant(Forms, out var form))
-            return false;
-        if (form == AnyOf)
-        {
-            if (!TryReadValues(ref reader, out var values))
-                return false;
-            condition = new Criterion { Member = member, AnyOf = values };
-            return true;
-        }
-
-        if (!TryReadEnd(ref reader, out var from) || !TryReadEnd(ref reader, out var to) || (from is null && to is null))
-            return false;
-        condition = new Criterion { Member = member, From = from, To = to };
-        return true;
+        var member = reader.ReadString(int.MaxValue);
+        reader.Require(reader.Position - start <= Criteria.MaxMemberBytes + 2);
+        var condition = reader.ReadUInt32(Forms - 1) == AnyOf
+            ? new Criterion { Member = member, AnyOf = [.. reader.ReadList(Criteria.MaxValues, ReadValue)] }
+            : new Criterion { Member = member, From = ReadEnd(ref reader), To = ReadEnd(ref reader) };
+        reader.Require(condition is not { AnyOf.IsEmpty: true, From: null, To: null });
+        return condition;
     }
 
-    private static bool TryReadValues(ref PostcardReader reader, out ImmutableArray<byte[]> values)
-    {
-        values = [];
-        if (!reader.TryReadCount(1, out var count) || count is 0 or > Criteria.MaxValues)
-            return false;
-        var builder = ImmutableArray.CreateBuilder<byte[]>(count);
-        for (var i = 0; i < count; i++)
-        {
-            if (!reader.TryReadBytes(Criteria.MaxValueBytes, out var value))
-                return false;
-            builder.Add(value.ToArray());
-        }
+    private static byte[] ReadValue(ref PostcardReader reader) => reader.ReadBytes(Criteria.MaxValueBytes).ToArray();
 
-        values = builder.MoveToImmutable();
-        return true;
-    }
-
-    private static bool TryReadEnd(ref PostcardReader reader, out byte[]? value)
-    {
-        value = null;
-        if (!reader.TryReadOption(out var isSome))
-            return false;
-        if (!isSome)
-            return true;
-        if (!reader.TryReadBytes(Criteria.MaxValueBytes, out var bytes))
-            return false;
-        value = bytes.ToArray();
-        return true;
-    }
+    private static byte[]? ReadEnd(ref PostcardReader reader) => reader.ReadBool() ? ReadValue(ref reader) : null;
 }

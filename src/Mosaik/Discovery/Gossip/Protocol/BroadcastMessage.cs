@@ -1,4 +1,5 @@
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
@@ -35,27 +36,13 @@ internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Conte
         return true;
     }
 
-    public static bool TryRead(ref PostcardReader reader, out GossipMessage? message)
+    public static BroadcastMessage Read(ref PostcardReader reader)
     {
-        message = null;
-        ushort round = 0;
-        if (!MessageId.TryRead(ref reader, out var id)
-            || !reader.TryReadBytes(out var content)
-            || !reader.TryReadVariant(Scopes, out var scope)
-            || (scope == Swarm && !reader.TryReadUInt16(out round)))
-        {
-            return false;
-        }
-
+        var id = new MessageId(reader.ReadId());
+        var content = reader.ReadBytes();
+        var scope = reader.ReadUInt32(Scopes - 1) == Swarm ? GossipScope.SwarmAt(reader.ReadUInt16()) : GossipScope.Neighbors;
         var isKnown = KnownPayloads.Shared.TryGet(id, content, out var payload);
-        message = new BroadcastMessage(
-            id,
-            isKnown ? payload : content.ToArray(),
-            scope == Swarm ? GossipScope.SwarmAt(round) : GossipScope.Neighbors)
-        {
-            IsGenuine = isKnown,
-        };
-        return true;
+        return new BroadcastMessage(id, isKnown ? payload : content.ToArray(), scope) { IsGenuine = isKnown };
     }
 
     private protected override void WriteBody(ref PostcardWriter writer)

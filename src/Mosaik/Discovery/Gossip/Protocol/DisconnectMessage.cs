@@ -1,4 +1,5 @@
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
@@ -9,11 +10,11 @@ internal sealed record DisconnectMessage(bool IsAlive) : GossipMessage
     /// <inheritdoc/>
     public override GossipMessageKind Kind => GossipMessageKind.Disconnect;
 
-    public static bool TryRead(ref PostcardReader reader, out GossipMessage? message)
+    public static DisconnectMessage Read(ref PostcardReader reader)
     {
-        var read = reader.TryReadBool(out var isAlive) & reader.TryReadBool(out _); // the second one is obsolete
-        message = read ? new DisconnectMessage(isAlive) : null;
-        return read;
+        var isAlive = reader.ReadBool();
+        _ = reader.ReadBool(); // an obsolete field
+        return new DisconnectMessage(isAlive);
     }
 
     private protected override void WriteBody(ref PostcardWriter writer)

@@ -10,14 +10,6 @@ internal sealed record ForwardJoinMessage(GossipPeerInfo Peer, ushort Ttl) : Gos
     /// <inheritdoc/>
     public override GossipMessageKind Kind => GossipMessageKind.ForwardJoin;
 
-    public static bool TryRead(ref PostcardReader reader, out GossipMessage? message)
-    {
-        ushort ttl = 0;
-        var read = GossipPeerInfo.TryRead(ref reader, out var peer) && reader.TryReadUInt16(out ttl);
-        message = read ? new ForwardJoinMessage(peer, ttl) : null;
-        return read;
-    }
-
     private protected override void WriteBody(ref PostcardWriter writer)
     {
         Peer.Write(ref writer);

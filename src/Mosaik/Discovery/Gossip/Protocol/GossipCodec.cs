@@ -71,45 +71,27 @@ internal static class GossipCodec
     /// <param name="message">Holds copies.</param>
     public static bool TryDecode(ReadOnlySpan<byte> payload, [NotNullWhen(true)] out GossipMessage? message)
     {
-        message = null;
         var reader = new PostcardReader(payload);
-        if (!reader.TryReadVariant(Layers, out var layer)
-            || !reader.TryReadVariant(layer == 0 ? MembershipMessages : BroadcastMessages, out var tag))
-        {
-            return false;
-        }
-
-        var kind = (GossipMessageKind)((layer << 8) | tag);
-        return TryReadBody(kind, ref reader, out message) && message is not null;
+        var layer = reader.ReadUInt32(Layers - 1);
+        var tag = reader.ReadUInt32((layer == 0 ? MembershipMessages : BroadcastMessages) - 1);
+        var body = ReadBody((GossipMessageKind)((layer << 8) | tag), ref reader);
+        message = reader.IsValid() ? body : null;
+        return message is not null;
     }
 
-    private static bool TryReadBody(GossipMessageKind kind, ref PostcardReader reader, out GossipMessage? message)
+    private static GossipMessage ReadBody(GossipMessageKind kind, ref PostcardReader reader) => kind switch
     {
-        switch (kind)
-        {
-            case GossipMessageKind.Join:
-                return JoinMessage.TryRead(ref reader, out message);
-            case GossipMessageKind.ForwardJoin:
-                return ForwardJoinMessage.TryRead(ref reader, out message);
-            case GossipMessageKind.Shuffle:
-                return ShuffleMessage.TryRead(ref reader, out message);
-            case GossipMessageKind.ShuffleReply:
-                return ShuffleReplyMessage.TryRead(ref reader, out message);
-            case GossipMessageKind.Neighbor:
-                return NeighborMessage.TryRead(ref reader, out message);
-            case GossipMessageKind.Disconnect:
-                return DisconnectMessage.TryRead(ref reader, out message);
-            case GossipMessageKind.Gossip:
-                return BroadcastMessage.TryRead(ref reader, out message);
-            case GossipMessageKind.Graft:
-                return GraftMessage.TryRead(ref reader, out message);
-            case GossipMessageKind.IHave:
-                return IHaveMessage.TryRead(ref reader, out message);
-            default:
-                message = PruneMessage.Instance;
-                return true;
-        }
-    }
+        GossipMessageKind.Join => new JoinMessage(GossipPeerInfo.ReadData(ref reader)),
+        GossipMessageKind.ForwardJoin => new ForwardJoinMessage(GossipPeerInfo.Read(ref reader), reader.ReadUInt16()),
+        GossipMessageKind.Shuffle => new ShuffleMessage(GossipPeerInfo.ReadId(ref reader), GossipPeerInfo.ReadList(ref reader), reader.ReadUInt16()),
+        GossipMessageKind.ShuffleReply => new ShuffleReplyMessage(GossipPeerInfo.ReadList(ref reader)),
+        GossipMessageKind.Neighbor => new NeighborMessage((NeighborPriority)reader.ReadUInt32(max: 1), GossipPeerInfo.ReadData(ref reader)),
+        GossipMessageKind.Disconnect => DisconnectMessage.Read(ref reader),
+        GossipMessageKind.Gossip => BroadcastMessage.Read(ref reader),
+        GossipMessageKind.Graft => new GraftMessage(reader.ReadBool() ? new MessageId(reader.ReadId()) : null, reader.ReadUInt16()),
+        GossipMessageKind.IHave => IHaveMessage.Read(ref reader),
+        _ => PruneMessage.Instance,
+    };
 
     private static int VarintLength(int value)
     {

@@ -18,14 +18,7 @@ internal readonly record struct GossipPeerInfo(PeerId Id, PeerData? Data)
         WriteData(ref writer, Data);
     }
 
-    public static bool TryRead(ref PostcardReader reader, out GossipPeerInfo info)
-    {
-        info = default;
-        if (!TryReadId(ref reader, out var id) || !TryReadData(ref reader, out var data))
-            return false;
-        info = new GossipPeerInfo(id, data);
-        return true;
-    }
+    public static GossipPeerInfo Read(ref PostcardReader reader) => new(ReadId(ref reader), ReadData(ref reader));
 
     public static void WriteList(ref PostcardWriter writer, IReadOnlyList<GossipPeerInfo> peers)
     {
@@ -35,37 +28,23 @@ internal readonly record struct GossipPeerInfo(PeerId Id, PeerData? Data)
     }
 
     /// <summary>Reads a list; of peers beyond the limit only the form is checked, because a key costs time.</summary>
-    public static bool TryReadList(ref PostcardReader reader, out IReadOnlyList<GossipPeerInfo> peers)
+    public static GossipPeerInfo[] ReadList(ref PostcardReader reader)
     {
-        peers = [];
-        if (!reader.TryReadCount(MinimumSize, out var count))
-            return false;
-        var list = new List<GossipPeerInfo>(Math.Min(count, MaxPerMessage));
-        for (var i = 0; i < count; i++)
+        var count = reader.ReadCount(int.MaxValue, MinimumSize);
+        var peers = new GossipPeerInfo[Math.Min(count, MaxPerMessage)];
+        for (var i = 0; i < count && reader.IsValid(); i++)
         {
-            if (i >= MaxPerMessage)
-            {
-                if (!reader.TryReadRaw(PeerId.Length, out _) || !TryReadOptionalBytes(ref reader, out _, out _))
-                    return false;
-                continue;
-            }
-
-            if (!TryRead(ref reader, out var peer))
-                return false;
-            list.Add(peer);
+            if (i < peers.Length)
+                peers[i] = Read(ref reader);
+            else if (reader.TryReadRaw(PeerId.Length, out _) && reader.ReadBool())
+                _ = reader.ReadBytes();
         }
 
-        peers = list;
-        return true;
+        return peers;
     }
 
-    public static bool TryReadId(ref PostcardReader reader, out PeerId id)
-    {
-        id = default;
-        var start = reader.Position;
-        return reader.TryReadRaw(PeerId.Length, out var raw)
-            && (PeerId.TryFromRaw(raw, out id) || reader.Fail(PostcardError.InvalidValue, start));
-    }
+    public static PeerId ReadId(ref PostcardReader reader) =>
+        reader.TryReadRaw(PeerId.Length, out var raw) && reader.Require(PeerId.TryFromRaw(raw, out var id)) ? id : default;
 
     public static void WriteData(ref PostcardWriter writer, PeerData? data)
     {
@@ -74,19 +53,5 @@ internal readonly record struct GossipPeerInfo(PeerId Id, PeerData? Data)
             writer.WriteBytes(data.Span);
     }
 
-    public static bool TryReadData(ref PostcardReader reader, out PeerData? data)
-    {
-        data = null;
-        if (!TryReadOptionalBytes(ref reader, out var isSome, out var bytes))
-            return false;
-        if (isSome)
-            data = new PeerData(bytes.ToArray()); // bounded by the frame
-        return true;
-    }
-
-    private static bool TryReadOptionalBytes(ref PostcardReader reader, out bool isSome, out ReadOnlySpan<byte> bytes)
-    {
-        bytes = default;
-        return reader.TryReadOption(out isSome) && (!isSome || reader.TryReadBytes(out bytes));
-    }
+    public static PeerData? ReadData(ref PostcardReader reader) => reader.ReadBool() ? new PeerData(reader.ReadBytes().ToArray()) : null;
 }

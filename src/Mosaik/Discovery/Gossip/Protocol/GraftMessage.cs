@@ -10,21 +10,6 @@ internal sealed record GraftMessage(MessageId? Id, ushort Round) : GossipMessage
     /// <inheritdoc/>
     public override GossipMessageKind Kind => GossipMessageKind.Graft;
 
-    public static bool TryRead(ref PostcardReader reader, out GossipMessage? message)
-    {
-        message = null;
-        MessageId id = default;
-        if (!reader.TryReadOption(out var isSome)
-            || (isSome && !MessageId.TryRead(ref reader, out id))
-            || !reader.TryReadUInt16(out var round))
-        {
-            return false;
-        }
-
-        message = new GraftMessage(isSome ? id : null, round);
-        return true;
-    }
-
     private protected override void WriteBody(ref PostcardWriter writer)
     {
         writer.WriteOption(Id is not null);

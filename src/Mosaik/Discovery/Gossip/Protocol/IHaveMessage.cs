@@ -17,22 +17,8 @@ internal sealed record IHaveMessage(IReadOnlyList<Announced> Items) : GossipMess
     /// </summary>
     public static int MaxItems(int maxMessageSize) => (maxMessageSize - 33 - 3) / LargestItemSize;
 
-    public static bool TryRead(ref PostcardReader reader, out GossipMessage? message)
-    {
-        message = null;
-        if (!reader.TryReadCount(MinimumItemSize, out var count))
-            return false;
-        var items = new Announced[count];
-        for (var i = 0; i < count; i++)
-        {
-            if (!MessageId.TryRead(ref reader, out var id) || !reader.TryReadUInt16(out var round))
-                return false;
-            items[i] = new Announced(id, round);
-        }
-
-        message = new IHaveMessage(items);
-        return true;
-    }
+    public static IHaveMessage Read(ref PostcardReader reader) =>
+        new(reader.ReadList(int.MaxValue, static (ref r) => new Announced(new MessageId(r.ReadId()), r.ReadUInt16()), MinimumItemSize));
 
     private protected override void WriteBody(ref PostcardWriter writer)
     {

@@ -11,13 +11,6 @@ internal readonly record struct MessageId(UniqueId Value)
 
     public void Write(ref PostcardWriter writer) => writer.WriteRaw(Value.AsSpan());
 
-    public static bool TryRead(ref PostcardReader reader, out MessageId id)
-    {
-        var read = reader.TryReadRaw(UniqueId.Length, out var raw);
-        id = read ? new MessageId(UniqueId.FromRaw(raw)) : default;
-        return read;
-    }
-
     /// <inheritdoc/>
     public override string ToString() => Value.ToAbbreviatedString(10);
 }

@@ -10,15 +10,6 @@ internal sealed record NeighborMessage(NeighborPriority Priority, PeerData? Data
     /// <inheritdoc/>
     public override GossipMessageKind Kind => GossipMessageKind.Neighbor;
 
-    public static bool TryRead(ref PostcardReader reader, out GossipMessage? message)
-    {
-        message = null;
-        if (!reader.TryReadVariant(2, out var priority) || !GossipPeerInfo.TryReadData(ref reader, out var data))
-            return false;
-        message = new NeighborMessage((NeighborPriority)priority, data);
-        return true;
-    }
-
     private protected override void WriteBody(ref PostcardWriter writer)
     {
         writer.WriteVariant((uint)Priority);

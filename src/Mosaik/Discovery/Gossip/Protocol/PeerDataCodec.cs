@@ -40,20 +40,13 @@ internal static class PeerDataCodec
     private static PeerData Encode(string? relay, ReadOnlySpan<TransportAddress.Ip> addresses)
     {
         var writer = new PostcardWriter(stackalloc byte[512]);
-        try
-        {
-            writer.WriteOption(relay is not null);
-            if (relay is not null)
-                writer.WriteString(relay);
-            writer.WriteCount(addresses.Length);
-            foreach (var ip in addresses)
-                Write(ref writer, ip);
-            return new PeerData(writer.Written.ToArray());
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        writer.WriteOption(relay is not null);
+        if (relay is not null)
+            writer.WriteString(relay);
+        writer.WriteCount(addresses.Length);
+        foreach (var ip in addresses)
+            Write(ref writer, ip);
+        return new PeerData(writer.Finish());
     }
 
     /// <summary>Decodes what a peer told, or was told, of somebody. Empty data mean that nothing is known.</summary>

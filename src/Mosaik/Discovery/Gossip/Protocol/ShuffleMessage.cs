@@ -12,20 +12,6 @@ internal sealed record ShuffleMessage(PeerId Origin, IReadOnlyList<GossipPeerInf
     /// <inheritdoc/>
     public override GossipMessageKind Kind => GossipMessageKind.Shuffle;
 
-    public static bool TryRead(ref PostcardReader reader, out GossipMessage? message)
-    {
-        message = null;
-        if (!GossipPeerInfo.TryReadId(ref reader, out var origin)
-            || !GossipPeerInfo.TryReadList(ref reader, out var nodes)
-            || !reader.TryReadUInt16(out var ttl))
-        {
-            return false;
-        }
-
-        message = new ShuffleMessage(origin, nodes, ttl);
-        return true;
-    }
-
     private protected override void WriteBody(ref PostcardWriter writer)
     {
         writer.WriteRaw(Origin.AsSpan());

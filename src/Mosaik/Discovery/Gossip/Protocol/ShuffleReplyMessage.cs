@@ -9,12 +9,5 @@ internal sealed record ShuffleReplyMessage(IReadOnlyList<GossipPeerInfo> Nodes) 
     /// <inheritdoc/>
     public override GossipMessageKind Kind => GossipMessageKind.ShuffleReply;
 
-    public static bool TryRead(ref PostcardReader reader, out GossipMessage? message)
-    {
-        var read = GossipPeerInfo.TryReadList(ref reader, out var nodes);
-        message = read ? new ShuffleReplyMessage(nodes) : null;
-        return read;
-    }
-
     private protected override void WriteBody(ref PostcardWriter writer) => GossipPeerInfo.WriteList(ref writer, Nodes);
 }

@@ -37,16 +37,9 @@ internal static class Announcement
     public static byte[] Encode(Departure departure)
     {
         var writer = new PostcardWriter(stackalloc byte[256]);
-        try
-        {
-            writer.WriteVariant(GracefulDeparture);
-            departure.Write(ref writer);
-            return writer.Written.ToArray();
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        writer.WriteVariant(GracefulDeparture);
+        departure.Write(ref writer);
+        return writer.Finish();
     }
 
     /// <summary>Walks a content; false when it is neither of the two.</summary>

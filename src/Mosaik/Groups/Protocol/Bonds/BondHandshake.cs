@@ -23,32 +23,18 @@ internal static class BondHandshake
         NetworkId network, GroupId group, UniqueId proof, IReadOnlyCollection<SignedPeerEntry> entries, BondExtension? extension)
     {
         var writer = new PostcardWriter(default);
-        try
-        {
-            writer.WriteRaw(network.AsSpan());
-            writer.WriteRaw(group.AsSpan());
-            WriteRest(ref writer, proof, entries, extension);
-            return writer.Written.ToArray();
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        writer.WriteRaw(network.AsSpan());
+        writer.WriteRaw(group.AsSpan());
+        WriteRest(ref writer, proof, entries, extension);
+        return writer.Finish();
     }
 
     /// <summary>Encodes the acceptor's answer.</summary>
     public static byte[] EncodeEnd(UniqueId proof, IReadOnlyCollection<SignedPeerEntry> entries, BondExtension? extension)
     {
         var writer = new PostcardWriter(default);
-        try
-        {
-            WriteRest(ref writer, proof, entries, extension);
-            return writer.Written.ToArray();
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        WriteRest(ref writer, proof, entries, extension);
+        return writer.Finish();
     }
 
     /// <summary>Reads the initiator's message; false when it is malformed.</summary>

@@ -93,8 +93,7 @@ internal static class DefinitionCodec
     private static GroupSighting? Read(ReadOnlySpan<byte> bytes, Dictionary<uint, GroupId> listed)
     {
         var reader = new PostcardReader(bytes);
-        if (!reader.TryReadUInt32(out var flags))
-            return null;
+        var flags = reader.ReadUInt32();
         var facts = (SightingFacts)(flags & AnnouncedFacts);
         var isListed = !facts.HasFlag(SightingFacts.Suspended);
         if (!reader.TryReadRaw(isListed ? IdBytes : UniqueId.Length, out var raw))
@@ -104,17 +103,10 @@ internal static class DefinitionCodec
             id = GroupId.FromRaw(raw);
         else if (!listed.TryGetValue(BinaryPrimitives.ReadUInt32LittleEndian(raw), out id))
             return null;
-        if (!reader.TryReadUInt32(out var voters) || !reader.TryReadUInt32(out var members) || voters > MaxVoters || members > MaxVoters)
-            return null;
-        LogCursor? seed = null;
-        if ((flags & HasSeed) != 0)
-        {
-            if (!reader.TryReadUInt64(out var term) || !reader.TryReadUInt64(out var index))
-                return null;
-            seed = new LogCursor(new Term(term), new LogIndex(index));
-        }
-
-        if (!reader.TryReadString(out var description) || description.Length > MaxTextBytes || description.Any(char.IsControl))
+        var (voters, members) = (reader.ReadUInt32(MaxVoters), reader.ReadUInt32(MaxVoters));
+        LogCursor? seed = (flags & HasSeed) != 0 ? new(new Term(reader.ReadUInt64()), new LogIndex(reader.ReadUInt64())) : null;
+        var description = reader.ReadString(MaxTextBytes);
+        if (!reader.IsValid() || description.Any(char.IsControl))
             return null;
         var safety = (flags & IsStrict) != 0 ? null : Safety.Of((int)voters, (int)members);
         return new GroupSighting(id, safety, facts) { Seed = seed, Description = description };

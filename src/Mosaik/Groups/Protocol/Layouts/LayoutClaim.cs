@@ -32,18 +32,11 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
     public byte[] Encode()
     {
         var writer = new PostcardWriter([]);
-        try
-        {
-            writer.WriteByte((byte)Progress);
-            writer.WriteCount(Members);
-            foreach (var layout in (ReadOnlySpan<Layout?>)[Data, Query, Result])
-                writer.WriteBytes(layout is null ? [] : layout.Encoded.Span);
-            return writer.Written.ToArray();
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        writer.WriteByte((byte)Progress);
+        writer.WriteCount(Members);
+        foreach (var layout in (ReadOnlySpan<Layout?>)[Data, Query, Result])
+            writer.WriteBytes(layout is null ? [] : layout.Encoded.Span);
+        return writer.Finish();
     }
 
     /// <summary>

@@ -21,43 +21,27 @@ internal static class TraceNotesCodec
     public static byte[] Encode(ReadOnlySpan<TraceNote> notes)
     {
         var writer = new PostcardWriter([]);
-        try
+        writer.WriteCount(notes.Length);
+        foreach (var note in notes)
         {
-            writer.WriteCount(notes.Length);
-            foreach (var note in notes)
-            {
-                writer.WriteRaw(note.Group.AsSpan());
-                writer.WriteUInt64(note.Term.Value);
-                writer.WriteUInt64(note.Range.Start.Value);
-                writer.WriteUInt64(note.Range.Count);
-                note.Call.TraceId.CopyTo(writer.Take(TraceIdLength));
-                note.Call.SpanId.CopyTo(writer.Take(SpanIdLength));
-            }
+            writer.WriteRaw(note.Group.AsSpan());
+            writer.WriteUInt64(note.Term.Value);
+            writer.WriteUInt64(note.Range.Start.Value);
+            writer.WriteUInt64(note.Range.Count);
+            note.Call.TraceId.CopyTo(writer.Take(TraceIdLength));
+            note.Call.SpanId.CopyTo(writer.Take(SpanIdLength));
+        }
 
-            return writer.Written.ToArray();
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        return writer.Finish();
     }
 
     /// <summary>Reads the notes of a peer.</summary>
     public static bool TryDecode(ReadOnlySpan<byte> payload, [NotNullWhen(true)] out TraceNote[]? notes)
     {
-        notes = null;
         var reader = new PostcardReader(payload);
-        if (!reader.TryReadCount(SmallestNote, out var count) || count > MaxNotes)
-            return false;
-        var read = new TraceNote[count];
-        for (var i = 0; i < count; i++)
-        {
-            if (!TryRead(ref reader, out read[i]))
-                return false;
-        }
-
-        notes = read;
-        return true;
+        var read = reader.ReadList(MaxNotes, static (ref r) => r.Require(TryRead(ref r, out var note)) ? note : default, SmallestNote);
+        notes = reader.IsValid() ? read : null;
+        return notes is not null;
     }
 
     private static bool TryRead(ref PostcardReader reader, out TraceNote note)

@@ -46,38 +46,30 @@ internal static class ConfigurationCodec
         }
     }
 
-    public static NodeConfiguration Read(ref DetailFields fields)
+    public static NodeConfiguration Read(ref PostcardReader reader) => new()
     {
-        var (zone, seeds) = (fields.Text(), fields.SmallNumber());
-        var faults = fields.List<ContactFault>(MaxListed);
-        for (var i = 0; i < faults.Length; i++)
+        Zone = reader.ReadText(),
+        Seeds = reader.ReadSmallNumber(),
+        Faults = reader.ReadList(MaxListed, static (ref r) => new ContactFault((ContactFaultKind)r.ReadNumber(byte.MaxValue), r.ReadText(MaxTarget))
         {
-            faults[i] = new ContactFault((ContactFaultKind)fields.Number(byte.MaxValue), fields.Text(MaxTarget))
-            {
-                Peer = fields.Number() == 0 ? null : fields.Peer(),
-                Detail = fields.Text(MaxDetail),
-                FirstAt = fields.Time(),
-                LastAt = fields.Time(),
-            };
-        }
+            Peer = r.ReadNumber() == 0 ? null : r.ReadPeerUnchecked(),
+            Detail = r.ReadText(MaxDetail),
+            FirstAt = r.ReadTime(),
+            LastAt = r.ReadTime(),
+        }),
+        Groups = reader.ReadList(
+            FiguresCodec.MaxListed, static (ref r) => new GroupConfiguration(r.ReadSmallNumber(), r.ReadSmallNumber(), r.ReadNumber() % 2 == 1)),
+        Suspended = reader.ReadList(MaxListed, ReadSuspended),
+    };
 
-        var groups = fields.List<GroupConfiguration>(FiguresCodec.MaxListed);
-        for (var i = 0; i < groups.Length; i++)
-            groups[i] = new GroupConfiguration(fields.SmallNumber(), fields.SmallNumber(), fields.Number() % 2 == 1);
-        var suspended = fields.List<SuspendedGroup>(MaxListed);
-        for (var i = 0; i < suspended.Length; i++)
+    private static SuspendedGroup ReadSuspended(ref PostcardReader reader) =>
+        new((GroupId)reader.ReadId(), (SuspensionCause)reader.ReadNumber(byte.MaxValue), reader.ReadText(MaxReason))
         {
-            suspended[i] = new SuspendedGroup((GroupId)fields.Id(), (SuspensionCause)fields.Number(byte.MaxValue), fields.Text(MaxReason))
-            {
-                Name = fields.Text(),
-                Type = fields.Text(),
-                Store = fields.Number() == 0 ? default(StoreId?) : (StoreId)fields.Id(),
-                ConfiguredVoters = fields.SmallNumber(),
-            };
-        }
-
-        return new NodeConfiguration { Zone = zone, Seeds = seeds, Faults = faults, Groups = groups, Suspended = suspended };
-    }
+            Name = reader.ReadText(),
+            Type = reader.ReadText(),
+            Store = reader.ReadNumber() == 0 ? default(StoreId?) : (StoreId)reader.ReadId(),
+            ConfiguredVoters = reader.ReadSmallNumber(),
+        };
 
     private static void WriteOptionalId(ref PostcardWriter writer, scoped ReadOnlySpan<byte> id)
     {

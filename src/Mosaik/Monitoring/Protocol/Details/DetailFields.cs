@@ -3,16 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>
-/// Reads the fields of details one after the other. After the first that is wrong all are empty, so that it is asked once, at the end.
-/// </summary>
-internal ref struct DetailFields(ReadOnlySpan<byte> bytes)
+/// <summary>The field encodings of a status report. Reads follow the rules of <see cref="PostcardFields"/>.</summary>
+internal static class DetailFields
 {
     private const long LongestMicroseconds = 100L * 365 * 24 * 3600 * 1_000_000;
-
-    private PostcardReader _reader = new(bytes);
-
-    public bool HasFailed { get; private set; }
 
     public static void WriteTime(ref PostcardWriter writer, TimeSpan time) => writer.WriteUInt64((ulong)Math.Max(0, time.TotalMicroseconds));
 
@@ -26,46 +20,16 @@ internal ref struct DetailFields(ReadOnlySpan<byte> bytes)
         return items.Take(most);
     }
 
-    /// <summary>Whether a part begins here; its mark is read then.</summary>
-    public bool Begins(byte mark) => !HasFailed && _reader.Unread is [var next, ..] && next == mark && _reader.TryReadByte(out _);
+    /// <summary>Reads the mark of an optional section, if that section starts here.</summary>
+    public static bool TryReadMark(this ref PostcardReader reader, byte mark) => reader.Unread.StartsWith(mark) && reader.TryReadByte(out _);
 
-    public long Number(long most = long.MaxValue)
-    {
-        var number = 0UL;
-        HasFailed = HasFailed || !_reader.TryReadUInt64(out number);
-        return (long)Math.Min(number, (ulong)most);
-    }
+    /// <summary>Reads a number and clamps it, because a later release may send larger values.</summary>
+    public static long ReadNumber(this ref PostcardReader reader, long max = long.MaxValue) => (long)Math.Min(reader.ReadUInt64(), (ulong)max);
 
-    public int SmallNumber() => (int)Number(ushort.MaxValue);
+    public static int ReadSmallNumber(this ref PostcardReader reader) => (int)reader.ReadNumber(ushort.MaxValue);
 
-    public TimeSpan Time() => TimeSpan.FromTicks(Number(LongestMicroseconds) * TimeSpan.TicksPerMicrosecond);
+    public static TimeSpan ReadTime(this ref PostcardReader reader) => TimeSpan.FromMicroseconds(reader.ReadNumber(LongestMicroseconds));
 
-    /// <summary>Whatever could be more than a text on a terminal is written out, as <c>\u001B</c>.</summary>
-    public string Text(int longest = FiguresCodec.MaxName)
-    {
-        string? text = null;
-        HasFailed = HasFailed || !_reader.TryReadString(out text) || text.Length > longest;
-        return HasFailed || text is null ? "" : SettingText.Visible(text);
-    }
-
-    public UniqueId Id()
-    {
-        Span<byte> raw = stackalloc byte[UniqueId.Length];
-        HasFailed = HasFailed || !_reader.TryReadRaw(raw);
-        return UniqueId.FromRaw(raw);
-    }
-
-    public PeerId Peer()
-    {
-        var id = Id();
-        return PeerId.FromRawUnchecked(id.AsSpan());
-    }
-
-    /// <summary>Room for a list, whose items are read next.</summary>
-    public T[] List<T>(int most)
-    {
-        var count = 0;
-        HasFailed = HasFailed || !_reader.TryReadCount(1, out count) || count > most;
-        return HasFailed ? [] : new T[count];
-    }
+    /// <summary>Reads a string, and escapes the characters that a terminal would interpret.</summary>
+    public static string ReadText(this ref PostcardReader reader, int maxLength = FiguresCodec.MaxName) => SettingText.Visible(reader.ReadString(maxLength));
 }

@@ -46,45 +46,23 @@ internal static class DetailsCodec
         ConfigurationCodec.Write(ref writer, configuration);
     }
 
-    /// <summary>Reads what of them is there.</summary>
-    public static bool TryRead(ReadOnlySpan<byte> rest, out string name, out NodeDetails? details)
+    public static NodeFigures Read(ref PostcardReader reader, NodeFigures figures) => figures with
     {
-        var fields = new DetailFields(rest);
-        name = fields.Begins(NameMark) ? fields.Text() : "";
-        details = fields.Begins(DetailsMark) ? Read(ref fields) : null;
-        return !fields.HasFailed;
-    }
+        Name = reader.TryReadMark(NameMark) ? reader.ReadText() : "",
+        Details = reader.TryReadMark(DetailsMark) ? ReadDetails(ref reader) : null,
+    };
 
-    private static NodeDetails Read(ref DetailFields fields)
+    private static NodeDetails ReadDetails(ref PostcardReader reader) => new()
     {
-        var (processorTime, memory) = (fields.Time(), fields.Number());
-        var tags = fields.List<(Tag, string)>(MaxListed);
-        for (var i = 0; i < tags.Length; i++)
-            tags[i] = ((Tag)fields.Id(), fields.Text());
-        var streams = fields.List<StreamDetails>(FiguresCodec.MaxListed);
-        for (var i = 0; i < streams.Length; i++)
-            streams[i] = ReadStream(ref fields);
-        var groups = fields.List<GroupDetails>(FiguresCodec.MaxListed);
-        for (var i = 0; i < groups.Length; i++)
-            groups[i] = ReadGroup(ref fields);
-        var contacts = fields.List<Contact>(MaxListed);
-        for (var i = 0; i < contacts.Length; i++)
-            contacts[i] = ReadContact(ref fields);
-        var events = fields.List<Happening>(Chronicle.Capacity);
-        for (var i = 0; i < events.Length; i++)
-            events[i] = ReadEvent(ref fields);
-        return new NodeDetails
-        {
-            ProcessorTime = processorTime,
-            Memory = memory,
-            Tags = tags,
-            Streams = streams,
-            Groups = groups,
-            Contacts = contacts,
-            Events = events,
-            Configuration = fields.Begins(ConfigurationMark) ? ConfigurationCodec.Read(ref fields) : null,
-        };
-    }
+        ProcessorTime = reader.ReadTime(),
+        Memory = reader.ReadNumber(),
+        Tags = reader.ReadList(MaxListed, static (ref r) => ((Tag)r.ReadId(), r.ReadText())),
+        Streams = reader.ReadList(FiguresCodec.MaxListed, static (ref r) => new StreamDetails(r.ReadText(), r.ReadList(MaxListed, ReadConsumer))),
+        Groups = reader.ReadList(FiguresCodec.MaxListed, ReadGroup),
+        Contacts = reader.ReadList(MaxListed, ReadContact),
+        Events = reader.ReadList(Chronicle.Capacity, ReadEvent),
+        Configuration = reader.TryReadMark(ConfigurationMark) ? ConfigurationCodec.Read(ref reader) : null,
+    };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)
     {
@@ -99,14 +77,8 @@ internal static class DetailsCodec
         }
     }
 
-    private static StreamDetails ReadStream(ref DetailFields fields)
-    {
-        var name = fields.Text();
-        var consumers = fields.List<ConsumerDetails>(MaxListed);
-        for (var i = 0; i < consumers.Length; i++)
-            consumers[i] = new ConsumerDetails(fields.Peer(), fields.Number(), fields.Number(), fields.Time(), fields.Time());
-        return new StreamDetails(name, consumers);
-    }
+    private static ConsumerDetails ReadConsumer(ref PostcardReader reader) =>
+        new(reader.ReadPeerUnchecked(), reader.ReadNumber(), reader.ReadNumber(), reader.ReadTime(), reader.ReadTime());
 
     private static void Write(ref PostcardWriter writer, GroupDetails group)
     {
@@ -120,8 +92,8 @@ internal static class DetailsCodec
         writer.WriteUInt64((ulong)group.LogBytes);
     }
 
-    private static GroupDetails ReadGroup(ref DetailFields fields) => new(
-        fields.Text(), fields.SmallNumber(), fields.SmallNumber(), fields.SmallNumber(), fields.Time(), fields.Number(), fields.Time(), fields.Number());
+    private static GroupDetails ReadGroup(ref PostcardReader reader) => new(
+        reader.ReadText(), reader.ReadSmallNumber(), reader.ReadSmallNumber(), reader.ReadSmallNumber(), reader.ReadTime(), reader.ReadNumber(), reader.ReadTime(), reader.ReadNumber());
 
     private static void Write(ref PostcardWriter writer, Contact contact)
     {
@@ -133,11 +105,11 @@ internal static class DetailsCodec
         WriteText(ref writer, contact.Name);
     }
 
-    private static Contact ReadContact(ref DetailFields fields) => new(fields.Peer(), (ContactState)fields.Number((long)ContactState.Asked), fields.Time())
+    private static Contact ReadContact(ref PostcardReader reader) => new(reader.ReadPeerUnchecked(), (ContactState)reader.ReadNumber((long)ContactState.Asked), reader.ReadTime())
     {
-        Rtt = fields.Time(),
-        Why = (Silence)fields.Number(byte.MaxValue),
-        Name = fields.Text(),
+        Rtt = reader.ReadTime(),
+        Why = (Silence)reader.ReadNumber(byte.MaxValue),
+        Name = reader.ReadText(),
     };
 
     private static void Write(ref PostcardWriter writer, Happening item)
@@ -158,19 +130,19 @@ internal static class DetailsCodec
         WriteText(ref writer, item.Text, MaxText);
     }
 
-    private static Happening ReadEvent(ref DetailFields fields)
+    private static Happening ReadEvent(ref PostcardReader reader)
     {
-        var (kind, serial, at, has) = (fields.Number(byte.MaxValue), fields.Number(), fields.Time(), fields.Number());
-        return new Happening((HappeningKind)kind, (has & HasPeer) == 0 ? null : fields.Peer())
+        var (kind, serial, at, has) = (reader.ReadNumber(byte.MaxValue), reader.ReadNumber(), reader.ReadTime(), reader.ReadNumber());
+        return new Happening((HappeningKind)kind, (has & HasPeer) == 0 ? null : reader.ReadPeerUnchecked())
         {
             Serial = (ulong)serial,
             At = at,
-            Other = (has & HasOther) == 0 ? null : fields.Peer(),
-            Subject = (has & HasSubject) == 0 ? default(UniqueId?) : fields.Id(),
-            PeerName = fields.Text(),
-            SubjectName = fields.Text(),
-            Number = fields.Number(),
-            Text = fields.Text(MaxText),
+            Other = (has & HasOther) == 0 ? null : reader.ReadPeerUnchecked(),
+            Subject = (has & HasSubject) == 0 ? default(UniqueId?) : reader.ReadId(),
+            PeerName = reader.ReadText(),
+            SubjectName = reader.ReadText(),
+            Number = reader.ReadNumber(),
+            Text = reader.ReadText(MaxText),
         };
     }
 }

@@ -30,19 +30,12 @@ internal readonly record struct Question(QuestionDepth Depth, TimeSpan ProbeFor 
         if (Depth == QuestionDepth.Figures)
             return network.ToByteArray();
         var writer = new PostcardWriter([]);
-        try
-        {
-            writer.WriteRaw(network.AsSpan());
-            writer.WriteByte(Mark);
-            writer.WriteByte((byte)Depth);
-            writer.WriteUInt32((uint)Math.Min(ProbeFor.TotalSeconds, LongestProbeSeconds));
-            writer.WriteUInt64(EventsAfter);
-            return writer.Written.ToArray();
-        }
-        finally
-        {
-            writer.Dispose();
-        }
+        writer.WriteRaw(network.AsSpan());
+        writer.WriteByte(Mark);
+        writer.WriteByte((byte)Depth);
+        writer.WriteUInt32((uint)Math.Min(ProbeFor.TotalSeconds, LongestProbeSeconds));
+        writer.WriteUInt64(EventsAfter);
+        return writer.Finish();
     }
 }
 
