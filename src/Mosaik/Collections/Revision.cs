@@ -12,7 +12,7 @@ namespace Mosaik.Collections;
 /// of other members, as after a network partition.
 /// </remarks>
 /// <param name="Value">The log index.</param>
-public readonly record struct Revision(ulong Value) : IComparable<Revision>
+public readonly partial record struct Revision(ulong Value) : IComparable<Revision>
 {
     /// <inheritdoc/>
     public int CompareTo(Revision other) => Value.CompareTo(other.Value);
@@ -24,24 +24,4 @@ public readonly record struct Revision(ulong Value) : IComparable<Revision>
     /// <summary>Converts a revision to the log index in the collection's group.</summary>
     /// <param name="revision">A revision.</param>
     public static explicit operator LogIndex(Revision revision) => new(revision.Value);
-
-    /// <summary>Returns whether the left revision is older than the right one.</summary>
-    /// <param name="left">One revision.</param>
-    /// <param name="right">Another revision.</param>
-    public static bool operator <(Revision left, Revision right) => left.Value < right.Value;
-
-    /// <summary>Returns whether the left revision is newer than the right one.</summary>
-    /// <param name="left">One revision.</param>
-    /// <param name="right">Another revision.</param>
-    public static bool operator >(Revision left, Revision right) => left.Value > right.Value;
-
-    /// <summary>Returns whether the left revision is older than or equal to the right one.</summary>
-    /// <param name="left">One revision.</param>
-    /// <param name="right">Another revision.</param>
-    public static bool operator <=(Revision left, Revision right) => left.Value <= right.Value;
-
-    /// <summary>Returns whether the left revision is newer than or equal to the right one.</summary>
-    /// <param name="left">One revision.</param>
-    /// <param name="right">Another revision.</param>
-    public static bool operator >=(Revision left, Revision right) => left.Value >= right.Value;
 }

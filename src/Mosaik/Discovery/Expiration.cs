@@ -7,7 +7,7 @@ namespace Mosaik.Discovery;
 /// <see cref="Never"/> sorts last.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
-public readonly record struct Expiration : IComparable<Expiration>
+public readonly partial record struct Expiration : IComparable<Expiration>
 {
     private Expiration(DateTimeOffset? time) => Time = time;
 
@@ -46,35 +46,4 @@ public readonly record struct Expiration : IComparable<Expiration>
         (_, null) => -1,
         var (x, y) => x.Value.CompareTo(y.Value),
     };
-
-    /// <summary>
-    /// Returns whether <paramref name="left"/> is earlier than <paramref name="right"/>. <see cref="Never"/> sorts
-    /// last.
-    /// </summary>
-    /// <param name="left">The first expiration.</param>
-    /// <param name="right">The second expiration.</param>
-    public static bool operator <(Expiration left, Expiration right) => left.CompareTo(right) < 0;
-
-    /// <summary>
-    /// Returns whether <paramref name="left"/> is later than <paramref name="right"/>. <see cref="Never"/> sorts last.
-    /// </summary>
-    /// <param name="left">The first expiration.</param>
-    /// <param name="right">The second expiration.</param>
-    public static bool operator >(Expiration left, Expiration right) => left.CompareTo(right) > 0;
-
-    /// <summary>
-    /// Returns whether <paramref name="left"/> is no later than <paramref name="right"/>. <see cref="Never"/> sorts
-    /// last.
-    /// </summary>
-    /// <param name="left">The first expiration.</param>
-    /// <param name="right">The second expiration.</param>
-    public static bool operator <=(Expiration left, Expiration right) => left.CompareTo(right) <= 0;
-
-    /// <summary>
-    /// Returns whether <paramref name="left"/> is no earlier than <paramref name="right"/>. <see cref="Never"/> sorts
-    /// last.
-    /// </summary>
-    /// <param name="left">The first expiration.</param>
-    /// <param name="right">The second expiration.</param>
-    public static bool operator >=(Expiration left, Expiration right) => left.CompareTo(right) >= 0;
 }

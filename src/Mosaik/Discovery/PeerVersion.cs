@@ -20,7 +20,7 @@ namespace Mosaik.Discovery;
 /// clock.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
-public readonly record struct PeerVersion(long Start, long Update) : IComparable<PeerVersion>
+public readonly partial record struct PeerVersion(long Start, long Update) : IComparable<PeerVersion>
 {
     private const long MillisecondsPerWeek = 7L * 24 * 60 * 60 * 1000;
 
@@ -94,26 +94,6 @@ public readonly record struct PeerVersion(long Start, long Update) : IComparable
         version = new PeerVersion(start, update);
         return read;
     }
-
-    /// <summary>Returns whether <paramref name="left"/> is older than <paramref name="right"/>.</summary>
-    /// <param name="left">The first version.</param>
-    /// <param name="right">The second version.</param>
-    public static bool operator <(PeerVersion left, PeerVersion right) => left.CompareTo(right) < 0;
-
-    /// <summary>Returns whether <paramref name="left"/> is newer than <paramref name="right"/>.</summary>
-    /// <param name="left">The first version.</param>
-    /// <param name="right">The second version.</param>
-    public static bool operator >(PeerVersion left, PeerVersion right) => left.CompareTo(right) > 0;
-
-    /// <summary>Returns whether <paramref name="left"/> is older than or equal to <paramref name="right"/>.</summary>
-    /// <param name="left">The first version.</param>
-    /// <param name="right">The second version.</param>
-    public static bool operator <=(PeerVersion left, PeerVersion right) => left.CompareTo(right) <= 0;
-
-    /// <summary>Returns whether <paramref name="left"/> is newer than or equal to <paramref name="right"/>.</summary>
-    /// <param name="left">The first version.</param>
-    /// <param name="right">The second version.</param>
-    public static bool operator >=(PeerVersion left, PeerVersion right) => left.CompareTo(right) >= 0;
 
     private static DateTimeOffset ToTime(long milliseconds) =>
         milliseconds >= DateTimeOffset.MinValue.ToUnixTimeMilliseconds()

@@ -14,7 +14,7 @@ namespace Mosaik.Groups;
 /// The member's incarnation, or <c>Incarnation.None</c> if the peer does not send one.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
-public readonly record struct GroupMember(PeerId PeerId, Incarnation Incarnation) : IComparable<GroupMember>
+public readonly partial record struct GroupMember(PeerId PeerId, Incarnation Incarnation) : IComparable<GroupMember>
 {
     internal const int Length = PeerId.Length + Incarnation.Length;
 
@@ -48,24 +48,4 @@ public readonly record struct GroupMember(PeerId PeerId, Incarnation Incarnation
             PeerId.FromRawUnchecked(bytes[..PeerId.Length]), Incarnation.FromRaw(bytes[PeerId.Length..]));
         return true;
     }
-
-    /// <summary>Compares two members by peer id, then by incarnation.</summary>
-    /// <param name="left">One member.</param>
-    /// <param name="right">Another member.</param>
-    public static bool operator <(GroupMember left, GroupMember right) => left.CompareTo(right) < 0;
-
-    /// <summary>Compares two members by peer id, then by incarnation.</summary>
-    /// <param name="left">One member.</param>
-    /// <param name="right">Another member.</param>
-    public static bool operator >(GroupMember left, GroupMember right) => left.CompareTo(right) > 0;
-
-    /// <summary>Compares two members by peer id, then by incarnation.</summary>
-    /// <param name="left">One member.</param>
-    /// <param name="right">Another member.</param>
-    public static bool operator <=(GroupMember left, GroupMember right) => left.CompareTo(right) <= 0;
-
-    /// <summary>Compares two members by peer id, then by incarnation.</summary>
-    /// <param name="left">One member.</param>
-    /// <param name="right">Another member.</param>
-    public static bool operator >=(GroupMember left, GroupMember right) => left.CompareTo(right) >= 0;
 }

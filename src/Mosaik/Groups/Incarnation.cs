@@ -8,7 +8,7 @@ namespace Mosaik.Groups;
 /// a data directory persists its incarnation and remains the same member after a restart.
 /// </summary>
 /// <remarks>Incarnations are ordered by their bytes. All zeros represents a peer that sends no incarnation.</remarks>
-public readonly record struct Incarnation : IComparable<Incarnation>
+public readonly partial record struct Incarnation : IComparable<Incarnation>
 {
     /// <summary>The length of an incarnation in bytes.</summary>
     public const int Length = 16;
@@ -49,24 +49,4 @@ public readonly record struct Incarnation : IComparable<Incarnation>
     /// <summary>Returns the incarnation as 32 hexadecimal digits.</summary>
     /// <returns>The string representation.</returns>
     public override string ToString() => _value.ToString("x32", null);
-
-    /// <summary>Compares two incarnations by their bytes.</summary>
-    /// <param name="left">One incarnation.</param>
-    /// <param name="right">Another incarnation.</param>
-    public static bool operator <(Incarnation left, Incarnation right) => left.CompareTo(right) < 0;
-
-    /// <summary>Compares two incarnations by their bytes.</summary>
-    /// <param name="left">One incarnation.</param>
-    /// <param name="right">Another incarnation.</param>
-    public static bool operator >(Incarnation left, Incarnation right) => left.CompareTo(right) > 0;
-
-    /// <summary>Compares two incarnations by their bytes.</summary>
-    /// <param name="left">One incarnation.</param>
-    /// <param name="right">Another incarnation.</param>
-    public static bool operator <=(Incarnation left, Incarnation right) => left.CompareTo(right) <= 0;
-
-    /// <summary>Compares two incarnations by their bytes.</summary>
-    /// <param name="left">One incarnation.</param>
-    /// <param name="right">Another incarnation.</param>
-    public static bool operator >=(Incarnation left, Incarnation right) => left.CompareTo(right) >= 0;
 }

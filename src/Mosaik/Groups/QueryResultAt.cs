@@ -5,7 +5,7 @@ namespace Mosaik.Groups;
 /// <summary>The result of a query and the log position that it reflects. Equality compares only the results.</summary>
 /// <typeparam name="TResult">The type of the result.</typeparam>
 [StructLayout(LayoutKind.Auto)]
-public readonly struct QueryResultAt<TResult> : IEquatable<QueryResultAt<TResult>>
+public readonly record struct QueryResultAt<TResult> : IEquatable<QueryResultAt<TResult>>
 {
     internal QueryResultAt(TResult result, LogIndex position)
     {
@@ -23,9 +23,6 @@ public readonly struct QueryResultAt<TResult> : IEquatable<QueryResultAt<TResult
     public bool Equals(QueryResultAt<TResult> other) => EqualityComparer<TResult>.Default.Equals(Result, other.Result);
 
     /// <inheritdoc/>
-    public override bool Equals(object? obj) => obj is QueryResultAt<TResult> other && Equals(other);
-
-    /// <inheritdoc/>
     public override int GetHashCode() => Result is null ? 0 : Result.GetHashCode();
 
     /// <summary>Returns the string representation of the result.</summary>
@@ -39,14 +36,4 @@ public readonly struct QueryResultAt<TResult> : IEquatable<QueryResultAt<TResult
     /// <summary>Converts to the result of the query.</summary>
     /// <param name="value">The result with its log position.</param>
     public static implicit operator TResult(QueryResultAt<TResult> value) => value.Result;
-
-    /// <summary>Returns whether two results are equal, ignoring their log positions.</summary>
-    /// <param name="left">One result.</param>
-    /// <param name="right">Another result.</param>
-    public static bool operator ==(QueryResultAt<TResult> left, QueryResultAt<TResult> right) => left.Equals(right);
-
-    /// <summary>Returns whether two results differ, ignoring their log positions.</summary>
-    /// <param name="left">One result.</param>
-    /// <param name="right">Another result.</param>
-    public static bool operator !=(QueryResultAt<TResult> left, QueryResultAt<TResult> right) => !left.Equals(right);
 }

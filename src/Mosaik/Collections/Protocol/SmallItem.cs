@@ -19,70 +19,16 @@ internal static class SmallItem
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static StoredItem Of(ReadOnlySpan<byte> bytes) => bytes.Length switch
     {
-        < 16 => new SmallItem<Bytes16>(bytes),
-        < 32 => new SmallItem<Bytes32>(bytes),
-        < 64 => new SmallItem<Bytes64>(bytes),
-        < 96 => new SmallItem<Bytes96>(bytes),
-        < 128 => new SmallItem<Bytes128>(bytes),
-        < 160 => new SmallItem<Bytes160>(bytes),
-        < 192 => new SmallItem<Bytes192>(bytes),
-        < 224 => new SmallItem<Bytes224>(bytes),
-        _ => new SmallItem<Bytes256>(bytes),
+        < 16 => new SmallItem<InlineArray2<long>>(bytes),
+        < 32 => new SmallItem<InlineArray4<long>>(bytes),
+        < 64 => new SmallItem<InlineArray8<long>>(bytes),
+        < 96 => new SmallItem<InlineArray12<long>>(bytes),
+        < 128 => new SmallItem<InlineArray16<long>>(bytes),
+        < 160 => new SmallItem<InlineArray5<InlineArray4<long>>>(bytes),
+        < 192 => new SmallItem<InlineArray6<InlineArray4<long>>>(bytes),
+        < 224 => new SmallItem<InlineArray7<InlineArray4<long>>>(bytes),
+        _ => new SmallItem<InlineArray8<InlineArray4<long>>>(bytes),
     };
-
-    [InlineArray(16)]
-    private struct Bytes16
-    {
-        private byte _first;
-    }
-
-    [InlineArray(32)]
-    private struct Bytes32
-    {
-        private byte _first;
-    }
-
-    [InlineArray(64)]
-    private struct Bytes64
-    {
-        private byte _first;
-    }
-
-    [InlineArray(96)]
-    private struct Bytes96
-    {
-        private byte _first;
-    }
-
-    [InlineArray(128)]
-    private struct Bytes128
-    {
-        private byte _first;
-    }
-
-    [InlineArray(160)]
-    private struct Bytes160
-    {
-        private byte _first;
-    }
-
-    [InlineArray(192)]
-    private struct Bytes192
-    {
-        private byte _first;
-    }
-
-    [InlineArray(224)]
-    private struct Bytes224
-    {
-        private byte _first;
-    }
-
-    [InlineArray(256)]
-    private struct Bytes256
-    {
-        private byte _first;
-    }
 }
 
 /// <summary>The same with room for so many bytes; the first one says how many there are.</summary>

@@ -14,7 +14,7 @@ namespace Mosaik.Groups;
 /// <param name="Term">The term of the entry.</param>
 /// <param name="Index">The index of the entry.</param>
 [StructLayout(LayoutKind.Auto)]
-public readonly record struct LogCursor(Term Term, LogIndex Index)
+public readonly partial record struct LogCursor(Term Term, LogIndex Index)
     : IComparable<LogCursor>, IComparable<LogIndex>, IComparable<Term>
 {
     /// <summary>Gets the position before the first entry.</summary>
@@ -54,24 +54,4 @@ public readonly record struct LogCursor(Term Term, LogIndex Index)
         cursor = new LogCursor(term, index);
         return read;
     }
-
-    /// <summary>Compares two log positions by term, then by index.</summary>
-    /// <param name="left">One position.</param>
-    /// <param name="right">Another position.</param>
-    public static bool operator <(LogCursor left, LogCursor right) => left.CompareTo(right) < 0;
-
-    /// <summary>Compares two log positions by term, then by index.</summary>
-    /// <param name="left">One position.</param>
-    /// <param name="right">Another position.</param>
-    public static bool operator >(LogCursor left, LogCursor right) => left.CompareTo(right) > 0;
-
-    /// <summary>Compares two log positions by term, then by index.</summary>
-    /// <param name="left">One position.</param>
-    /// <param name="right">Another position.</param>
-    public static bool operator <=(LogCursor left, LogCursor right) => left.CompareTo(right) <= 0;
-
-    /// <summary>Compares two log positions by term, then by index.</summary>
-    /// <param name="left">One position.</param>
-    /// <param name="right">Another position.</param>
-    public static bool operator >=(LogCursor left, LogCursor right) => left.CompareTo(right) >= 0;
 }

@@ -16,7 +16,7 @@ namespace Mosaik.Primitives;
 /// </remarks>
 [JsonConverter(typeof(IdentifierJsonConverter<PeerId>))]
 [PostcardConverter(typeof(IdentifierPostcardConverter<PeerId>))]
-public readonly record struct PeerId : IComparable<PeerId>, ISpanFormattable, IUtf8SpanFormattable, ISpanParsable<PeerId>,
+public readonly partial record struct PeerId : IComparable<PeerId>, ISpanFormattable, IUtf8SpanFormattable, ISpanParsable<PeerId>,
     IIdentifier<PeerId>
 {
     /// <summary>The size in bytes.</summary>
@@ -175,24 +175,4 @@ public readonly record struct PeerId : IComparable<PeerId>, ISpanFormattable, IU
     /// <summary>Converts a peer id to a copy of its 32 bytes.</summary>
     /// <param name="id">The peer id.</param>
     public static explicit operator byte[](PeerId id) => id.ToByteArray();
-
-    /// <summary>Returns whether <paramref name="left"/> sorts before <paramref name="right"/>.</summary>
-    /// <param name="left">The first id.</param>
-    /// <param name="right">The second id.</param>
-    public static bool operator <(PeerId left, PeerId right) => left.CompareTo(right) < 0;
-
-    /// <summary>Returns whether <paramref name="left"/> sorts after <paramref name="right"/>.</summary>
-    /// <param name="left">The first id.</param>
-    /// <param name="right">The second id.</param>
-    public static bool operator >(PeerId left, PeerId right) => left.CompareTo(right) > 0;
-
-    /// <summary>Returns whether <paramref name="left"/> sorts before or equals <paramref name="right"/>.</summary>
-    /// <param name="left">The first id.</param>
-    /// <param name="right">The second id.</param>
-    public static bool operator <=(PeerId left, PeerId right) => left.CompareTo(right) <= 0;
-
-    /// <summary>Returns whether <paramref name="left"/> sorts after or equals <paramref name="right"/>.</summary>
-    /// <param name="left">The first id.</param>
-    /// <param name="right">The second id.</param>
-    public static bool operator >=(PeerId left, PeerId right) => left.CompareTo(right) >= 0;
 }

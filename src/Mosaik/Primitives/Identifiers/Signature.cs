@@ -7,7 +7,7 @@ namespace Mosaik.Primitives;
 /// <summary>An Ed25519 signature. It is serialized as 64 raw bytes without a length prefix.</summary>
 [PostcardConverter(typeof(SignaturePostcardConverter))]
 [StructLayout(LayoutKind.Sequential, Size = Length)]
-public readonly struct Signature : IEquatable<Signature>
+public readonly record struct Signature : IEquatable<Signature>
 {
     /// <summary>The size in bytes.</summary>
     public const int Length = 64;
@@ -50,22 +50,9 @@ public readonly struct Signature : IEquatable<Signature>
     public bool Equals(Signature other) => _r.Equals(other._r) && _s.Equals(other._s);
 
     /// <inheritdoc/>
-    public override bool Equals([NotNullWhen(true)] object? obj) => obj is Signature other && Equals(other);
-
-    /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(_r, _s);
 
     /// <summary>Returns the signature as 128 lowercase hexadecimal characters.</summary>
     /// <returns>The string.</returns>
     public override string ToString() => Convert.ToHexStringLower(ToByteArray());
-
-    /// <summary>Returns whether two signatures have the same bytes.</summary>
-    /// <param name="left">The first signature.</param>
-    /// <param name="right">The second signature.</param>
-    public static bool operator ==(Signature left, Signature right) => left.Equals(right);
-
-    /// <summary>Returns whether two signatures have different bytes.</summary>
-    /// <param name="left">The first signature.</param>
-    /// <param name="right">The second signature.</param>
-    public static bool operator !=(Signature left, Signature right) => !left.Equals(right);
 }

@@ -4,7 +4,7 @@ namespace Mosaik.Primitives;
 
 // The integer constructors: little-endian image right-aligned in 32 zero bytes, not hashed, not sign-extended.
 // Nothing that crosses the wire uses them.
-public readonly partial struct UniqueId
+public readonly partial record struct UniqueId
 {
     /// <summary>Creates an id whose last byte is the value. The value is not hashed.</summary>
     /// <param name="value">The integer.</param>

@@ -17,7 +17,7 @@ namespace Mosaik.Primitives;
 /// </remarks>
 [JsonConverter(typeof(IdentifierJsonConverter<UniqueId>))]
 [PostcardConverter(typeof(IdentifierPostcardConverter<UniqueId>))]
-public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<UniqueId>, ISpanFormattable, IUtf8SpanFormattable,
+public readonly partial record struct UniqueId : IEquatable<UniqueId>, IComparable<UniqueId>, ISpanFormattable, IUtf8SpanFormattable,
     ISpanParsable<UniqueId>, IIdentifier<UniqueId>
 {
     /// <summary>The size of every identifier in bytes.</summary>
@@ -190,9 +190,6 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
     public bool Equals(UniqueId other) => _bytes.Equals(other._bytes);
 
     /// <inheritdoc/>
-    public override bool Equals([NotNullWhen(true)] object? obj) => obj is UniqueId other && Equals(other);
-
-    /// <inheritdoc/>
     public override int GetHashCode() => _bytes.GetHashCode();
 
     /// <summary>Compares two ids lexicographically by their unsigned bytes.</summary>
@@ -276,36 +273,6 @@ public readonly partial struct UniqueId : IEquatable<UniqueId>, IComparable<Uniq
         result = From(s);
         return true;
     }
-
-    /// <summary>Returns whether two ids have the same bytes.</summary>
-    /// <param name="left">The first id.</param>
-    /// <param name="right">The second id.</param>
-    public static bool operator ==(UniqueId left, UniqueId right) => left.Equals(right);
-
-    /// <summary>Returns whether two ids have different bytes.</summary>
-    /// <param name="left">The first id.</param>
-    /// <param name="right">The second id.</param>
-    public static bool operator !=(UniqueId left, UniqueId right) => !left.Equals(right);
-
-    /// <summary>Returns whether <paramref name="left"/> sorts before <paramref name="right"/>.</summary>
-    /// <param name="left">The first id.</param>
-    /// <param name="right">The second id.</param>
-    public static bool operator <(UniqueId left, UniqueId right) => left.CompareTo(right) < 0;
-
-    /// <summary>Returns whether <paramref name="left"/> sorts after <paramref name="right"/>.</summary>
-    /// <param name="left">The first id.</param>
-    /// <param name="right">The second id.</param>
-    public static bool operator >(UniqueId left, UniqueId right) => left.CompareTo(right) > 0;
-
-    /// <summary>Returns whether <paramref name="left"/> sorts before or equals <paramref name="right"/>.</summary>
-    /// <param name="left">The first id.</param>
-    /// <param name="right">The second id.</param>
-    public static bool operator <=(UniqueId left, UniqueId right) => left.CompareTo(right) <= 0;
-
-    /// <summary>Returns whether <paramref name="left"/> sorts after or equals <paramref name="right"/>.</summary>
-    /// <param name="left">The first id.</param>
-    /// <param name="right">The second id.</param>
-    public static bool operator >=(UniqueId left, UniqueId right) => left.CompareTo(right) >= 0;
 
     private static UniqueId Hash(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
     {
