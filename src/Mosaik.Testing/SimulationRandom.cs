@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-using System.Numerics;
 using System.Text;
 using Mosaik.Quic;
 
@@ -15,20 +13,14 @@ namespace Mosaik.Testing;
 /// </remarks>
 public sealed class SimulationRandom : RandomSource
 {
-    private ulong _s0;
-    private ulong _s1;
-    private ulong _s2;
-    private ulong _s3;
+    private readonly Xoshiro256 _generator;
 
     /// <summary>Creates a generator from a seed.</summary>
     /// <param name="seed">Any number.</param>
     public SimulationRandom(ulong seed)
     {
         Seed = seed;
-        _s0 = SplitMix(ref seed);
-        _s1 = SplitMix(ref seed);
-        _s2 = SplitMix(ref seed);
-        _s3 = SplitMix(ref seed);
+        _generator = new Xoshiro256(SplitMix(ref seed), SplitMix(ref seed), SplitMix(ref seed), SplitMix(ref seed));
     }
 
     /// <summary>The seed that the generator was created with.</summary>
@@ -48,20 +40,7 @@ public sealed class SimulationRandom : RandomSource
     }
 
     /// <inheritdoc/>
-    public override void Fill(Span<byte> destination)
-    {
-        while (destination.Length >= sizeof(ulong))
-        {
-            BinaryPrimitives.WriteUInt64LittleEndian(destination, Next());
-            destination = destination[sizeof(ulong)..];
-        }
-
-        if (destination.IsEmpty)
-            return;
-        Span<byte> last = stackalloc byte[sizeof(ulong)];
-        BinaryPrimitives.WriteUInt64LittleEndian(last, Next());
-        last[..destination.Length].CopyTo(destination);
-    }
+    public override void Fill(Span<byte> destination) => _generator.Fill(destination);
 
     private static ulong SplitMix(ref ulong state)
     {
@@ -70,18 +49,5 @@ public sealed class SimulationRandom : RandomSource
         z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9;
         z = (z ^ (z >> 27)) * 0x94d049bb133111eb;
         return z ^ (z >> 31);
-    }
-
-    private ulong Next()
-    {
-        var result = BitOperations.RotateLeft(_s1 * 5, 7) * 9;
-        var t = _s1 << 17;
-        _s2 ^= _s0;
-        _s3 ^= _s1;
-        _s1 ^= _s2;
-        _s0 ^= _s3;
-        _s2 ^= t;
-        _s3 = BitOperations.RotateLeft(_s3, 45);
-        return result;
     }
 }

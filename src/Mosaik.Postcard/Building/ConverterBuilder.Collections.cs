@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using Mosaik.Postcard.Converters;
 using PolyType;
 using PolyType.Abstractions;
@@ -23,13 +24,13 @@ internal sealed partial class ConverterBuilder
             ? ConverterOf(enumerableShape.ElementType)
             : ElementConverterOf<TEnumerable, TElement>(enumerableShape.ElementType, state);
         if (typeof(TEnumerable) == typeof(Stack<TElement>))
-            return new StackConverter<TElement>(element);
+            return new ArrayBackedConverter<Stack<TElement>, TElement>(element, static stack => stack?.ToArray(), static topFirst => new(topFirst.Reverse()));
         if (typeof(TEnumerable) == typeof(TElement[]))
             return new ArrayConverter<TElement>(element);
         if (typeof(TEnumerable) == typeof(List<TElement>))
             return new ListConverter<TElement>(element);
         if (typeof(TEnumerable) == typeof(ImmutableArray<TElement>))
-            return new ImmutableArrayConverter<TElement>(element);
+            return new ArrayBackedConverter<ImmutableArray<TElement>, TElement>(element, ImmutableCollectionsMarshal.AsArray, ImmutableCollectionsMarshal.AsImmutableArray);
         if (typeof(TEnumerable) == typeof(HashSet<TElement>))
             return new HashSetConverter<TElement>(element);
         if (typeof(TEnumerable) == typeof(Queue<TElement>))

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
@@ -34,32 +33,32 @@ internal sealed class ArrayConverter<T>(PostcardConverter<T> element) : Postcard
     internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Sequence, element);
 }
 
-/// <summary>ImmutableArray: count and elements.</summary>
-internal sealed class ImmutableArrayConverter<T>(PostcardConverter<T> element) : PostcardConverter<ImmutableArray<T>>
+/// <summary>A sequence that is converted to and from an array. <paramref name="toArray"/> returns null for a null or default value.</summary>
+internal sealed class ArrayBackedConverter<TSequence, T>(PostcardConverter<T> element, Func<TSequence, T[]?> toArray, Func<T[], TSequence> fromArray)
+    : PostcardConverter<TSequence>
 {
+    private readonly ArrayConverter<T> _array = new(element);
+
     public override int MinimumSize => 1;
 
-    public override void Write(ref PostcardWriter writer, in ImmutableArray<T> value)
+    public override void Write(ref PostcardWriter writer, in TSequence value)
     {
-        if (value.IsDefault)
-            Null.Refuse<ImmutableArray<T>>();
-        writer.Enter();
-        writer.WriteCount(value.Length);
-        element.WriteMany(ref writer, value.AsSpan());
-        writer.Leave();
+        var array = toArray(value);
+        if (array is null)
+            Null.Refuse<TSequence>();
+        _array.Write(ref writer, array);
     }
 
-    public override bool TryRead(ref PostcardReader reader, out ImmutableArray<T> value)
+    public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out TSequence value)
     {
         value = default;
-        if (!reader.TryEnter() || !Elements.TryReadArray(ref reader, element, out var array))
+        if (!_array.TryRead(ref reader, out var array))
             return false;
-        reader.Leave();
-        value = ImmutableCollectionsMarshal.AsImmutableArray(array);
+        value = fromArray(array);
         return true;
     }
 
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Sequence, element);
+    internal override LayoutNode Describe(LayoutBuilder builder) => _array.Describe(builder);
 }
 
 /// <summary>List: count and elements.</summary>
@@ -273,33 +272,6 @@ internal sealed class QueueConverter<T>(PostcardConverter<T> element) : Postcard
 
         reader.Leave();
         value = queue;
-        return true;
-    }
-
-    internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Sequence, element);
-}
-
-/// <summary>Stack: count and elements from the top.</summary>
-internal sealed class StackConverter<T>(PostcardConverter<T> element) : PostcardConverter<Stack<T>>
-{
-    private readonly ArrayConverter<T> _array = new(element);
-
-    public override int MinimumSize => 1;
-
-    public override void Write(ref PostcardWriter writer, in Stack<T> value)
-    {
-        if (value is null)
-            Null.Refuse<Stack<T>>();
-        _array.Write(ref writer, value.ToArray());
-    }
-
-    public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out Stack<T> value)
-    {
-        value = null;
-        if (!_array.TryRead(ref reader, out var fromTop))
-            return false;
-        Array.Reverse(fromTop);
-        value = new Stack<T>(fromTop);
         return true;
     }
 

@@ -3,14 +3,8 @@ namespace Mosaik.Quic.Connection;
 /// <summary>Counters of a connection; plain fields, written by the connection alone.</summary>
 internal sealed class ConnectionStatistics
 {
-    /// <summary>Datagrams handed to the connection.</summary>
-    public ulong DatagramsReceived;
-
     /// <summary>Their bytes.</summary>
     public ulong BytesReceived;
-
-    /// <summary>Datagrams produced.</summary>
-    public ulong DatagramsSent;
 
     /// <summary>Their bytes.</summary>
     public ulong BytesSent;

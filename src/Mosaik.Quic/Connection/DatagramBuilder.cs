@@ -147,7 +147,6 @@ internal sealed class DatagramBuilder(
             levels.Discard(now, EncryptionLevel.Initial);    // RFC 9001 §4.9.1
         var length = Length;
         (_count, Length) = (0, 0);
-        statistics.DatagramsSent++;
         statistics.BytesSent += (ulong)length;
         return length;
     }

@@ -24,7 +24,6 @@ internal sealed partial class QuicConnectionCore
     /// </summary>
     public void HandleDatagram(TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram)
     {
-        Statistics.DatagramsReceived++;
         Statistics.BytesReceived += (ulong)datagram.Length;
         if (datagram.IsEmpty || State is ConnectionState.Draining or ConnectionState.Drained)
             return;

@@ -22,9 +22,6 @@ internal static partial class Log
         "UDP segmentation offload failed ({Error}) and is now disabled for this socket")]
     public static partial void SegmentationLost(ILogger logger, SocketError error);
 
-    [LoggerMessage(1904, LogLevel.Debug, "A socket receive call failed and will be retried: {Error}")]
-    public static partial void ReceiveHiccup(ILogger logger, SocketError error);
-
     [LoggerMessage(1905, LogLevel.Warning, "Socket {EndPoint} failed and can no longer receive")]
     public static partial void ReceiveFailed(ILogger logger, IPEndPoint endPoint, Exception exception);
 

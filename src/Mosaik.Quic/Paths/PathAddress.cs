@@ -11,7 +11,7 @@ namespace Mosaik.Quic.Paths;
 /// address may be one that only the socket understands.
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
-internal readonly struct PathAddress : IEquatable<PathAddress>
+internal readonly record struct PathAddress : IEquatable<PathAddress>
 {
     /// <summary>The addresses of a datagram.</summary>
     public PathAddress(IPEndPoint remote, IPAddress? local = null, int dialSocket = 0)
@@ -52,19 +52,10 @@ internal readonly struct PathAddress : IEquatable<PathAddress>
             && Remote.Port == other.Remote.Port && Remote.Address.Equals(other.Remote.Address));
 
     /// <inheritdoc/>
-    public override bool Equals(object? obj) => obj is PathAddress other && Equals(other);
-
-    /// <inheritdoc/>
     public override int GetHashCode() => Remote?.GetHashCode() ?? 0;
 
     /// <inheritdoc/>
     public override string ToString() => Remote?.ToString() ?? "none";
-
-    /// <summary>Equal remote addresses.</summary>
-    public static bool operator ==(PathAddress left, PathAddress right) => left.Equals(right);
-
-    /// <summary>Different remote addresses.</summary>
-    public static bool operator !=(PathAddress left, PathAddress right) => !left.Equals(right);
 
     private bool HasSameLocal(in PathAddress other) =>
         (Local is null || other.Local is null || Local.Equals(other.Local))

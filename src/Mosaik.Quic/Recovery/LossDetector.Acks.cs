@@ -18,31 +18,6 @@ internal sealed partial class LossDetector
     private TimeSpan? _ackLargestSentAt;     // when the largest acknowledged packet was sent, if it is newly acknowledged
     private TimeSpan? _ackNewestSentAt;      // the newest packet of this path acknowledged by the frame
 
-    /// <summary>Processes a whole ACK frame; see <see cref="BeginAck"/>.</summary>
-    /// <param name="now">The time of receipt.</param>
-    /// <param name="space">The space of the packet with the frame.</param>
-    /// <param name="ackDelay">The ACK Delay field as it is on the wire, not scaled.</param>
-    /// <param name="newestFirst">At least one range, descending.</param>
-    /// <param name="ecn">The counters of an ACK_ECN frame.</param>
-    /// <returns>PROTOCOL_VIOLATION for a number never sent, else null.</returns>
-    public QuicError? OnAckReceived(
-        TimeSpan now,
-        PacketSpaceId space,
-        ulong ackDelay,
-        ReadOnlySpan<PacketNumberRange> newestFirst,
-        EcnCounts? ecn = null)
-    {
-        if (BeginAck(space, newestFirst[0].Largest, ackDelay) is { } error)
-            return error;
-        foreach (var range in newestFirst)
-        {
-            if (AckRange(range.Smallest, range.Largest) is { } rangeError)
-                return rangeError;
-        }
-        EndAck(now, ecn);
-        return null;
-    }
-
     /// <summary>
     /// Starts an ACK frame. After an error the connection is closed and the detector not used for ACKs again.
     /// </summary>

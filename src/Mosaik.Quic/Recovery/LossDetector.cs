@@ -24,7 +24,7 @@ namespace Mosaik.Quic.Recovery;
 /// </para>
 /// <para>
 /// Method order. <see cref="OnPacketSent"/> for each packet; for each ACK frame <see cref="BeginAck"/>,
-/// <see cref="AckRange"/> per range, <see cref="EndAck"/> (or <see cref="OnAckReceived"/> for all three), where any
+/// <see cref="AckRange"/> per range, <see cref="EndAck"/>, where any
 /// error closes the connection; <see cref="OnTimeout"/> when <see cref="NextTimeout"/> has passed.
 /// <see cref="DiscardSpace"/>, <see cref="OnHandshakeConfirmed"/>, <see cref="SetAmplificationLimited"/>,
 /// <see cref="SetPeerAckDelay"/> and <see cref="OnPathChanged"/> as these things happen.

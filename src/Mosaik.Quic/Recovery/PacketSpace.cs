@@ -84,12 +84,6 @@ internal sealed class PacketSpace
     /// <summary>Numbers left out so far.</summary>
     internal ReadOnlySpan<ulong> SkippedNumbers => _skipper is null ? [] : _skipper.Skipped;
 
-    /// <summary>
-    /// Notes an authenticated packet; false when it is a duplicate, which is dropped unread. Called before the frames
-    /// are processed; <see cref="OnPacketReceived"/> follows when they tell whether the packet elicits an ACK.
-    /// </summary>
-    public bool TryAcceptPacketNumber(ulong packetNumber) => Received.TryAdd(packetNumber);
-
     /// <summary>The frames of an accepted packet are processed: decides whether an ACK is owed.</summary>
     public void OnPacketReceived(
         TimeSpan now, ulong packetNumber, int size, bool ackEliciting, Ecn ecn = Quic.Ecn.NotEct)

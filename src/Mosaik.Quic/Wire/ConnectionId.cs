@@ -10,7 +10,7 @@ namespace Mosaik.Quic.Wire;
 /// </summary>
 [StructLayout(LayoutKind.Sequential)]
 [SuppressMessage("Performance", "CA1815", Justification = "Equality is implemented.")]
-internal readonly struct ConnectionId : IEquatable<ConnectionId>
+internal readonly record struct ConnectionId : IEquatable<ConnectionId>
 {
     /// <summary>The largest length of QUIC version 1.</summary>
     public const int MaxLength = 20;
@@ -104,17 +104,8 @@ internal readonly struct ConnectionId : IEquatable<ConnectionId>
         _first == other._first && _second == other._second && _third == other._third && _length == other._length;
 
     /// <inheritdoc/>
-    public override bool Equals(object? obj) => obj is ConnectionId other && Equals(other);
-
-    /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(_first, _second, _third, _length);
 
     /// <summary>Lower-case hexadecimal.</summary>
     public override string ToString() => Convert.ToHexStringLower(ToArray());
-
-    /// <summary>Same length and bytes.</summary>
-    public static bool operator ==(ConnectionId left, ConnectionId right) => left.Equals(right);
-
-    /// <summary>Different length or bytes.</summary>
-    public static bool operator !=(ConnectionId left, ConnectionId right) => !left.Equals(right);
 }

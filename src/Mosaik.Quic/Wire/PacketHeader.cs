@@ -101,20 +101,6 @@ internal readonly struct PacketHeader
     public static int PacketNumberLength(byte firstByte) => (firstByte & 0x03) + 1;
 
     /// <summary>
-    /// Reads the destination connection id of any datagram without further checks, to route it. Ids of unknown versions
-    /// with more than 20 bytes, which never are ours, give false.
-    /// </summary>
-    public static bool TryReadDestination(ReadOnlySpan<byte> datagram, out ConnectionId id)
-    {
-        id = default;
-        if (datagram.IsEmpty)
-            return false;
-        if ((datagram[0] & LongHeaderBit) == 0)
-            return ConnectionId.TryRead(datagram[1..], ConnectionId.LocalLength, out id);
-        return datagram.Length > 5 && ConnectionId.TryRead(datagram[6..], datagram[5], out id);
-    }
-
-    /// <summary>
     /// Reads the header of the packet that starts at <paramref name="offset"/>; false when it is malformed.
     /// </summary>
     public static bool TryParse(ReadOnlySpan<byte> datagram, int offset, out PacketHeader header)

@@ -12,7 +12,7 @@ namespace Mosaik.Collections;
 /// A wait completes immediately if the condition is already met, and fails with <see cref="CollectionClosedException"/>
 /// if the collection is closed or the node shuts down first. Conditions are thread-safe and need no disposal.
 /// </remarks>
-public readonly struct CollectionCondition : IEquatable<CollectionCondition>
+public readonly record struct CollectionCondition : IEquatable<CollectionCondition>
 {
     private readonly GroupCondition _condition;
     private readonly StoreId _store;
@@ -61,18 +61,5 @@ public readonly struct CollectionCondition : IEquatable<CollectionCondition>
     public bool Equals(CollectionCondition other) => _condition.Equals(other._condition);
 
     /// <inheritdoc/>
-    public override bool Equals(object? obj) => obj is CollectionCondition other && Equals(other);
-
-    /// <inheritdoc/>
     public override int GetHashCode() => _condition.GetHashCode();
-
-    /// <summary>Returns whether two values represent the same condition instance.</summary>
-    /// <param name="left">One condition.</param>
-    /// <param name="right">Another condition.</param>
-    public static bool operator ==(CollectionCondition left, CollectionCondition right) => left.Equals(right);
-
-    /// <summary>Returns whether two values represent different condition instances.</summary>
-    /// <param name="left">One condition.</param>
-    /// <param name="right">Another condition.</param>
-    public static bool operator !=(CollectionCondition left, CollectionCondition right) => !left.Equals(right);
 }

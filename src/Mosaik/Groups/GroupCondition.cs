@@ -13,7 +13,7 @@ namespace Mosaik.Groups;
 /// if the group stops first. A pending wait does not miss a condition that is met only briefly. Conditions are
 /// thread-safe and need no disposal.
 /// </remarks>
-public readonly struct GroupCondition : IEquatable<GroupCondition>
+public readonly record struct GroupCondition : IEquatable<GroupCondition>
 {
     private readonly Func<bool>? _isMet;
     private readonly Func<bool, CancellationToken, ValueTask>? _wait;
@@ -71,20 +71,7 @@ public readonly struct GroupCondition : IEquatable<GroupCondition>
     public bool Equals(GroupCondition other) => _isMet == other._isMet && _inverted == other._inverted;
 
     /// <inheritdoc/>
-    public override bool Equals(object? obj) => obj is GroupCondition other && Equals(other);
-
-    /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(_isMet, _inverted);
-
-    /// <summary>Returns whether two values represent the same condition instance.</summary>
-    /// <param name="left">One condition.</param>
-    /// <param name="right">Another condition.</param>
-    public static bool operator ==(GroupCondition left, GroupCondition right) => left.Equals(right);
-
-    /// <summary>Returns whether two values represent different condition instances.</summary>
-    /// <param name="left">One condition.</param>
-    /// <param name="right">Another condition.</param>
-    public static bool operator !=(GroupCondition left, GroupCondition right) => !left.Equals(right);
 
     /// <summary>A condition on a published value.</summary>
     /// <param name="value">The value.</param>

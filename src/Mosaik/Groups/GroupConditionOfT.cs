@@ -8,7 +8,7 @@ namespace Mosaik.Groups;
 /// An awaitable condition that returns the value that satisfied it. See <see cref="GroupCondition"/>.
 /// </summary>
 /// <typeparam name="TValue">The type of the value.</typeparam>
-public readonly struct GroupCondition<TValue> : IEquatable<GroupCondition<TValue>>
+public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition<TValue>>
 {
     private readonly Func<bool>? _isMet;
     private readonly Func<CancellationToken, ValueTask<TValue>>? _wait;
@@ -63,20 +63,7 @@ public readonly struct GroupCondition<TValue> : IEquatable<GroupCondition<TValue
     public bool Equals(GroupCondition<TValue> other) => _isMet == other._isMet;
 
     /// <inheritdoc/>
-    public override bool Equals(object? obj) => obj is GroupCondition<TValue> other && Equals(other);
-
-    /// <inheritdoc/>
     public override int GetHashCode() => _isMet?.GetHashCode() ?? 0;
-
-    /// <summary>Returns whether two values represent the same condition instance.</summary>
-    /// <param name="left">One condition.</param>
-    /// <param name="right">Another condition.</param>
-    public static bool operator ==(GroupCondition<TValue> left, GroupCondition<TValue> right) => left.Equals(right);
-
-    /// <summary>Returns whether two values represent different condition instances.</summary>
-    /// <param name="left">One condition.</param>
-    /// <param name="right">Another condition.</param>
-    public static bool operator !=(GroupCondition<TValue> left, GroupCondition<TValue> right) => !left.Equals(right);
 
     /// <summary>A condition on a published value.</summary>
     /// <param name="value">The value.</param>

@@ -2,6 +2,7 @@ using System.Net;
 using Mosaik.Quic.Congestion;
 using Mosaik.Quic.Paths;
 using Mosaik.Quic.Recovery;
+using Mosaik.Quic.Tests.Congestion;
 using Mosaik.Quic.Tests.Recovery;
 
 namespace Mosaik.Quic.Tests.Paths;

@@ -1,5 +1,6 @@
 using Mosaik.Quic.Congestion;
 using Mosaik.Quic.Recovery;
+using Mosaik.Quic.Tests.Congestion;
 using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Tests.Recovery;

@@ -1,6 +1,7 @@
 using CsCheck;
 using Mosaik.Quic.Congestion;
 using Mosaik.Quic.Recovery;
+using Mosaik.Quic.Tests.Congestion;
 using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Tests.Recovery;

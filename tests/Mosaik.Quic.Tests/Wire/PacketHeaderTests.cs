@@ -30,8 +30,6 @@ public sealed class PacketHeaderTests
                     bytes.AsSpan(header.TokenRange.Offset, header.TokenRange.Length).ToArray());
                 Assert.Equal(packet.Header.Length - packet.PnLength, header.PacketNumberOffset - header.Start);
                 Assert.True(header.HasSample);
-                Assert.True(PacketHeader.TryReadDestination(bytes.AsSpan(offset), out var routed));
-                Assert.Equal(header.DestinationConnectionId, routed);
                 offset = header.End;
             }
             Assert.Equal(bytes.Length, offset);
@@ -148,7 +146,6 @@ public sealed class PacketHeaderTests
         Assert.Equal((PacketType.UnknownVersion, 0xff00001du, packet.Length), (parsed.Type, parsed.Version, parsed.End));
         Assert.Equal((6, 21), parsed.DestinationIdRange);
         Assert.False(parsed.IsProtected);
-        Assert.False(PacketHeader.TryReadDestination(packet, out _));
     }
 
     [Fact]

@@ -5,6 +5,7 @@ using Mosaik.Quic.Crypto;
 using Mosaik.Quic.Endpoint;
 using Mosaik.Quic.Paths;
 using Mosaik.Quic.Streams;
+using Mosaik.Quic.Tests.Congestion;
 using Mosaik.Quic.Wire;
 using Mosaik.Testing;
 

@@ -2,6 +2,7 @@ using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Tests.Discovery;
 
@@ -248,9 +249,10 @@ public sealed class DiscoveryEventTests
             }
 
             await Feed(1, 0, "a", "b");
-            using var a = node.Discovery.FollowStream("a");
+            var signal = new Signal();
+            using var a = node.Discovery.FollowStream("a", signal);
             using var c = node.Discovery.FollowStream("c");
-            Assert.True(await a.WaitAsync());
+            Assert.True(await signal.WaitAsync(TimeSpan.Zero));
             Assert.Equal(TestEntries.Key(1).PeerId, Take(a).PeerId);
             Assert.False(c.TryTake(out _));
 
@@ -274,7 +276,8 @@ public sealed class DiscoveryEventTests
             Assert.Equal(StreamPeerDeltaKind.OwnEntryChanged, Take(a).Kind);
             Assert.Equal(StreamPeerDeltaKind.OwnEntryChanged, Take(c).Kind);
             await node.DisposeAsync();
-            Assert.False(await a.WaitAsync());
+            Assert.True(a.IsEnded);
+            Assert.False(a.TryTake(out _));
         });
     }
 }

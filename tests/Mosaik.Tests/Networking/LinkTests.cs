@@ -421,18 +421,15 @@ public sealed class LinkTests : IDisposable
     }, 120);
 
     [Fact]
-    public void Halves_come_apart_and_together() => _world.Run(async () =>
+    public void The_sender_and_the_receiver_work_on_their_own() => _world.Run(async () =>
     {
         var (client, server) = await _world.OpenAsync();
-        var (otherClient, _) = await _world.OpenAsync();
-        var (sender, receiver) = client.Split();
+        var (sender, receiver) = (client.Sender, client.Receiver);
         await server.SendRawAsync("to the receiver"u8.ToArray());
         await sender.SendRawAsync("from the sender"u8.ToArray());
         Assert.Equal("to the receiver"u8.ToArray(), (await receiver.ReceiveAsync()).ToArray());
         Assert.Equal("from the sender"u8.ToArray(), (await server.ReceiveAsync()).ToArray());
-        Assert.Throws<ArgumentException>(() => Link.Join(sender, otherClient.Receiver));
-        var joined = Link.Join(sender, receiver);
-        await joined.CloseAsync(CloseCode.Success);
+        await client.CloseAsync(CloseCode.Success);
         await server.WaitClosedAsync();
     });
 

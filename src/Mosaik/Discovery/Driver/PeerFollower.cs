@@ -21,9 +21,8 @@ internal readonly record struct PeerNews(PeerId PeerId, PeerEntry? Entry, bool R
 /// </remarks>
 internal sealed class PeerFollower(DiscoveryHub hub, Signal signal) : IDisposable
 {
-    private readonly Lock _lock = new();
-    private readonly Dictionary<PeerId, PeerNews> _pending = [];
-    private readonly Queue<PeerId> _order = new();
+    private readonly CoalescingQueue<PeerNews> _pending = new(static (earlier, news) =>
+        news with { Entry = news.Entry ?? earlier.Entry, RttChanged = news.RttChanged || earlier.RttChanged });
 
     /// <summary>Hears of the peer from now on; nothing happens if it does already.</summary>
     public void Follow(PeerId peer) => hub.FollowPeer(peer, this);
@@ -32,34 +31,14 @@ internal sealed class PeerFollower(DiscoveryHub hub, Signal signal) : IDisposabl
     public void Unfollow(PeerId peer) => hub.UnfollowPeer(peer, this);
 
     /// <summary>Takes the oldest news.</summary>
-    public bool TryTake(out PeerNews news)
-    {
-        lock (_lock)
-        {
-            if (!_order.TryDequeue(out var peer))
-            {
-                news = default;
-                return false;
-            }
-
-            _pending.Remove(peer, out news);
-            return true;
-        }
-    }
+    public bool TryTake(out PeerNews news) => _pending.TryTake(out news);
 
     /// <summary>Ends all following.</summary>
     public void Dispose() => hub.UnfollowAll(this);
 
     internal void Post(PeerNews news)
     {
-        lock (_lock)
-        {
-            if (_pending.TryGetValue(news.PeerId, out var earlier))
-                news = news with { Entry = news.Entry ?? earlier.Entry, RttChanged = news.RttChanged || earlier.RttChanged };
-            else
-                _order.Enqueue(news.PeerId);
-            _pending[news.PeerId] = news;
-        }
+        _pending.Add(news.PeerId, news);
 
         signal.Set();
     }

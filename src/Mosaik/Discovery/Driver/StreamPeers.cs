@@ -32,13 +32,16 @@ internal sealed record StreamPeerDelta(
 /// </summary>
 internal sealed class StreamPeers : IDisposable
 {
-    private readonly Lock _lock = new();
-    private readonly Dictionary<PeerId, StreamPeerDelta> _pending = [];
-    private readonly Queue<PeerId> _order = new();
+    private readonly CoalescingQueue<StreamPeerDelta> _pending = new(static (earlier, delta) => delta with
+    {
+        ContentChanged = delta.ContentChanged || earlier.ContentChanged,
+        Restarted = delta.Restarted || earlier.Restarted || earlier.Kind == StreamPeerDeltaKind.Removed,
+    });
+
     private readonly Signal _signal;
     private readonly PeerId _self;
     private readonly Action<StreamPeers> _disposed;
-    private bool _ended;
+    private volatile bool _ended;
 
     /// <param name="streams">The ids of the stream: a producer lists at least one of them.</param>
     /// <param name="self">This node.</param>
@@ -56,45 +59,10 @@ internal sealed class StreamPeers : IDisposable
     public IReadOnlyList<StreamId> Streams { get; }
 
     /// <summary>Whether there will be no delta any more besides those that can be taken.</summary>
-    public bool IsEnded
-    {
-        get
-        {
-            lock (_lock)
-                return _ended;
-        }
-    }
-
-    /// <summary>Waits until a delta can be taken; false when there will be none any more.</summary>
-    public async ValueTask<bool> WaitAsync(CancellationToken cancellationToken = default)
-    {
-        while (true)
-        {
-            lock (_lock)
-            {
-                if (_pending.Count > 0)
-                    return true;
-                if (_ended)
-                    return false;
-            }
-            await _signal.WaitAsync(cancellationToken).ConfigureAwait(false);
-        }
-    }
+    public bool IsEnded => _ended;
 
     /// <summary>Takes the oldest delta.</summary>
-    public bool TryTake(out StreamPeerDelta? delta)
-    {
-        lock (_lock)
-        {
-            if (!_order.TryDequeue(out var id))
-            {
-                delta = null;
-                return false;
-            }
-            _pending.Remove(id, out delta);
-            return true;
-        }
-    }
+    public bool TryTake(out StreamPeerDelta? delta) => _pending.TryTake(out delta);
 
     /// <summary>A change of the catalog, if it concerns the stream.</summary>
     internal void Post(PeerChange change)
@@ -121,8 +89,7 @@ internal sealed class StreamPeers : IDisposable
 
     internal void End()
     {
-        lock (_lock)
-            _ended = true;
+        _ended = true;
         _signal.Set();
     }
 
@@ -137,24 +104,9 @@ internal sealed class StreamPeers : IDisposable
 
     private void Add(StreamPeerDelta delta)
     {
-        lock (_lock)
-        {
-            if (_ended)
-                return;
-            if (_pending.TryGetValue(delta.PeerId, out var earlier))
-            {
-                delta = delta with
-                {
-                    ContentChanged = delta.ContentChanged || earlier.ContentChanged,
-                    Restarted = delta.Restarted || earlier.Restarted || earlier.Kind == StreamPeerDeltaKind.Removed,
-                };
-            }
-            else
-            {
-                _order.Enqueue(delta.PeerId);
-            }
-            _pending[delta.PeerId] = delta;
-        }
+        if (_ended)
+            return;
+        _pending.Add(delta.PeerId, delta);
         _signal.Set();
     }
 }

@@ -33,14 +33,6 @@ internal sealed class Link : IAsyncDisposable
             WatchAsync(TransportStreamDirection.Bidirectional), WatchAsync(TransportStreamDirection.Unidirectional));
     }
 
-    private Link(LinkSender sender, LinkReceiver receiver, Task watch)
-    {
-        _state = sender.State;
-        Sender = sender;
-        Receiver = receiver;
-        _watch = watch;
-    }
-
     /// <summary>The peer.</summary>
     public PeerId RemoteId => _state.RemoteId;
 
@@ -131,20 +123,6 @@ internal sealed class Link : IAsyncDisposable
         {
             throw Failed(LinkPhase.Accept, connection, e);
         }
-    }
-
-    /// <summary>The two halves, for one sender and one receiver. The link remains usable to close.</summary>
-    public (LinkSender Sender, LinkReceiver Receiver) Split() => (Sender, Receiver);
-
-    /// <summary>Puts the halves of one link together again.</summary>
-    /// <exception cref="ArgumentException">They come from different connections.</exception>
-    public static Link Join(LinkSender sender, LinkReceiver receiver)
-    {
-        ArgumentNullException.ThrowIfNull(sender);
-        ArgumentNullException.ThrowIfNull(receiver);
-        if (!ReferenceEquals(sender.State, receiver.State))
-            throw new ArgumentException("The sender and the receiver must belong to the same connection.", nameof(receiver));
-        return new Link(sender, receiver, Task.CompletedTask); // the link that was split still watches
     }
 
     /// <inheritdoc cref="LinkSender.SendAsync{T}(T, IFrameCodec{T}, CancellationToken)"/>

@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Text;
 using System.Text.Json.Serialization;
 using Mosaik.Postcard;
 using Mosaik.Quic.Crypto;
@@ -22,9 +21,9 @@ public readonly partial record struct PeerId : IComparable<PeerId>, ISpanFormatt
     /// <summary>The size in bytes.</summary>
     public const int Length = Bytes32.Length;
 
-    private readonly Bytes32 _bytes;
+    private readonly UniqueId _id;
 
-    private PeerId(ReadOnlySpan<byte> bytes) => _bytes = new Bytes32(bytes);
+    private PeerId(ReadOnlySpan<byte> bytes) => _id = new UniqueId(bytes);
 
     /// <summary>
     /// Creates a peer id from a raw public key. Validating the key takes tens of microseconds, unless it was used
@@ -65,64 +64,10 @@ public readonly partial record struct PeerId : IComparable<PeerId>, ISpanFormatt
 
     /// <inheritdoc cref="UniqueId.AsSpan"/>
     [UnscopedRef]
-    public ReadOnlySpan<byte> AsSpan() => _bytes.AsSpan();
-
-    /// <summary>Returns a copy of the id's 32 bytes.</summary>
-    /// <returns>A new array.</returns>
-    public byte[] ToByteArray() => _bytes.AsSpan().ToArray();
-
-    /// <summary>Copies the 32 bytes.</summary>
-    /// <param name="destination">At least 32 bytes.</param>
-    public void CopyTo(Span<byte> destination) => _bytes.AsSpan().CopyTo(destination);
-
-    /// <summary>Compares two ids lexicographically by their unsigned bytes.</summary>
-    /// <param name="other">The other id.</param>
-    /// <returns>Negative, zero or positive.</returns>
-    public int CompareTo(PeerId other) => _bytes.Order(other._bytes);
-
-    /// <summary>Returns the id as 64 lowercase hexadecimal characters.</summary>
-    /// <returns>The full id.</returns>
-    public override string ToString() => IdText.ToString(_bytes.AsSpan(), null);
-
-    /// <summary>
-    /// Formats the id. <c>null</c>, <c>""</c> and <c>"G"</c> give all 64 hexadecimal characters, and <c>"S"</c> gives
-    /// the first 10. <c>"N"</c> gives the first 10 after the node's name if this process knows it, as in
-    /// <c>orders-1 (5f0c3a91ab)</c>.
-    /// </summary>
-    /// <param name="format">The format.</param>
-    /// <param name="formatProvider">Ignored.</param>
-    /// <returns>The string.</returns>
-    public string ToString(string? format, IFormatProvider? formatProvider) => ToString(format);
-
-    /// <summary>
-    /// Formats the id. <c>null</c>, <c>""</c> and <c>"G"</c> give all 64 hexadecimal characters, and <c>"S"</c> gives
-    /// the first 10. <c>"N"</c> gives the first 10 after the node's name if this process knows it, as in
-    /// <c>orders-1 (5f0c3a91ab)</c>.
-    /// </summary>
-    /// <param name="format">The format.</param>
-    /// <returns>The string.</returns>
-    public string ToString(string? format) =>
-        format == RecentNames.Format ? RecentNames.Describe(UniqueId.FromRaw(AsSpan())) : IdText.ToString(_bytes.AsSpan(), format);
+    public ReadOnlySpan<byte> AsSpan() => _id.AsSpan();
 
     /// <summary>The node is called so in the messages of this process from now on.</summary>
-    internal void Call(string name) => RecentNames.Note(UniqueId.FromRaw(AsSpan()), name);
-
-    /// <inheritdoc cref="UniqueId.ToAbbreviatedString"/>
-    public string ToAbbreviatedString(int length) => IdText.Abbreviate(_bytes.AsSpan(), length);
-
-    /// <inheritdoc/>
-    public bool TryFormat(
-        Span<char> destination, out int charsWritten, ReadOnlySpan<char> format, IFormatProvider? provider) =>
-        format is RecentNames.Format
-            ? destination.TryWrite(provider, $"{ToString(RecentNames.Format, provider)}", out charsWritten)
-            : IdText.TryFormat(_bytes.AsSpan(), destination, out charsWritten, format);
-
-    /// <inheritdoc/>
-    public bool TryFormat(
-        Span<byte> utf8Destination, out int bytesWritten, ReadOnlySpan<char> format, IFormatProvider? provider) =>
-        format is RecentNames.Format
-            ? Encoding.UTF8.TryGetBytes(ToString(RecentNames.Format, provider), utf8Destination, out bytesWritten)
-            : IdText.TryFormat(_bytes.AsSpan(), utf8Destination, out bytesWritten, format);
+    internal void Call(string name) => RecentNames.Note(_id, name);
 
     /// <inheritdoc cref="Parse(string, IFormatProvider)"/>
     public static PeerId Parse(string s) => Parse(s, null);

@@ -25,7 +25,7 @@ public readonly partial record struct UniqueId : IEquatable<UniqueId>, IComparab
 
     private readonly Bytes32 _bytes;
 
-    private UniqueId(ReadOnlySpan<byte> bytes) => _bytes = new Bytes32(bytes);
+    internal UniqueId(ReadOnlySpan<byte> bytes) => _bytes = new Bytes32(bytes);
 
     /// <summary>The id whose 32 bytes are all zero. It equals <c>default</c>.</summary>
     public static UniqueId Zero => default;

@@ -6,9 +6,6 @@ namespace Mosaik.Quic.Driver.Sockets.Windows;
 /// <summary>The calls of Windows that the base class library does not expose, and their layouts.</summary>
 internal static unsafe partial class WindowsCalls
 {
-    /// <summary>A datagram was longer than the buffer.</summary>
-    public const uint FlagTruncated = 0x100;
-
     private static readonly byte[] ReceiveMessageId = new Guid("f689d7c8-6f1f-436b-8a53-e54fe351c322").ToByteArray();
 
     /// <summary>Returns 0, or the error is the last one of the system.</summary>

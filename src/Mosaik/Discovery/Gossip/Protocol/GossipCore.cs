@@ -63,7 +63,7 @@ internal sealed class GossipCore
     {
         if (!_topics.TryGetValue(topic, out var core))
         {
-            core = new TopicCore(topic, _me, _myData, _options, new TopicRandom(_random), _upstreamExact, RoundTrips, _effects);
+            core = new TopicCore(topic, _me, _myData, _options, Xoshiro256.Fork(_random), _upstreamExact, RoundTrips, _effects);
             _topics.Add(topic, core);
             _order.Add(topic);
         }

@@ -1,13 +1,8 @@
+using Mosaik.Quic.Congestion;
 
-namespace Mosaik.Quic.Congestion;
+namespace Mosaik.Quic.Tests.Congestion;
 
-/// <summary>
-/// NewReno as RFC 9002 §7.3 describes it: one datagram more per window acknowledged, half of the window after a loss.
-/// </summary>
-/// <remarks>
-/// Method order: that of <see cref="CongestionController"/>. The simplest controller that is fair; <see cref="Cubic"/>
-/// is the default.
-/// </remarks>
+/// <summary>NewReno (RFC 9002 §7.3), the reference controller for tests of loss recovery. The product does not use it.</summary>
 internal sealed class NewReno(int maxDatagramSize = 1200) : LossBasedController(maxDatagramSize)
 {
     private long _acknowledged;     // bytes towards the next datagram of window

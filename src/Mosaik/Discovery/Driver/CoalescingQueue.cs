@@ -1,0 +1,30 @@
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Primitives;
+
+namespace Mosaik.Discovery.Driver;
+
+/// <summary>A queue with at most one item per peer. A later item is merged into the earlier one, which keeps its position.</summary>
+internal sealed class CoalescingQueue<T>(Func<T, T, T> merge)
+{
+    private readonly Lock _lock = new();
+    private readonly Dictionary<PeerId, T> _pending = [];
+    private readonly Queue<PeerId> _order = new();
+
+    public void Add(PeerId peer, T item)
+    {
+        lock (_lock)
+        {
+            if (_pending.TryAdd(peer, item))
+                _order.Enqueue(peer);
+            else
+                _pending[peer] = merge(_pending[peer], item);
+        }
+    }
+
+    public bool TryTake([MaybeNullWhen(false)] out T item)
+    {
+        item = default;
+        lock (_lock)
+            return _order.TryDequeue(out var peer) && _pending.Remove(peer, out item);
+    }
+}
