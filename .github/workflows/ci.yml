@@ -24,6 +24,7 @@ env:
   SDK_VERSION: 10.0.401
   DOTNET_INSTALL_DIR: ${{ github.workspace }}/../dotnet
   DOTNET_CLI_TELEMETRY_OPTOUT: 1
+  MOSAIK_SLOW_TESTS: 1
   DOTNET_NOLOGO: 1
 
 jobs:

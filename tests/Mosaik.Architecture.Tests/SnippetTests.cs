@@ -10,6 +10,7 @@ namespace Mosaik.Architecture.Tests;
 /// Every C# block of README.md and docs/ compiles against the public API, exactly as it is printed, in a program that begins with
 /// <c>dotnet new console</c>. So do the blocks and the samples that were released.
 /// </summary>
+[Slow]
 public sealed partial class SnippetTests
 {
     public static TheoryData<string> Documents

@@ -7,6 +7,7 @@ using Mosaik.Primitives;
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>The CLI reads, writes, exports and imports the collections of an application without being told their types.</summary>
+[Slow]
 public sealed class CollectionDataTests : IAsyncLifetime
 {
     private const string AnnJson = """{"Name":"Änn \"A\"","Tier":"Gold","Points":7,"Email":null}""";

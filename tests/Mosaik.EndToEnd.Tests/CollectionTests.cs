@@ -1,6 +1,7 @@
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>Collections shared by processes, looked into and changed from the command line.</summary>
+[Slow]
 public sealed class CollectionTests
 {
     [Theory]

@@ -166,9 +166,13 @@ public sealed class CommandLineTests
         var another = await ToolCall.RunAsync("id", "--secret", "another");
         Assert.Equal(0, another.ExitCode);
         await using var mistaken = ToolProcess.Mosaik(
-            "peers", "--network", "e2e-wrong", "--peer", $"{another.Output.Trim()}@{address}");
-        await mistaken.ErrorsContainAsync($"found peer {id}");
+            "peers", "--network", "e2e-wrong", "--peer", $"{another.Output.Trim()}@{address}", "--wait", "1s");
         Assert.Equal(1, await mistaken.ExitAsync());
+
+        // On a busy machine, the command above can give up before its handshake. This one keeps trying.
+        await using var watching = ToolProcess.Mosaik(
+            "peers", "--watch", "--network", "e2e-wrong", "--peer", $"{another.Output.Trim()}@{address}");
+        await watching.ErrorsContainAsync($"found peer {id}");
     }
 
     [Fact]

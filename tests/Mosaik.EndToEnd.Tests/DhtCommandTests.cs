@@ -6,6 +6,7 @@ using Mosaik.Mainline.Protocol;
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary><c>mosaik dht</c> beside nodes that found each other through a DHT on loopback.</summary>
+[Slow]
 public sealed class DhtCommandTests
 {
     [Theory]

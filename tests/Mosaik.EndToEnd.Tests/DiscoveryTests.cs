@@ -6,6 +6,7 @@ namespace Mosaik.EndToEnd.Tests;
 /// Real processes that find each other through one address, notice who goes, and outlive the node they began with.
 /// </summary>
 [Collection("many processes")] // one such test at a time is work enough for two cores
+[Slow]
 public sealed class DiscoveryTests
 {
     private const string Network = "e2e-discovery";

@@ -6,6 +6,7 @@ using Mosaik.Primitives;
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>The group chat sample: its room is that of the Rust sample, and nobody is missing in it.</summary>
+[Slow]
 public sealed class GroupChatTests
 {
     // From the golden data of collections (tests/vectors/collections.json), which was computed by Rust.

@@ -8,6 +8,7 @@ namespace Mosaik.EndToEnd.Tests;
 /// <c>eng/durable</c> has twenty, five replicas too, and a file system that fills up.
 /// </summary>
 [Collection("many processes")]
+[Slow]
 public sealed class KilledGroupTests : IDisposable
 {
     private const int Writes = 40;

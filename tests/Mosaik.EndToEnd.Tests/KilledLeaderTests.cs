@@ -5,6 +5,7 @@ namespace Mosaik.EndToEnd.Tests;
 /// the other.
 /// </summary>
 [Collection("many processes")] // one such test at a time is work enough for two cores
+[Slow]
 public sealed class KilledLeaderTests
 {
     private const int Replicas = 5;

@@ -1,6 +1,7 @@
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>Lines of a real file between processes over real UDP.</summary>
+[Slow]
 public sealed class PubSubTests
 {
     [Fact]

@@ -5,6 +5,7 @@ using System.Text;
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>The sample Shop: three processes with the same key, peers and count.</summary>
+[Slow]
 public sealed class ShopSampleTests : IAsyncDisposable
 {
     private const string Job = "takes the nightly delivery";

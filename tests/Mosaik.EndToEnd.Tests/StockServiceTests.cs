@@ -3,6 +3,7 @@ using System.Net;
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>The stock service sample: three web servers with one stock, which go and come while customers buy.</summary>
+[Slow]
 public sealed class StockServiceTests
 {
     private const int Apples = 90;

@@ -3,6 +3,7 @@ using System.Text;
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>Where the standard streams and the ends of a process differ between systems.</summary>
+[Slow]
 public sealed class SystemConsoleTests
 {
     private static readonly string[] Common = ["--network", "e2e-console", "--listen", "127.0.0.1:0"];

@@ -5,6 +5,7 @@ using System.Text.Json;
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary><c>mosaik top</c> beside a running network.</summary>
+[Slow]
 public sealed class TopTests
 {
     private const string Places = "e2e-places";

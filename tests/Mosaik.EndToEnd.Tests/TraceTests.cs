@@ -4,6 +4,7 @@ using System.Net.Http.Json;
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>One trace shows what became of a request, in all processes that had to do with it.</summary>
+[Slow]
 public sealed class TraceTests
 {
     private const string Client = "00f067aa0ba902b7"; // the span of who sends the orders

@@ -5,6 +5,7 @@ using System.Text.Json;
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary><c>mosaik ui</c> beside a running network, by plain HTTP and in a browser.</summary>
+[Slow]
 public sealed class UiTests
 {
     private const string Markup = "<b>not bold</b>";
@@ -73,7 +74,7 @@ public sealed class UiTests
         await using var first = ToolProcess.Mosaik("bootstrap", "--network", network, "--listen", "127.0.0.1:0", "--tag", Markup);
         var address = await first.AddressAsync();
         await using var member = ToolProcess.Mosaik(
-            "map", "watch", "prices", "--member", "--network", network, "--listen", "127.0.0.1:0", "--peer", address);
+            "map", "watch", "prices", "--member", "--wait", "300s", "--network", network, "--listen", "127.0.0.1:0", "--peer", address);
         await member.AddressAsync();
         await using var ui = ToolProcess.Mosaik(
             "ui", "--network", network, "--listen", "127.0.0.1:0", "--peer", address);

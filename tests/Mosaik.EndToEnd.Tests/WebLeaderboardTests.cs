@@ -4,6 +4,7 @@ using System.Net.Http.Json;
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>The web leaderboard sample: the pages of all its servers show the same scores, live.</summary>
+[Slow]
 public sealed class WebLeaderboardTests
 {
     [Fact]

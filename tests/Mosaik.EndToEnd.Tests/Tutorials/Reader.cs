@@ -109,6 +109,8 @@ internal sealed partial class Reader : IAsyncDisposable
                 _terminals[terminal] = Start(["dotnet", _projects[folder].Build(), .. rest.Skip(1)]);
                 break;
             case ["mosaik", .. var rest]:
+                if (rest is ["peers", ..] && !rest.Contains("--watch"))
+                    rest = [.. rest, "--wait", "300s"]; // a busy machine exceeds the default
                 _terminals[terminal] = Start(Tool(rest.Contains("--peer") ? [.. rest, "--listen", "127.0.0.1:0"] : rest));
                 break;
             case ["curl", .. var rest]:

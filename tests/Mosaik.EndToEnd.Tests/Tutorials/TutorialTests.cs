@@ -1,6 +1,7 @@
 namespace Mosaik.EndToEnd.Tests.Tutorials;
 
 /// <summary>The pages of docs/tutorials, followed as they are written.</summary>
+[Slow]
 public sealed class TutorialTests
 {
     public static TheoryData<string> Pages =>

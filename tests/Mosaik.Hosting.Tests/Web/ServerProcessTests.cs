@@ -3,6 +3,7 @@ using System.Diagnostics;
 namespace Mosaik.Hosting.Tests.Web;
 
 /// <summary>Three web servers that are processes of their own.</summary>
+[Slow]
 public sealed class ServerProcessTests : IDisposable
 {
     /// <summary>Makes this program a server, with the value as its peer.</summary>

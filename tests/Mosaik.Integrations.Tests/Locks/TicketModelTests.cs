@@ -3,6 +3,7 @@ using Mosaik.DistributedLock.Protocol;
 namespace Mosaik.Integrations.Tests.Locks;
 
 /// <summary>Semaphores and reader-writer locks on the cores, with replicas that lag, load snapshots, and repeat or lose commands.</summary>
+[Slow]
 public sealed class TicketModelTests
 {
     private const int Permits = 3;

@@ -3,6 +3,7 @@ using System.Diagnostics;
 namespace Mosaik.Integrations.Tests.Processes;
 
 /// <summary>Runs <c>StarvedPool</c> of tests/Mosaik.Web.Replica, which needs a process of its own because it blocks the thread pool.</summary>
+[Slow]
 public sealed class StarvationTests
 {
     [Fact]

@@ -4,6 +4,7 @@ using Mosaik.Hosting.Tests.Web;
 namespace Mosaik.Integrations.Tests.Processes;
 
 /// <summary>Every piece of docs/web at once, in three processes, through all that happens to a service. One story, for each start costs seconds.</summary>
+[Slow]
 public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
 {
     private static readonly string[] Caches = ["hybrid", "output", "fusion"];

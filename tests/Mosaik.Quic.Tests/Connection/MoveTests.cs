@@ -17,6 +17,7 @@ public sealed class MoveTests
     [InlineData(true, 0)]       // the client appears at another address on the new way, too
     [InlineData(false, 0.1)]
     [InlineData(true, 0.1)]
+    [Slow]
     public void A_move_while_data_flows_in_both_directions(bool changesBoth, double loss)
     {
         for (ulong seed = 1; seed <= 5; seed++)

@@ -7,6 +7,7 @@ public sealed class MtuTests
     [InlineData(1500, 1452)]
     [InlineData(1400, 1390)]
     [InlineData(1200, 1200)]
+    [Slow]
     public void Bulk_finds_the_size_of_the_path(int carried, int expected)
     {
         (var world, _, _, var client, var peer) = Scenarios.Connected(profile: new NetworkProfile { Mtu = carried });

@@ -19,6 +19,7 @@ public sealed class RandomInteractionTests
             Gen.Bool, Gen.Int[0, 60]);
 
     [Fact]
+    [Slow]
     public void Data_arrives_intact_whatever_the_network_does() =>
         // 100 runs by default; CsCheck_Iter asks for more.
         Runs.Sample(

@@ -15,6 +15,7 @@ public sealed class Ed25519EquationTests
     private const int Signatures = 20_000;
 
     [Fact]
+    [Slow]
     public void Agrees_with_the_library_on_right_and_on_corrupted_signatures()
     {
         var random = new SeededRandom(8032);

@@ -76,6 +76,7 @@ public sealed class TreeTests
     }
 
     [Theory, MemberData(nameof(Runs))]
+    [Slow]
     public void A_tree_by_position_is_a_list(int seed, int scale)
     {
         var random = new Random(seed);

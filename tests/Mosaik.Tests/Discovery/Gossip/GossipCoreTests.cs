@@ -92,6 +92,7 @@ public sealed class GossipCoreTests
     }
 
     [Fact]
+    [Slow]
     public void Whatever_comes_the_rules_hold()
     {
         for (ulong seed = 0; seed < 20; seed++)

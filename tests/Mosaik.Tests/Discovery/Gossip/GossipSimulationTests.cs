@@ -88,6 +88,7 @@ public sealed class GossipSimulationTests(ITestOutputHelper output)
 
     [Theory]
     [InlineData(false, 3), InlineData(true, 3)]
+    [Slow]
     public void All_hundred_nodes_send_at_once(bool upstreamExact, int seeds) =>
         Measure("burst", seeds, upstreamExact, rounds: 5, ldhBelow: 30, rmrBelow: 3, static (_, nodes) => nodes);
 

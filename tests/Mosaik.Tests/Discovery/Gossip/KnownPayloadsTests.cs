@@ -21,6 +21,7 @@ public sealed class KnownPayloadsTests
     }
 
     [Fact]
+    [Slow]
     public void What_is_asked_for_outlives_what_is_not()
     {
         var known = new KnownPayloads();
