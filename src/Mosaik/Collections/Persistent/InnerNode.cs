@@ -26,6 +26,7 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
 
     /// <summary>The child that an item is below; the index becomes that inside the child.</summary>
     /// <param name="index">Of an item of this node, or one behind the last.</param>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int Seek(ref int index)
     {
         var at = 0;

@@ -80,12 +80,19 @@ internal readonly struct Tree<T>(TreeNode root)
 
     /// <summary>Copies items from a position on, as many as there are and fit.</summary>
     /// <returns>How many were copied.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public int CopyTo(int start, Span<T> destination)
     {
-        var copied = 0;
-        foreach (var item in Range(start, destination.Length))
-            destination[copied++] = item;
-        return copied;
+        var length = Math.Clamp(Count - start, 0, destination.Length);
+        for (var copied = 0; copied < length;)
+        {
+            var at = start + copied;
+            var leaf = LeafOf(ref at);
+            while (at < leaf.Length && copied < length)
+                destination[copied++] = Unsafe.As<T>(leaf[at++]); // leaves hold only items
+        }
+
+        return length;
     }
 
     /// <summary>The items from a position on, at most so many.</summary>
@@ -98,6 +105,7 @@ internal readonly struct Tree<T>(TreeNode root)
     public TreeRange<T>.Enumerator GetEnumerator() => Range(0, Count).GetEnumerator();
 
     /// <summary>The leaf that an item is in; the index becomes that inside the leaf.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal TreeNode LeafOf(ref int index)
     {
         var node = Root;

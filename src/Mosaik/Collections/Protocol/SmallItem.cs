@@ -49,6 +49,7 @@ internal sealed class SmallItem<TBytes> : StoredItem
     /// <inheritdoc/>
     public override ReadOnlySpan<byte> Bytes
     {
+        [MethodImpl(MethodImplOptions.AggressiveOptimization)]
         get
         {
             ref var length = ref Unsafe.As<TBytes, byte>(ref _bytes);

@@ -39,35 +39,20 @@ internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
 
     /// <summary>Returns up to <paramref name="count"/> items within a byte limit, but at least one.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // as for those who call it
-    public List<StoredItem> Cut(int start, int count, long mostBytes, bool isForRust, out long bytes)
+    public ArraySegment<StoredItem> Cut(int start, int count, long maxBytes, bool isForRust, out long bytes)
     {
-        (var cut, bytes) = (new List<StoredItem>(count), 0L);
+        var cut = new StoredItem[count];
         if (isForRust && _forRust is { } sorted)
-        {
-            foreach (var item in sorted.AsSpan(start, count))
-            {
-                if (!TryAdd(cut, item, mostBytes, ref bytes))
-                    break;
-            }
+            sorted.AsSpan(start, count).CopyTo(cut);
+        else
+            count = items.CopyTo(start, cut);
 
-            return cut;
-        }
-
-        foreach (var item in items.Range(start, count))
-        {
-            if (!TryAdd(cut, item, mostBytes, ref bytes))
-                break;
-        }
-
-        return cut;
-    }
-
-    private static bool TryAdd(List<StoredItem> cut, StoredItem item, long mostBytes, ref long bytes)
-    {
-        if (cut.Count > 0 && bytes + item.Bytes.Length > mostBytes)
-            return false;
-        cut.Add(item);
-        bytes += item.Bytes.Length;
-        return true;
+        // The items are scattered over the heap. In a loop this short, the processor overlaps their cache misses.
+        foreach (var item in cut.AsSpan(0, count))
+            item.Preload();
+        var taken = 0;
+        for (bytes = 0; taken < count && (taken == 0 || bytes + cut[taken].Bytes.Length <= maxBytes); taken++)
+            bytes += cut[taken].Bytes.Length;
+        return new(cut, 0, taken);
     }
 }

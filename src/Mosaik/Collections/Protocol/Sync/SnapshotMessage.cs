@@ -92,13 +92,13 @@ internal abstract record SnapshotMessage
 
     /// <summary>Items, as they are stored.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // as for those who call it
-    public static SharedFrame ChunkFrame(LogCursor anchor, int offset, List<StoredItem> items, long bytes)
+    public static SharedFrame ChunkFrame(LogCursor anchor, int offset, ReadOnlySpan<StoredItem> items, long bytes)
     {
         var frame = SharedFrame.Rent(checked((int)(MaxSmall + bytes)));
         var writer = Begin(frame, Kind.Chunk);
         anchor.Write(ref writer);
         writer.WriteCount(offset);
-        writer.WriteCount(items.Count);
+        writer.WriteCount(items.Length);
         foreach (var item in items)
             writer.WriteRaw(item.Bytes);
         return RaftFrames.Seal(frame, ref writer);
