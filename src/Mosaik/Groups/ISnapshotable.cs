@@ -22,4 +22,11 @@ public interface ISnapshotable
     /// <summary>Replaces the entire state with a snapshot. An exception stops the group on this node.</summary>
     /// <param name="pieces">The chunks, with the order and boundaries that <see cref="Save"/> gave them.</param>
     void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces);
+
+    /// <summary>
+    /// Replaces the entire state with a snapshot, and releases its chunks. The default calls <see cref="Load"/>. Implement it for a
+    /// large state: a dequeued chunk can be garbage-collected, so the node never holds both the whole snapshot and the whole state.
+    /// </summary>
+    /// <param name="pieces">The chunks, as for <see cref="Load"/>.</param>
+    void Consume(Queue<ReadOnlyMemory<byte>> pieces) => Load([.. pieces]);
 }

@@ -32,12 +32,14 @@ internal sealed class GroupTime(GroupsContext node)
         // The time is the first piece.
         public IEnumerable<ReadOnlyMemory<byte>> Save() => machine.Save().Prepend(clock.Save());
 
-        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
+
+        public void Consume(Queue<ReadOnlyMemory<byte>> pieces)
         {
             if (pieces.Count == 0)
                 throw new MosaikDecodeException("the snapshot lacks the group's time", 0);
-            clock.Load(pieces[0].Span, node.Now);
-            machine.Load([.. pieces.Skip(1)]);
+            clock.Load(pieces.Dequeue().Span, node.Now);
+            machine.Consume(pieces);
         }
     }
 }

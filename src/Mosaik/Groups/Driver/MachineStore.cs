@@ -13,6 +13,8 @@ internal sealed class MachineStore(Func<ISnapshotable> machine, ILogger logger, 
     /// <inheritdoc/>
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => machine().Load(pieces);
 
+    public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => machine().Consume(pieces);
+
     private sealed class Saved : ISnapshotReader
     {
         private readonly ILogger _logger;

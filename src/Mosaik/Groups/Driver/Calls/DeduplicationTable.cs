@@ -94,12 +94,14 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
         // The ids are the first piece.
         public IEnumerable<ReadOnlyMemory<byte>> Save() => machine.Save().Prepend(calls._applied.Save());
 
-        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+        public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
+
+        public void Consume(Queue<ReadOnlyMemory<byte>> pieces)
         {
             if (pieces.Count == 0)
                 throw new MosaikDecodeException("the snapshot lacks the list of call ids", 0);
-            calls.Load(pieces[0].Span);
-            machine.Load([.. pieces.Skip(1)]);
+            calls.Load(pieces.Dequeue().Span);
+            machine.Consume(pieces);
         }
     }
 }

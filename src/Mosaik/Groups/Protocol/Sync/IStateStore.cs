@@ -6,6 +6,9 @@ internal interface IStateStore : ISnapshotStore
     /// <summary>Replaces the state with a snapshot. An exception stops the group.</summary>
     void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces);
 
+    /// <inheritdoc cref="ISnapshotable.Consume"/>
+    void Consume(Queue<ReadOnlyMemory<byte>> pieces) => Load([.. pieces]);
+
     /// <inheritdoc/>
     void ISnapshotStore.Restore(IReadOnlyList<ReadOnlyMemory<byte>> pieces, LogCursor cursor) => Load(pieces);
 }

@@ -25,7 +25,7 @@ internal sealed class StateCatchUp : CatchUp
     private readonly IStateStore _store;
     private readonly TermHistory _terms;
     private readonly SortedSet<PeerId> _refused = [];
-    private readonly List<ReadOnlyMemory<byte>> _pieces = [];
+    private readonly Queue<ReadOnlyMemory<byte>> _pieces = [];
     private Phase _phase = Phase.BackingOff;
     private TimeSpan _deadline;
     private ulong _next;
@@ -176,7 +176,7 @@ internal sealed class StateCatchUp : CatchUp
     {
         if (!piece.IsEnd)
         {
-            _pieces.Add(piece.Bytes);
+            _pieces.Enqueue(piece.Bytes);
             SnapshotBytes += (ulong)piece.Bytes.Length;
             _inFlight--;
             _largest = Math.Max(_largest, piece.Bytes.Length);
@@ -185,7 +185,7 @@ internal sealed class StateCatchUp : CatchUp
         }
 
         if (_store is IFetchingStore fetching)
-            (_fetch, _phase, _deadline) = (fetching.Fetch(_source, _pieces), Phase.Awaiting, Host.Now + PollInterval);
+            (_fetch, _phase, _deadline) = (fetching.Fetch(_source, [.. _pieces]), Phase.Awaiting, Host.Now + PollInterval);
         else
             Load(_pieces);
     }
@@ -195,7 +195,7 @@ internal sealed class StateCatchUp : CatchUp
     {
         var progress = _fetch!.Look(out var pieces); // the phase follows a fetch
         if (progress == FetchProgress.Done)
-            Load(pieces);
+            Load(new(pieces));
         else
             _deadline = now + PollInterval;
 
@@ -203,10 +203,10 @@ internal sealed class StateCatchUp : CatchUp
         return progress != FetchProgress.Failed && !_isMalformed;
     }
 
-    private void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+    private void Load(Queue<ReadOnlyMemory<byte>> pieces)
     {
         var offer = _offer!; // the phase follows an offer
-        _store.Load(pieces);
+        _store.Consume(pieces);
         _pieces.Clear();
 
         // The leader may have compacted the divergence point, and its response is only an upper bound. Term histories are exact.
