@@ -110,9 +110,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         WriteServerName(writer);
         WriteNegotiation(writer);
         WriteKeyShare(writer, exchange);
-        var parameters = writer.BeginExtension(ExtensionType.QuicTransportParameters);
-        writer.Bytes(_settings.TransportParameters.Span);
-        writer.End(parameters);
+        writer.Extension(ExtensionType.QuicTransportParameters, _settings.TransportParameters.Span);
         writer.End(extensions);
         writer.End(message);
         return writer.Memory;
@@ -125,9 +123,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         var extension = writer.BeginExtension(ExtensionType.ServerName);
         var list = writer.Begin(2);
         writer.Byte(0);
-        var host = writer.Begin(2);
-        writer.Bytes(Encoding.UTF8.GetBytes(name));
-        writer.End(host);
+        writer.Vector(2, Encoding.UTF8.GetBytes(name));
         writer.End(list);
         writer.End(extension);
     }
@@ -151,20 +147,12 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         extension = writer.BeginExtension(ExtensionType.Alpn);
         list = writer.Begin(2);
         foreach (var name in _alpn)
-        {
-            writer.Byte((byte)name.Length);
-            writer.Bytes(name);
-        }
+            writer.Vector(1, name);
         writer.End(list);
         writer.End(extension);
 
         foreach (var type in CertificateTypeExtensions)
-        {
-            extension = writer.BeginExtension(type);
-            writer.Byte(1);
-            writer.Byte(TlsConstants.RawPublicKeyType);
-            writer.End(extension);
-        }
+            writer.Extension(type, [1, TlsConstants.RawPublicKeyType]);
 
         extension = writer.BeginExtension(ExtensionType.SupportedVersions);
         writer.Byte(2);
@@ -177,15 +165,13 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         if (_cookie is not null)
         {
             var cookie = writer.BeginExtension(ExtensionType.Cookie);
-            writer.UInt16((ushort)_cookie.Length);
-            writer.Bytes(_cookie);
+            writer.Vector(2, _cookie);
             writer.End(cookie);
         }
         var extension = writer.BeginExtension(ExtensionType.KeyShare);
         var list = writer.Begin(2);
         writer.UInt16((ushort)exchange.Group);
-        writer.UInt16((ushort)exchange.PublicShare.Length);
-        writer.Bytes(exchange.PublicShare);
+        writer.Vector(2, exchange.PublicShare);
         writer.End(list);
         writer.End(extension);
     }

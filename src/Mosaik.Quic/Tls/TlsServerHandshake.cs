@@ -102,8 +102,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         WriteVersion(hello);
         var keyShare = hello.BeginExtension(ExtensionType.KeyShare);
         hello.UInt16((ushort)exchange.Group);
-        hello.UInt16((ushort)exchange.PublicShare.Length);
-        hello.Bytes(exchange.PublicShare);
+        hello.Vector(2, exchange.PublicShare);
         hello.End(keyShare);
         hello.End(extensions);
         hello.End(message);
@@ -155,19 +154,12 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         var extensions = writer.Begin(2);
         var extension = writer.BeginExtension(ExtensionType.Alpn);
         var list = writer.Begin(2);
-        writer.Byte((byte)alpn.Length);
-        writer.Bytes(alpn);
+        writer.Vector(1, alpn);
         writer.End(list);
         writer.End(extension);
         foreach (var type in CertificateTypeExtensions)
-        {
-            extension = writer.BeginExtension(type);
-            writer.Byte(TlsConstants.RawPublicKeyType);
-            writer.End(extension);
-        }
-        extension = writer.BeginExtension(ExtensionType.QuicTransportParameters);
-        writer.Bytes(_settings.TransportParameters.Span);
-        writer.End(extension);
+            writer.Extension(type, [TlsConstants.RawPublicKeyType]);
+        writer.Extension(ExtensionType.QuicTransportParameters, _settings.TransportParameters.Span);
         writer.End(extensions);
         writer.End(message);
         Transcript.Append(writer.WrittenFrom(start));

@@ -57,6 +57,20 @@ internal sealed class TlsWriter(int capacity)
         return Begin(2);
     }
 
+    /// <summary>Appends bytes after a length field of the given size.</summary>
+    internal void Vector(int lengthBytes, ReadOnlySpan<byte> value)
+    {
+        var mark = Begin(lengthBytes);
+        Bytes(value);
+        End(mark);
+    }
+
+    internal void Extension(ushort type, ReadOnlySpan<byte> value)
+    {
+        UInt16(type);
+        Vector(2, value);
+    }
+
     /// <summary>Ends a vector by patching its length.</summary>
     /// <exception cref="InvalidOperationException">The content does not fit the length field.</exception>
     internal void End(Mark mark)

@@ -266,14 +266,12 @@ public sealed class CatalogStoreTests
             store.Upsert(TestEntries.Make(i, Now, Now), Now);
         Assert.Equal(UpsertResult.Full, store.Upsert(TestEntries.Make(4, Now, Now + 60_000), Now + 60_000));
         store.Upsert(TestEntries.Make(1, Now, Now + 60_001), Now + 60_001);
-        store.Hold(Id(2));
-        // 1 was refreshed, somebody is connected to 2: the stranger takes the place of 3.
+        // 1 was refreshed, so the new peers evict 2 and 3.
         Assert.Equal(UpsertResult.New, store.Upsert(TestEntries.Make(4, Now, Now + 60_002), Now + 60_002));
-        Assert.True(store.Contains(Id(1)) && store.Contains(Id(2)) && !store.Contains(Id(3)));
-        Assert.Equal(UpsertResult.Full, store.Upsert(TestEntries.Make(5, Now, Now + 60_003), Now + 60_003));
-        store.Release(Id(2));
+        Assert.True(store.Contains(Id(1)) && !store.Contains(Id(2)) && store.Contains(Id(3)));
         Assert.Equal(UpsertResult.New, store.Upsert(TestEntries.Make(5, Now, Now + 60_003), Now + 60_003));
-        Assert.False(store.Contains(Id(2)));
+        Assert.False(store.Contains(Id(3)));
+        Assert.Equal(UpsertResult.Full, store.Upsert(TestEntries.Make(6, Now, Now + 60_003), Now + 60_003));
         // Known peers are always updated.
         Assert.Equal(UpsertResult.Updated, store.Upsert(TestEntries.Make(4, Now, Now + 60_010), Now + 60_010));
     }

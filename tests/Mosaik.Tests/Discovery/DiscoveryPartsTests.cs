@@ -220,7 +220,7 @@ public sealed class DiscoveryPartsTests
         }
         RunTo(300);
         Assert.Empty(due);
-        prober.AddInterest(peer);
+        prober = new RttProber(new DiscoveryOptions { MaxRtt = TimeSpan.FromSeconds(1) }, new SeededRandom(3));
         RunTo(600);
         Assert.Equal([peer], due);
         var never = new RttProber(new DiscoveryOptions { RttProbe = RttProbe.Never, MaxRtt = TimeSpan.FromSeconds(1) }, new SeededRandom(1));

@@ -240,15 +240,8 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>An observer has found that the process which signed an entry has left.</summary>
     public ValueTask OnFoundGoneAsync(SignedPeerEntry entry) => TellAsync(now => _core.Depart(entry.Id, entry.Version, now.WallMs, now));
 
-    /// <summary>Protects a peer's entry while somebody is connected to it, or no longer.</summary>
-    public void SetHeld(PeerId peer, bool held) => Post(new DiscoveryInput.Act(_ => _core.SetHeld(peer, held)));
-
     /// <summary>A peer of this network may be where the address book has just been told. One that finds no room comes again.</summary>
     public void OnHint(PeerId peer) => _mailbox.TryPost(new DiscoveryInput.Act(now => _core.OnHint(peer, now)));
-
-    /// <summary>Somebody needs the round-trip time of a peer, or no longer.</summary>
-    public void SetRttInterest(PeerId peer, bool interested) =>
-        Post(new DiscoveryInput.Act(now => _core.SetRttInterest(peer, interested, now)));
 
     /// <summary>
     /// Counts entries that were refused before they got as far as the core, and says what a person should know.

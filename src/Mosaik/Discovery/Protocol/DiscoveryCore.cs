@@ -178,25 +178,6 @@ internal sealed partial class DiscoveryCore
             _prober.OnSample(id, now.Monotonic);
     }
 
-    /// <summary>Somebody needs (or no longer needs) the round-trip time of a peer.</summary>
-    public void SetRttInterest(PeerId id, bool interested, DiscoveryTime now)
-    {
-        using var input = Begin(now);
-        if (interested)
-            _prober.AddInterest(id);
-        else
-            _prober.RemoveInterest(id);
-    }
-
-    /// <summary>Somebody is (or no longer is) connected to a peer, which protects its entry from eviction.</summary>
-    public void SetHeld(PeerId id, bool held)
-    {
-        if (held)
-            _catalog.Hold(id);
-        else
-            _catalog.Release(id);
-    }
-
     /// <summary>The topic is subscribed: announcing and joining begin, or begin anew.</summary>
     public void OnSubscribed(DiscoveryTime now)
     {

@@ -5,7 +5,7 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Protocol;
 
 /// <summary>
-/// Which peers to ping for their round-trip time, and when: those that somebody needs it of and that had no sample for
+/// Which peers to ping for their round-trip time, and when: those that had no sample for
 /// an interval, at most 8 at once, spread over the interval.
 /// </summary>
 /// <remarks>
@@ -18,7 +18,6 @@ internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
     public const int MaxRunning = 8;
 
     private readonly Dictionary<PeerId, TimeSpan> _sampled = [];
-    private readonly Dictionary<PeerId, int> _interest = [];
     private readonly PriorityQueue<PeerId, TimeSpan> _planned = new();
     private readonly HashSet<PeerId> _running = [];
     private TimeSpan _nextRound;
@@ -29,20 +28,6 @@ internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
         : _nextRound;
 
     public void Start(TimeSpan now) => _nextRound = now + Interval();
-
-    /// <summary>Somebody needs the round-trip time of a peer; counted.</summary>
-    public void AddInterest(PeerId id) => _interest[id] = _interest.GetValueOrDefault(id) + 1;
-
-    /// <summary>Ends one <see cref="AddInterest"/>.</summary>
-    public void RemoveInterest(PeerId id)
-    {
-        if (!_interest.TryGetValue(id, out var count))
-            return;
-        if (count > 1)
-            _interest[id] = count - 1;
-        else
-            _interest.Remove(id);
-    }
 
     public void OnSample(PeerId id, TimeSpan now) => _sampled[id] = now;
 
@@ -67,7 +52,7 @@ internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
             _planned.Clear(); // what could not be started in its round is collected anew
             foreach (var id in freshSigned())
             {
-                if (IsNeeded(id) && !_running.Contains(id) && !HasRecentSample(id, now))
+                if (IsNeeded && !_running.Contains(id) && !HasRecentSample(id, now))
                     _planned.Enqueue(id, now + (interval * random.NextDouble()));
             }
         }
@@ -80,8 +65,7 @@ internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
         }
     }
 
-    private bool IsNeeded(PeerId id) =>
-        options.RttProbe == RttProbe.Always || options.MaxRtt is not null || _interest.ContainsKey(id);
+    private bool IsNeeded => options.RttProbe == RttProbe.Always || options.MaxRtt is not null;
 
     private bool HasRecentSample(PeerId id, TimeSpan now) =>
         _sampled.TryGetValue(id, out var at) && now - at < options.RttProbeInterval;

@@ -37,7 +37,6 @@ internal sealed class CatalogStore
     private readonly ReceiptOrder _unsignedReceipts = new();
     private readonly HashSet<CatalogPlace> _places = new(new CatalogPlace.ById()); // of all in the two maps, and of those still watched
     private readonly HashSet<CatalogPlace>.AlternateLookup<PeerId> _placeOf;
-    private readonly Dictionary<PeerId, int> _held = [];
     private readonly HashSet<PeerId> _hidden = [];
     private readonly int _maxEntries;
     private bool _dirty;
@@ -239,20 +238,6 @@ internal sealed class CatalogStore
         return !known || after.Smoothed != before.Smoothed;
     }
 
-    /// <summary>Protects a peer from eviction while somebody is connected to it; counted.</summary>
-    public void Hold(PeerId id) => _held[id] = _held.GetValueOrDefault(id) + 1;
-
-    /// <summary>Ends one <see cref="Hold"/>.</summary>
-    public void Release(PeerId id)
-    {
-        if (!_held.TryGetValue(id, out var count))
-            return;
-        if (count > 1)
-            _held[id] = count - 1;
-        else
-            _held.Remove(id);
-    }
-
     /// <summary>Publishes the working maps; false when nothing changed since the last time.</summary>
     public bool Publish()
     {
@@ -365,12 +350,11 @@ internal sealed class CatalogStore
     }
 
     /// <summary>
-    /// Makes room by removing the entry received longest ago, if that is long enough ago and nobody is connected to the
-    /// peer. By local receipt time, never by a version that the other side chose.
+    /// Evicts the least recently received entry if it is old enough. Age is measured by local receipt, which a peer cannot forge.
     /// </summary>
     private bool TryEvict(ReceiptOrder receipts, long nowMs)
     {
-        if (receipts.Oldest(Saturating.Subtract(nowMs, EvictionAgeMs), place => !_held.ContainsKey(place.Id)) is not { } victim)
+        if (receipts.Oldest(Saturating.Subtract(nowMs, EvictionAgeMs)) is not { } victim)
             return false;
         Drop(victim);
         return true;

@@ -30,12 +30,6 @@ internal sealed class ReceiptOrder
             yield return place;
     }
 
-    /// <summary>The first peer received before a time that may be taken; null when there is none.</summary>
-    public CatalogPlace? Oldest(long beforeMs, Predicate<CatalogPlace> mayTake)
-    {
-        var place = _places.First;
-        while (place is not null && place.ReceivedMs < beforeMs && !mayTake(place))
-            place = place.Next;
-        return place is not null && place.ReceivedMs < beforeMs ? place : null;
-    }
+    /// <summary>The least recently received peer, or null if it was not received before a time.</summary>
+    public CatalogPlace? Oldest(long beforeMs) => _places.First?.ReceivedMs < beforeMs ? _places.First : null;
 }
