@@ -6,6 +6,8 @@ namespace Mosaik.Quic;
 /// <summary>The xoshiro256** generator. It is fast and reproducible, but not cryptographic. Its state must not be all zeros.</summary>
 internal sealed class Xoshiro256(ulong s0, ulong s1, ulong s2, ulong s3) : RandomSource
 {
+    private ulong _s0 = s0, _s1 = s1, _s2 = s2, _s3 = s3;
+
     /// <summary>Creates an independent generator, so that its draws do not shift those of its parent.</summary>
     public static Xoshiro256 Fork(RandomSource parent) => new(parent.NextUInt64(), parent.NextUInt64(), parent.NextUInt64(), parent.NextUInt64() | 1);
 
@@ -24,14 +26,14 @@ internal sealed class Xoshiro256(ulong s0, ulong s1, ulong s2, ulong s3) : Rando
 
     private ulong Next()
     {
-        var result = BitOperations.RotateLeft(s1 * 5, 7) * 9;
-        var t = s1 << 17;
-        s2 ^= s0;
-        s3 ^= s1;
-        s1 ^= s2;
-        s0 ^= s3;
-        s2 ^= t;
-        s3 = BitOperations.RotateLeft(s3, 45);
+        var result = BitOperations.RotateLeft(_s1 * 5, 7) * 9;
+        var t = _s1 << 17;
+        _s2 ^= _s0;
+        _s3 ^= _s1;
+        _s1 ^= _s2;
+        _s0 ^= _s3;
+        _s2 ^= t;
+        _s3 = BitOperations.RotateLeft(_s3, 45);
         return result;
     }
 }

@@ -6,9 +6,6 @@ internal sealed class EndpointStatistics
     /// <summary>Datagrams of no bytes.</summary>
     public ulong EmptyDatagrams;
 
-    /// <summary>Datagrams that went to no connection.</summary>
-    public ulong DatagramsDropped;
-
     /// <summary>Incoming connections begun.</summary>
     public ulong ConnectionsAccepted;
 

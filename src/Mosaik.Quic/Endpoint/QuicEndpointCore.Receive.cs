@@ -22,15 +22,6 @@ internal sealed partial class QuicEndpointCore
     public DatagramOutcome HandleDatagram(
         TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram, out QuicConnectionCore? connection)
     {
-        var outcome = Route(now, path, ecn, datagram, out connection);
-        if (outcome is DatagramOutcome.Dropped or DatagramOutcome.Foreign)
-            Statistics.DatagramsDropped++;
-        return outcome;
-    }
-
-    private DatagramOutcome Route(
-        TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram, out QuicConnectionCore? connection)
-    {
         connection = null;
         if (datagram.IsEmpty)
         {

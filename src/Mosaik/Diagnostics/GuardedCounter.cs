@@ -9,9 +9,9 @@ namespace Mosaik.Diagnostics;
 /// </summary>
 internal readonly struct GuardedCounter
 {
-    private readonly Instrument _instrument;
+    private readonly Instrument<long> _instrument;
 
-    private GuardedCounter(Instrument instrument) => _instrument = instrument;
+    private GuardedCounter(Instrument<long> instrument) => _instrument = instrument;
 
     /// <summary>Whether anybody listens.</summary>
     public bool Enabled => _instrument.Enabled;
@@ -45,20 +45,5 @@ internal readonly struct GuardedCounter
     }
 
     /// <summary>Counts. A measurement that a listener cannot take is lost to those behind it.</summary>
-    public void Add(long delta, in TagList tags)
-    {
-        if (!_instrument.Enabled)
-            return;
-        try
-        {
-            if (_instrument is Counter<long> counter)
-                counter.Add(delta, tags);
-            else
-                ((UpDownCounter<long>)_instrument).Add(delta, tags);
-        }
-        catch (Exception)
-        {
-            // A listener of the application's, which has nobody to tell.
-        }
-    }
+    public void Add(long delta, in TagList tags) => _instrument.Measure(delta, tags);
 }

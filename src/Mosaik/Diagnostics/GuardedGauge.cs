@@ -18,17 +18,5 @@ internal readonly struct GuardedGauge
     public static implicit operator GuardedGauge(Gauge<long> gauge) => new(gauge);
 
     /// <summary>Records a value. One that a listener cannot take is lost to those behind it.</summary>
-    public void Record(long value, in TagList tags)
-    {
-        if (!_gauge.Enabled)
-            return;
-        try
-        {
-            _gauge.Record(value, tags);
-        }
-        catch (Exception)
-        {
-            // A listener of the application's, which has nobody to tell.
-        }
-    }
+    public void Record(long value, in TagList tags) => _gauge.Measure(value, tags);
 }

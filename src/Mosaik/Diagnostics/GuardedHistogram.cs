@@ -21,17 +21,5 @@ internal readonly struct GuardedHistogram
     public static implicit operator GuardedHistogram(Histogram<double> histogram) => new(histogram);
 
     /// <summary>Records a value. One that a listener cannot take is lost to those behind it.</summary>
-    public void Record(double value, in TagList tags)
-    {
-        if (!_histogram.Enabled)
-            return;
-        try
-        {
-            _histogram.Record(value, tags);
-        }
-        catch (Exception)
-        {
-            // A listener of the application's, which has nobody to tell.
-        }
-    }
+    public void Record(double value, in TagList tags) => _histogram.Measure(value, tags);
 }

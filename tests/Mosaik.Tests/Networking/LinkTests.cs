@@ -25,7 +25,7 @@ public sealed class LinkTests : IDisposable
         Assert.Equal(0, (await server.ReceiveAsync()).Length);
         var received = Text("xyz");
         Assert.Equal(3, await client.SendAsync("xyz", TextCodec.Instance));
-        Assert.Equal(received, await server.ReceiveAsync(TextCodec.Instance));
+        Assert.Equal(received, await DecodeNextAsync(server, TextCodec.Instance));
         Assert.Equal(_world.Server.LocalId, client.RemoteId);
         Assert.Equal(WireProtocol.Ping.Alpn, server.Alpn);
         Assert.Equal(TimeSpan.FromMilliseconds(2), client.Rtt);
@@ -89,7 +89,7 @@ public sealed class LinkTests : IDisposable
     {
         var (client, server) = await _world.OpenAsync(WireProtocol.Groups);
         await client.SendRawAsync("\xff"u8.ToArray());
-        var error = await Assert.ThrowsAsync<LinkException>(async () => await server.ReceiveAsync(NumberCodec.Instance));
+        var error = await Assert.ThrowsAsync<LinkException>(async () => await DecodeNextAsync(server, NumberCodec.Instance));
         Assert.Equal(LinkErrorKind.Decode, error.Kind);
         var cause = Assert.IsType<MosaikDecodeException>(error.InnerException);
         Assert.Equal("not four bytes", cause.Reason);
@@ -101,7 +101,7 @@ public sealed class LinkTests : IDisposable
     {
         var (client, server) = await _world.OpenAsync();
         await client.SendRawAsync(new byte[3]);
-        var error = await Assert.ThrowsAsync<LinkException>(async () => await server.ReceiveAsync(NumberCodec.Instance));
+        var error = await Assert.ThrowsAsync<LinkException>(async () => await DecodeNextAsync(server, NumberCodec.Instance));
         Assert.Equal((LinkPhase.Receive, LinkErrorKind.Decode, (CloseCode?)null), (error.Phase, error.Kind, error.RemoteCode));
         Assert.False(error.IsTransient);
         await AssertClosedWith(client, CloseCode.ProtocolViolation);
@@ -112,7 +112,7 @@ public sealed class LinkTests : IDisposable
     {
         var (client, server) = await _world.OpenAsync();
         await client.SendRawAsync(new byte[] { 0, 0, 0, 9, 1, 2, 3 });
-        Assert.Equal(new Received<int>(9, 7), await server.ReceiveAsync(NumberCodec.Instance));
+        Assert.Equal((9, 7), await DecodeNextAsync(server, NumberCodec.Instance));
     });
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class LinkTests : IDisposable
         var error = Assert.Throws<LinkException>(() => { _ = client.SendAsync(-1, NumberCodec.Instance); });
         Assert.Equal((LinkPhase.Send, LinkErrorKind.Encode), (error.Phase, error.Kind));
         await client.SendAsync(5, NumberCodec.Instance);
-        Assert.Equal(5, (await server.ReceiveAsync(NumberCodec.Instance)).Value);
+        Assert.Equal(5, (await DecodeNextAsync(server, NumberCodec.Instance)).Value);
     });
 
     [Fact]
@@ -514,7 +514,13 @@ public sealed class LinkTests : IDisposable
         Assert.Equal(0, _world.Scheduler.PendingTimers);
     }
 
-    private static Received<string> Text(string value) => new(value, value.Length);
+    private static (string Value, int Length) Text(string value) => (value, value.Length);
+
+    private static async Task<(T Value, int Length)> DecodeNextAsync<T>(Link link, IFrameCodec<T> codec)
+    {
+        var payload = await link.ReceiveAsync();
+        return (link.Receiver.Decode(payload, codec), payload.Length);
+    }
 
     private static async Task AssertClosedWith(Link link, CloseCode code)
     {

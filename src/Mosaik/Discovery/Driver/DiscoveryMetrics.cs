@@ -51,17 +51,9 @@ internal sealed class DiscoveryMetrics
         (UpsertResult.Throttled, "throttled"),
     ];
 
-    public void SetCatalogSize(int peers)
-    {
-        if (_catalogSize.Enabled)
-            _catalogSize.Record(peers, _network);
-    }
+    public void SetCatalogSize(int peers) => _catalogSize.Record(peers, _network);
 
-    public void SetOversized(bool isOversized)
-    {
-        if (_oversized.Enabled)
-            _oversized.Record(isOversized ? 1 : 0, _network);
-    }
+    public void SetOversized(bool isOversized) => _oversized.Record(isOversized ? 1 : 0, _network);
 
     /// <summary>An entry was offered to the catalog. What is older than the stored one is not worth a number.</summary>
     public void OnEntry(UpsertResult result)

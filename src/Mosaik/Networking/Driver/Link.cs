@@ -148,14 +148,6 @@ internal sealed class Link : IAsyncDisposable
     /// <inheritdoc cref="LinkReceiver.ReceiveAsync(Deadline)"/>
     public ValueTask<ReadOnlyMemory<byte>> ReceiveAsync(Deadline deadline) => Receiver.ReceiveAsync(deadline);
 
-    /// <inheritdoc cref="LinkReceiver.ReceiveAsync{T}(IFrameCodec{T}, CancellationToken)"/>
-    public ValueTask<Received<T>> ReceiveAsync<T>(IFrameCodec<T> codec, CancellationToken cancellationToken = default) =>
-        Receiver.ReceiveAsync(codec, cancellationToken);
-
-    /// <inheritdoc cref="LinkReceiver.ReceiveAsync{T}(IFrameCodec{T}, Deadline)"/>
-    public ValueTask<Received<T>> ReceiveAsync<T>(IFrameCodec<T> codec, Deadline deadline) =>
-        Receiver.ReceiveAsync(codec, deadline);
-
     /// <summary>
     /// Waits until the peer has acknowledged everything written (at most 1 s), then closes with a code.
     /// </summary>

@@ -59,14 +59,6 @@ internal sealed class LinkReceiver : IDisposable
     /// <inheritdoc cref="ReceiveAsync(CancellationToken)"/>
     public ValueTask<ReadOnlyMemory<byte>> ReceiveAsync(Deadline deadline) => ReceiveCore(deadline, deadline.Token);
 
-    /// <summary>The next message, decoded.</summary>
-    public ValueTask<Received<T>> ReceiveAsync<T>(IFrameCodec<T> codec, CancellationToken cancellationToken = default) =>
-        ReceiveCore(codec, null, cancellationToken);
-
-    /// <inheritdoc cref="ReceiveAsync{T}(IFrameCodec{T}, CancellationToken)"/>
-    public ValueTask<Received<T>> ReceiveAsync<T>(IFrameCodec<T> codec, Deadline deadline) =>
-        ReceiveCore(codec, deadline, deadline.Token);
-
     /// <summary>Waits for the first bytes of the next message, or for the end of the stream, and leaves them to the next receive.</summary>
     public async ValueTask WaitForBytesAsync(CancellationToken cancellationToken)
     {
@@ -150,13 +142,6 @@ internal sealed class LinkReceiver : IDisposable
             return;
         ReleasePermit();
         _frames.Dispose();
-    }
-
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<Received<T>> ReceiveCore<T>(IFrameCodec<T> codec, Deadline? deadline, CancellationToken token)
-    {
-        var payload = await ReceiveCore(deadline, token).ConfigureAwait(false);
-        return new Received<T>(Decode(payload, codec), payload.Length);
     }
 
     private ValueTask<ReadOnlyMemory<byte>> ReceiveCore(Deadline? deadline, CancellationToken token)

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using Mosaik.Postcard;
+using Mosaik.Postcard.Converters;
 
 namespace Mosaik.Primitives;
 
@@ -106,10 +107,7 @@ public sealed partial class EndpointAddress
                 writer.WriteString(relay.Url);
                 break;
             case TransportAddress.Ip ip:
-                Span<byte> octets = stackalloc byte[16];
-                ip.Address.TryWriteBytes(octets, out var length);
-                writer.WriteVariant(length == 4 ? 0u : 1u);
-                writer.WriteRaw(octets[..length]);
+                IPAddressCodec.Write(ref writer, ip.Address);
                 writer.WriteUInt16((ushort)ip.Port);
                 break;
             case TransportAddress.Custom custom:

@@ -114,10 +114,8 @@ internal sealed class StreamMetrics
     /// <summary>Once per batch and consumer.</summary>
     public void Sent(in TagList labels, long items, long bytes)
     {
-        if (_itemsSent.Enabled)
-            _itemsSent.Add(items, labels);
-        if (_bytesSent.Enabled)
-            _bytesSent.Add(bytes, labels);
+        _itemsSent.Add(items, labels);
+        _bytesSent.Add(bytes, labels);
         Total(labels, items, bytes);
     }
 
@@ -140,18 +138,14 @@ internal sealed class StreamMetrics
     /// <summary>Once per datum that the application takes.</summary>
     public void Received(in TagList labels, long bytes)
     {
-        if (_itemsReceived.Enabled)
-            _itemsReceived.Add(1, labels);
-        if (_bytesReceived.Enabled)
-            _bytesReceived.Add(bytes, labels);
+        _itemsReceived.Add(1, labels);
+        _bytesReceived.Add(bytes, labels);
     }
 
     private void Total(in TagList labels, long items, long bytes)
     {
-        if (_datumsTotal.Enabled)
-            _datumsTotal.Add(items, labels);
-        if (_bytesTotal.Enabled)
-            _bytesTotal.Add(bytes, labels);
+        _datumsTotal.Add(items, labels);
+        _bytesTotal.Add(bytes, labels);
     }
 
     private void Record(GuardedGauge gauge, Dictionary<StreamId, long> counts, StreamId stream, in TagList labels, int change)

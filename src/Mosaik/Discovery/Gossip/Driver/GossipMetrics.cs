@@ -43,17 +43,9 @@ internal sealed class GossipMetrics
         SetConnections(0);
     }
 
-    public void SetNeighbors(int count)
-    {
-        if (_neighbors.Enabled)
-            _neighbors.Record(count, _network);
-    }
+    public void SetNeighbors(int count) => _neighbors.Record(count, _network);
 
-    public void SetConnections(int count)
-    {
-        if (_connections.Enabled)
-            _connections.Record(count, _network);
-    }
+    public void SetConnections(int count) => _connections.Record(count, _network);
 
     public void OnReceived(GossipMessageKind kind)
     {

@@ -1,8 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
-using System.Text;
-using System.Text.Unicode;
 using Mosaik.Postcard;
+using Mosaik.Postcard.Converters;
 using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
@@ -10,7 +9,6 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <summary>The content of <see cref="PeerData"/>: one relay and UDP addresses.</summary>
 internal static class PeerDataCodec
 {
-    private const uint V4 = 0, Families = 2;
     private const int MinimumAddressSize = 1 + 4 + 1;
 
     /// <summary>
@@ -45,7 +43,7 @@ internal static class PeerDataCodec
             writer.WriteString(relay);
         writer.WriteCount(addresses.Length);
         foreach (var ip in addresses)
-            Write(ref writer, ip);
+            IPEndPointCodec.Write(ref writer, new IPEndPoint(ip.Address, ip.Port));
         return new PeerData(writer.Finish());
     }
 
@@ -59,47 +57,13 @@ internal static class PeerDataCodec
             return true;
         }
 
-        var found = new List<TransportAddress>();
         var reader = new PostcardReader(data.Span);
-        if (!TryReadRelay(ref reader, found) || !reader.TryReadCount(MinimumAddressSize, out var count))
+        var relay = reader.ReadBool() ? reader.ReadString(int.MaxValue) : null;
+        var endPoints = reader.ReadList(int.MaxValue, static (ref r) => IPEndPointCodec.TryRead(ref r, out var at) ? at : null, MinimumAddressSize);
+        if (!reader.Require(relay is null || Uri.TryCreate(relay, UriKind.Absolute, out _)))
             return false;
-        for (var i = 0; i < count; i++)
-        {
-            if (!reader.TryReadVariant(Families, out var family)
-                || !reader.TryReadRaw(family == V4 ? 4 : 16, out var octets)
-                || !reader.TryReadUInt16(out var port))
-            {
-                return false;
-            }
-
-            found.Add(new TransportAddress.Ip(new IPAddress(octets), port));
-        }
-
-        addresses = found;
+        var direct = endPoints.OfType<IPEndPoint>().Select(static at => new TransportAddress.Ip(at.Address, at.Port));
+        addresses = relay is null ? [.. direct] : [new TransportAddress.Relay(relay), .. direct];
         return true;
-    }
-
-    private static bool TryReadRelay(ref PostcardReader reader, List<TransportAddress> found)
-    {
-        if (!reader.TryReadOption(out var isSome))
-            return false;
-        if (!isSome)
-            return true;
-        if (!reader.TryReadBytes(out var text) || !Utf8.IsValid(text))
-            return false;
-        var url = Encoding.UTF8.GetString(text);
-        if (!Uri.TryCreate(url, UriKind.Absolute, out _))
-            return false;
-        found.Add(new TransportAddress.Relay(url));
-        return true;
-    }
-
-    private static void Write(ref PostcardWriter writer, TransportAddress.Ip ip)
-    {
-        Span<byte> octets = stackalloc byte[16];
-        ip.Address.TryWriteBytes(octets, out var length);
-        writer.WriteVariant(length == 4 ? V4 : 1);
-        writer.WriteRaw(octets[..length]);
-        writer.WriteUInt16((ushort)ip.Port);
     }
 }

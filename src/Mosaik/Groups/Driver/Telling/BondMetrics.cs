@@ -34,18 +34,14 @@ internal sealed class BondMetrics(Meter meter, TagList labels)
 
     public void Sent(int messages, long bytes)
     {
-        if (_messagesSent.Enabled)
-            _messagesSent.Add(messages, labels);
-        if (_bytesSent.Enabled)
-            _bytesSent.Add(bytes, labels);
+        _messagesSent.Add(messages, labels);
+        _bytesSent.Add(bytes, labels);
     }
 
     public void Received(long bytes)
     {
-        if (_messagesReceived.Enabled)
-            _messagesReceived.Add(1, labels);
-        if (_bytesReceived.Enabled)
-            _bytesReceived.Add(bytes, labels);
+        _messagesReceived.Add(1, labels);
+        _bytesReceived.Add(bytes, labels);
     }
 
     public void Skipped() => _skipped.Add(1, labels);

@@ -101,18 +101,12 @@ internal sealed class GroupMetrics
             _traceNotesDropped.Add(count, _labels);
     }
 
-    public void Committed(LogIndex index)
-    {
-        if (_committed.Enabled)
-            _committed.Record((long)index.Value, _labels);
-    }
+    public void Committed(LogIndex index) => _committed.Record((long)index.Value, _labels);
 
     public void Log(long bytes, ulong entries)
     {
-        if (_logBytes.Enabled)
-            _logBytes.Record(bytes, _labels);
-        if (_logEntries.Enabled)
-            _logEntries.Record((long)entries, _labels);
+        _logBytes.Record(bytes, _labels);
+        _logEntries.Record((long)entries, _labels);
     }
 
     public void Committee(int voters, int nonVoters)

@@ -37,7 +37,6 @@ internal sealed class StorageMetrics
         Volatile.Write(ref _flushCount, _flushCount + 1);
         _flushes.Add(1, _labels);
         _time.Add((long)time.TotalMicroseconds, _labels);
-        if (_bytes.Enabled)
-            _bytes.Record(bytes, _labels);
+        _bytes.Record(bytes, _labels);
     }
 }
