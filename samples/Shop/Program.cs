@@ -6,6 +6,7 @@ using Mosaik;
 using Mosaik.AspNetCore;
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Jobs;
 using Mosaik.Primitives;
 
 var builder = WebApplication.CreateBuilder(args);
@@ -24,8 +25,14 @@ builder.Services.AddMosaik(builder.Environment.ApplicationName)
     .UseFormat(DatumFormat.Json(json))
     .AddMap<string, int>("stock")
     .AddRateLimits(answerTimeout: TimeSpan.FromSeconds(10)) // an order waits for the other replicas anyway
-    .AddGroup("jobs", key: GroupKey.FromSecret("jobs")) // this need not be secret, because Mosaik:Key protects the network
-    .AddLeaderOnly<NightlyDelivery>("jobs");
+    .AddWorkQueue<Delivery>("deliveries", options => options with
+    {
+        // A work queue needs a quorum. A replica without peers is its own.
+        Safety = options.Safety == Safety.Available && !builder.Configuration.GetSection("Mosaik:Peers").Exists() ? Safety.Majority(1) : options.Safety,
+        IsStored = !string.IsNullOrEmpty(builder.Configuration["Mosaik:DataDirectory"]),
+    })
+    .AddWorker<Restocker>()
+    .AddRecurringJob("nightly", "0 0 * * *", _ => new Delivery(100)); // at midnight UTC, once for all replicas
 builder.Services.AddSignalR().AddMosaik(); // a message from any replica reaches every browser
 builder.Services.AddHybridCache().AddMosaik(); // a removal on one replica invalidates the entry on all replicas
 builder.Services.AddRateLimiter(limits =>
@@ -86,6 +93,12 @@ app.MapPost("/orders/{item}", async (string item, Map<string, int> stock, Networ
     return Results.Conflict("sold out");
 }).RequireRateLimiting("orders");
 
+app.MapPost("/deliveries", async (int count, WorkQueue<Delivery> deliveries, CancellationToken end) =>
+{
+    await deliveries.EnqueueAsync(new Delivery(count), cancellationToken: end); // returns when the job is committed
+    return Results.Accepted();
+});
+
 // The random price stands in for a slow database query, which runs only on a cache miss.
 app.MapGet("/prices/{item}", (string item, HybridCache cache, CancellationToken end) =>
     cache.GetOrCreateAsync($"price/{item}", _ => ValueTask.FromResult(Random.Shared.Next(1, 1_000_000) / 100m), cancellationToken: end));
@@ -93,19 +106,17 @@ app.MapDelete("/prices/{item}", (string item, HybridCache cache, CancellationTok
 
 await app.RunAsync();
 
-/// <summary>Runs on one replica at a time. Another replica takes over if that replica stops.</summary>
-internal sealed class NightlyDelivery(Map<string, int> stock, Network node, IHubContext<ShopHub> hub) : BackgroundService
+/// <summary>A background job that refills the stock of every item.</summary>
+internal sealed record Delivery(int Count);
+
+/// <summary>One replica runs each delivery. Another replica runs it again if that replica crashes.</summary>
+internal sealed class Restocker(Map<string, int> stock, Network node, IHubContext<ShopHub> hub) : IWorker<Delivery>
 {
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    public async Task RunAsync(Job<Delivery> job, CancellationToken cancellationToken)
     {
-        Console.WriteLine("This replica takes the nightly delivery.");
-        while (true)
-        {
-            var now = DateTime.UtcNow;
-            await Task.Delay(now.Date.AddDays(1) - now, stoppingToken);
-            await stock.SetManyAsync([.. stock.Keys.Select(item => KeyValuePair.Create(item, 100))], stoppingToken);
-            await hub.Clients.All.SendAsync("news", "delivered: 100 of everything", node.Local.Name, stoppingToken);
-        }
+        await stock.CatchUpAsync(cancellationToken);
+        await stock.SetManyAsync([.. stock.Keys.Select(item => KeyValuePair.Create(item, job.Value.Count))], cancellationToken);
+        await hub.Clients.All.SendAsync("news", $"delivered: {job.Value.Count} of everything", node.Local.Name, cancellationToken);
     }
 }
 

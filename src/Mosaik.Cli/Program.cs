@@ -4,6 +4,7 @@ using Mosaik.Cli.Collections;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Consoles;
 using Mosaik.Cli.Groups;
+using Mosaik.Cli.Jobs;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 
@@ -100,6 +101,7 @@ internal static class Program
             TopCommand.Create(),
             UiCommand.Create(),
             GroupCommands.Create(),
+            JobsCommand.Create(),
             DhtCommand.Create(),
             BenchStreamsCommand.Create(),
             CompletionCommand.Create(),

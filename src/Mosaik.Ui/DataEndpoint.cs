@@ -23,7 +23,7 @@ internal sealed class DataEndpoint(string[] names, string? key)
     }
 
     // ASP.NET Core refuses to run an endpoint with authorization metadata unless the authorization middleware has checked the request.
-    private static bool IsAuthorized(Endpoint? endpoint) =>
+    public static bool IsAuthorized(Endpoint? endpoint) =>
         endpoint is not null && endpoint.Metadata.GetMetadata<IAuthorizeData>() is not null && endpoint.Metadata.GetMetadata<IAllowAnonymous>() is null;
 
     private (int Status, string ContentType, string Body) Render(HttpContext context)

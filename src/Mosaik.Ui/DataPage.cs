@@ -14,14 +14,14 @@ namespace Mosaik.Ui;
 /// <param name="search">The search text.</param>
 internal sealed class DataPage(IReadOnlyList<string> names, string name, string search)
 {
-    private const string Style = ":root{color-scheme:light dark;--line:#8884;--band:#8881}*{box-sizing:border-box}"
+    public const string Style = ":root{color-scheme:light dark;--line:#8884;--band:#8881}*{box-sizing:border-box}"
         + "body{margin:0;font:14px/1.45 -apple-system,'Segoe UI',Roboto,'Noto Sans','Liberation Sans',Arial,sans-serif}"
         + "header{background:var(--band)}header,main{padding:12px 24px}h1{font-size:27px;font-weight:600;margin:10px 0}"
-        + "nav a{margin-right:16px}a{color:inherit}a[aria-current]{font-weight:600;text-decoration:none}input,button{font:inherit;padding:4px 10px}"
+        + "nav a{margin-right:16px}a{color:inherit}a[aria-current]{font-weight:600;text-decoration:none}input,button{font:inherit;padding:4px 10px;white-space:nowrap}"
         + "table{border-collapse:collapse;width:100%}th,td{text-align:left;vertical-align:top;padding:5px 16px 5px 0;border-bottom:1px solid var(--line)}"
         + "td{font-family:ui-monospace,Consolas,'Liberation Mono',monospace;overflow-wrap:anywhere;min-width:6em;unicode-bidi:isolate}td:first-child,p{opacity:.75}";
 
-    private static readonly HtmlEncoder Html = HtmlEncoder.Create(UnicodeRanges.All);
+    public static readonly HtmlEncoder Html = HtmlEncoder.Create(UnicodeRanges.All);
 
     /// <summary>The content security policy, which allows nothing but the page's own style and form.</summary>
     public static string Policy { get; } = Page.PolicyOf(Style, "form-action 'self'");

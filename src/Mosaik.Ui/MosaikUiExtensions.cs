@@ -64,6 +64,23 @@ public static class MosaikUiExtensions
             : throw new ArgumentException("Name at least one collection, and use no empty name.", nameof(collections));
     }
 
+    /// <summary>Maps a page with the backlog, running jobs and dead letters of the node's work queues, on which operators can requeue and remove dead letters.</summary>
+    /// <remarks>The page shows payloads, so it responds with 403 unless you add <c>RequireAuthorization</c>, also in the Development environment.</remarks>
+    /// <example>
+    /// <code>app.MapMosaikJobs("/mosaik/jobs").RequireAuthorization("operators");</code>
+    /// </example>
+    /// <param name="endpoints">The application. Its services must include a <see cref="Network"/>.</param>
+    /// <param name="pattern">The path of the page.</param>
+    /// <param name="key">The key that was passed to <c>AddKeyedMosaik</c>, or null for the node that <c>AddMosaik</c> registered.</param>
+    /// <returns>A builder for conventions such as authorization.</returns>
+    /// <exception cref="InvalidOperationException">No node is registered with <paramref name="key"/>.</exception>
+    public static IEndpointConventionBuilder MapMosaikJobs(
+        this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/mosaik/jobs", string? key = null)
+    {
+        RequireNode(endpoints, pattern, key, nameof(MapMosaikJobs));
+        return endpoints.MapMethods(pattern, ["GET", "POST"], new JobsEndpoint(key).AnswerAsync);
+    }
+
     private static void RequireNode(IEndpointRouteBuilder endpoints, string pattern, string? key, string method)
     {
         ArgumentNullException.ThrowIfNull(endpoints);

@@ -10,6 +10,7 @@ using Mosaik.Discovery.Gossip;
 using Mosaik.Discovery.Gossip.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
+using Mosaik.Jobs;
 using Mosaik.Mainline;
 using Mosaik.Mdns.Driver;
 using Mosaik.Monitoring;
@@ -200,6 +201,7 @@ public sealed partial class Network
         var subsystem = new GroupsSubsystem(Local, context);
         _groups = subsystem.Groups;
         _collections = new NetworkCollections(_groups, Streams, LoggerOf("Collections"));
+        _jobs = new NetworkJobs(_groups, LoggerOf("Jobs"));
         AddMonitor();
         return subsystem;
     }
@@ -209,7 +211,7 @@ public sealed partial class Network
         var acquaintances = new Acquaintances(Local);
         var seeds = SharedNames.Count() + NamedPeers.Sum(static peer => Math.Max(1, peer.Hosts.Count)) + _options.Discovery.BootstrapPeers.Length
             + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0);
-        var source = new FiguresSource(Discovery, Streams, Groups, Collections, acquaintances, seeds);
+        var source = new FiguresSource(Discovery, Streams, Groups, Collections, Jobs, acquaintances, seeds);
         _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, HasSockets ? PortKnock.IsClosedAsync : null));
         if (_options.Name is not null)
             Local.PartnerMet = acquaintances.Meet;

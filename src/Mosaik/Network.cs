@@ -6,6 +6,7 @@ using Mosaik.Diagnostics.Prometheus;
 using Mosaik.Discovery;
 using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Jobs;
 using Mosaik.Monitoring;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
@@ -49,6 +50,7 @@ public sealed partial class Network : IAsyncDisposable
     private NetworkProtocols? _protocols;
     private NetworkGroups? _groups;
     private NetworkCollections? _collections;
+    private NetworkJobs? _jobs;
     private NetworkMonitor? _monitor;
     private Task? _stop;
 
@@ -115,6 +117,10 @@ public sealed partial class Network : IAsyncDisposable
     /// <summary>Provides replicated maps, sets, lists, values and priority queues.</summary>
     public NetworkCollections Collections =>
         _collections ?? throw new InvalidOperationException("This node was started without groups.");
+
+    /// <summary>Provides durable work queues for background jobs and events.</summary>
+    public NetworkJobs Jobs =>
+        _jobs ?? throw new InvalidOperationException("This node was started without groups.");
 
     /// <summary>
     /// Provides status reports from the nodes of the network, such as message rates, log positions and sizes.

@@ -43,22 +43,27 @@ internal static class Rooms
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Diagnostics",
             "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups",
         ],
+        ["Mosaik.Jobs"] =
+        [
+            "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Diagnostics", "Mosaik.Networking", "Mosaik.Discovery",
+            "Mosaik.Groups", "Mosaik.Collections",
+        ],
         ["Mosaik.Monitoring"] =
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups",
-            "Mosaik.Collections", "Mosaik.Diagnostics",
+            "Mosaik.Collections", "Mosaik.Jobs", "Mosaik.Diagnostics",
         ],
         // The facade: Network and NetworkOptions, on top of all rooms.
         ["Mosaik"] =
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Mdns", "Mosaik.Mainline", "Mosaik.Relay", "Mosaik.Primitives",
             "Mosaik.Diagnostics", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups", "Mosaik.Collections",
-            "Mosaik.Monitoring", "Mosaik.Protocols",
+            "Mosaik.Jobs", "Mosaik.Monitoring", "Mosaik.Protocols",
         ],
         ["Mosaik.Hosting"] =
         [
             "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Streams", "Mosaik.Groups", "Mosaik.Collections", "Mosaik",
-            "Mosaik.Monitoring", "Mosaik.Quic",  // an option of the node has a type of it
+            "Mosaik.Jobs", "Mosaik.Monitoring", "Mosaik.Quic",  // an option of the node has a type of it
         ],
         ["Mosaik.AspNetCore"] =
         [
@@ -66,7 +71,7 @@ internal static class Rooms
             "Mosaik.Collections", "Mosaik.Diagnostics", "Mosaik", "Mosaik.Hosting",
         ],
         ["Mosaik.FusionCache"] = ["Mosaik.Waiting", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Streams", "Mosaik"],
-        ["Mosaik.Ui"] = ["Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Collections", "Mosaik.Monitoring", "Mosaik"],
+        ["Mosaik.Ui"] = ["Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Groups", "Mosaik.Collections", "Mosaik.Jobs", "Mosaik.Monitoring", "Mosaik"],
         ["Mosaik.Tickets"] =
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Diagnostics", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik",

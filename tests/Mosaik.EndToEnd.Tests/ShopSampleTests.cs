@@ -8,8 +8,6 @@ namespace Mosaik.EndToEnd.Tests;
 [Slow]
 public sealed class ShopSampleTests : IAsyncDisposable
 {
-    private const string Job = "takes the nightly delivery";
-
     private readonly HttpClient _client = new() { Timeout = BusyMachine.Patience };
     private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory();
     private readonly Dictionary<int, ToolProcess> _replicas = [];
@@ -44,12 +42,10 @@ public sealed class ShopSampleTests : IAsyncDisposable
         Assert.Contains(orders, static order => order.Status == HttpStatusCode.OK);
         await UntilAsync(async () => (await AskAsync(HttpMethod.Put, 2, "stock/pear?count=7")).Status == HttpStatusCode.NoContent);
 
-        await UntilAsync(() => Task.FromResult(_replicas.Values.Any(HasJob)));
-        var killed = _replicas.First(static replica => HasJob(replica.Value)).Key;
+        const int killed = 2;
         _replicas[killed].Kill();
         await _replicas[killed].DisposeAsync();
         _replicas.Remove(killed);
-        await UntilAsync(() => Task.FromResult(_replicas.Values.Any(HasJob)));
         await StartAsync(killed);
 
         foreach (var replica in Enumerable.Range(1, 3).Where(replica => replica != killed))
@@ -62,9 +58,9 @@ public sealed class ShopSampleTests : IAsyncDisposable
         }
 
         await NewsPassAsync(from: 3, to: 1, apples: 20);
+        await UntilAsync(async () => (await AskAsync(HttpMethod.Post, 1, "deliveries?count=50")).Status == HttpStatusCode.Accepted);
+        await UntilAsync(async () => (await AskAsync(HttpMethod.Get, 2, "stock/pear")).Text == "50");
     }
-
-    private static bool HasJob(ToolProcess replica) => replica.Output.Contains(Job, StringComparison.Ordinal);
 
     private async Task UntilAsync(Func<Task<bool>> condition)
     {

@@ -7,6 +7,7 @@ using Mosaik.Simulation.Deployments;
 using Mosaik.Simulation.Discovery;
 using Mosaik.Simulation.Groups;
 using Mosaik.Simulation.Groups.Calm;
+using Mosaik.Simulation.Jobs;
 using Mosaik.Simulation.Journal;
 using Mosaik.Simulation.Keeping;
 using Mosaik.Simulation.Quic;
@@ -22,6 +23,7 @@ internal static class Worlds
     public static IReadOnlyList<IWorld> All { get; } =
         [new QuicWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
         new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
+            new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind()];
 
     private static readonly IWorld[] Variants =

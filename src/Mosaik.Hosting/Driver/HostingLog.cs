@@ -41,4 +41,7 @@ internal static partial class HostingLog
 
     [LoggerMessage(7205, LogLevel.Warning, "The configuration entry {Key} {Problem}")]
     public static partial void NearMiss(ILogger logger, string key, string problem);
+
+    [LoggerMessage(7830, LogLevel.Error, "A worker of the work queue {Queue} has stopped, so this replica no longer processes its jobs. Fix the cause and restart the replica")]
+    public static partial void WorkerStopped(ILogger logger, Exception error, string queue);
 }

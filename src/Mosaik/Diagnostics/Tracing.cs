@@ -19,12 +19,12 @@ internal static class Tracing
     public static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
 
     /// <summary>Begins a span below the caller's, which stays the current one; null = nobody wants it.</summary>
-    public static Activity? Begin(string name, ActivityKind kind)
+    public static Activity? Begin(string name, ActivityKind kind, ActivityContext parent = default, IEnumerable<KeyValuePair<string, object?>>? tags = null)
     {
         using var callers = CallersSpan.Keep();
         try
         {
-            return MosaikDiagnostics.ActivitySource.StartActivity(name, kind);
+            return MosaikDiagnostics.ActivitySource.StartActivity(name, kind, parent, tags);
         }
         catch (Exception)
         {

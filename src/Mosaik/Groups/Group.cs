@@ -309,7 +309,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     private protected TCall Submit<TCall>(TCall call)
         where TCall : CommandCall
     {
-        if (Tracing.IsOn)
+        if (Tracing.IsOn && Options.IsTraced)
         {
             call.Trace = CallTrace.Begin(
                 call.Mode == SubmitMode.Execute ? "execute" : "feed",

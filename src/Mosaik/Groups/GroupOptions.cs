@@ -197,6 +197,9 @@ public sealed record GroupOptions
     /// <summary>Whether <see cref="Name"/> identifies the group within its application, as in a .NET host.</summary>
     internal bool IsHosted { get; init; }
 
+    /// <summary>Whether commands have spans. A work queue traces its jobs instead of its batches and lease renewals.</summary>
+    internal bool IsTraced { get; init; } = true;
+
     /// <summary>For the simulation: a member that neither sends nor reads extensions, as one of Rust.</summary>
     internal bool IsPlain { get; init; }
 

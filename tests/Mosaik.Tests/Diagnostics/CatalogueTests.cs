@@ -4,6 +4,7 @@ using System.Text.RegularExpressions;
 using Microsoft.Extensions.Logging.Abstractions;
 using Mosaik.Collections;
 using Mosaik.Collections.Driver;
+using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Simulation.Disks;
 using Mosaik.Testing;
@@ -59,6 +60,10 @@ public sealed class CatalogueTests : IDisposable
         await producer.WriteAsync("one");
         await ((Map<int, int>)collections[0]).SetAsync(1, 1);
         await group.ExecuteAsync(GroupWorld.Increment(1));
+        var jobs = node.Jobs.WorkQueue<int>("jobs", new() { Safety = Safety.Majority(1), WriteTimeout = TimeSpan.FromMinutes(1) });
+        _ = jobs.ProcessAsync(static (_, _) => Task.CompletedTask);
+        await jobs.EnqueueAsync(1);
+        await _world.Nodes.DelayAsync(2);
 
         var listed = MetricTable.Read();
         Assert.True(listed.Remove("mosaik.signalr.unconfirmed")); // another package records it, which HubTroubleTests checks
@@ -138,7 +143,7 @@ public sealed class CatalogueTests : IDisposable
     private static string LabelsOf(ReadOnlySpan<KeyValuePair<string, object?>> tags)
     {
         var keys = tags.ToArray().Select(static t => t.Key).ToArray();
-        var own = keys.Where(static k => k is not ("network" or "name")).Order(StringComparer.Ordinal);
+        var own = keys.Where(static k => k is not ("network" or "name" or "messaging.system" or "messaging.destination.name" or "messaging.operation.name" or "messaging.operation.type")).Order(StringComparer.Ordinal);
         return string.Join(", ", own) + (keys.Any(static k => k is "group" or "stream") == keys.Contains("name") ? "" : ", and the name is wrong");
     }
 }
@@ -163,7 +168,7 @@ internal static class MetricTable
         foreach (var line in File.ReadLines(Repository.PathOf("docs", "observe.md")))
         {
             var cells = line.Split('|', StringSplitOptions.TrimEntries);
-            if (cells.Length == 6 && cells[1].StartsWith("`mosaik.", StringComparison.Ordinal))
+            if (cells.Length == 6 && cells[1].Split('.')[0] is "`mosaik" or "`messaging")
                 table.Add(cells[1].Trim('`'), (cells[2], cells[3].Replace("`", "", StringComparison.Ordinal)));
         }
 

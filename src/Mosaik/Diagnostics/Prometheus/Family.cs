@@ -78,7 +78,7 @@ internal sealed class Family(Instrument instrument)
     private static string Text(IEnumerable<KeyValuePair<string, object?>> labels) => string.Join(',', labels.Select(static label =>
     {
         var value = Convert.ToString(label.Value, CultureInfo.InvariantCulture) ?? "";
-        return $"{label.Key}=\"{Escape(value).Replace("\"", "\\\"", StringComparison.Ordinal)}\"";
+        return $"{label.Key.Replace('.', '_')}=\"{Escape(value).Replace("\"", "\\\"", StringComparison.Ordinal)}\"";
     }));
 
     private static string Escape(string text) =>

@@ -26,8 +26,9 @@ internal sealed class GroupEnding(TaskScheduler scheduler)
     /// <summary>Begins to leave. Whoever asks again waits for the same.</summary>
     public Task Begin(Func<Task> leave)
     {
+        // Each caller gets its own task, because the runtime resumes the second awaiter of a task on the thread pool.
         lock (_lock)
-            return _leaving ??= scheduler.Start(leave);
+            return Task.WhenAll(_leaving ??= scheduler.Start(leave), Task.CompletedTask);
     }
 
     /// <summary>Begins the vote handover, which may precede leaving. Whoever asks again waits for the same.</summary>

@@ -6,6 +6,7 @@ using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Telling;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Jobs;
 using Mosaik.Monitoring.Protocol;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Networking;
@@ -17,7 +18,7 @@ namespace Mosaik.Monitoring.Driver;
 /// <summary>Puts together what a node tells: nothing is counted for it.</summary>
 /// <remarks><c>seeds</c> is the value of <see cref="NodeConfiguration.Seeds"/>.</remarks>
 internal sealed class FiguresSource(
-    NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkCollections collections, Acquaintances acquaintances, int seeds)
+    NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkCollections collections, NetworkJobs jobs, Acquaintances acquaintances, int seeds)
 {
     private static readonly string Version =
         typeof(FiguresSource).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+')[0] ?? "";
@@ -68,6 +69,7 @@ internal sealed class FiguresSource(
                 Contacts = _prober.Keep(question.ProbeFor),
                 Events = EventsAfter(question.EventsAfter),
                 Configuration = ReadConfiguration() with { Groups = [.. figures.Groups.Take(FiguresCodec.MaxListed).Select(ConfigurationOf)] },
+                Queues = [.. jobs.Opened.Where(static queue => queue.Options.Secret is null).Select(static queue => (queue.Group.Id, queue.GetStatistics()))],
             },
         };
     }

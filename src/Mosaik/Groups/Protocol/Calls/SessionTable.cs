@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Mosaik.Postcard;
 using Mosaik.Waiting;
 using PolyType;
@@ -81,6 +82,7 @@ internal sealed class SessionTable(int capacity = 4096)
 /// <param name="Session">The sender.</param>
 /// <param name="Number">The command's number in the session.</param>
 /// <param name="After">The position of the sender's table before the command was first submitted.</param>
+[StructLayout(LayoutKind.Auto)]
 internal readonly record struct CommandNumber(ulong Session, ulong Number, ulong After);
 
 /// <summary>The last command of a session.</summary>

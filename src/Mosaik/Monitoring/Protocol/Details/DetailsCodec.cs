@@ -44,6 +44,7 @@ internal static class DetailsCodec
             return;
         writer.WriteByte(ConfigurationMark);
         ConfigurationCodec.Write(ref writer, configuration);
+        QueuesCodec.Write(ref writer, details.Queues);
     }
 
     public static NodeFigures Read(ref PostcardReader reader, NodeFigures figures) => figures with
@@ -62,6 +63,7 @@ internal static class DetailsCodec
         Contacts = reader.ReadList(MaxListed, ReadContact),
         Events = reader.ReadList(Chronicle.Capacity, ReadEvent),
         Configuration = reader.TryReadMark(ConfigurationMark) ? ConfigurationCodec.Read(ref reader) : null,
+        Queues = reader.TryReadMark(QueuesCodec.Mark) ? reader.ReadList(MaxListed, QueuesCodec.ReadQueue) : [],
     };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)

@@ -1,4 +1,5 @@
 using Mosaik.Diagnostics;
+using Mosaik.Jobs;
 using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Details;
@@ -29,6 +30,9 @@ internal sealed record NodeDetails
 
     /// <summary>Null if the node runs a version that does not report it.</summary>
     public NodeConfiguration? Configuration { get; init; }
+
+    /// <summary>The node's work queues, except those with a secret.</summary>
+    public IReadOnlyList<(GroupId Id, WorkQueueStatistics Statistics)> Queues { get; init; } = [];
 }
 
 /// <summary>One end of a stream.</summary>

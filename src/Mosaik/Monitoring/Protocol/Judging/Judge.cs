@@ -49,6 +49,7 @@ internal sealed partial class Judge
             judge.FindRestlessLeaders();
             judge.FindRejectedNodes();
             judge.FindQuorumsInOneZone();
+            judge.FindBacklogs();
             judge.FindUnseen();
         }
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Mosaik.Jobs;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Monitoring.Protocol.Judging;
 using Mosaik.Monitoring.Protocol.Watching;
@@ -80,6 +81,11 @@ internal sealed class PageFeed(IReadOnlyList<(string Key, double?[] Values)> his
         .Add("members", JsonTree.Of(
             group.Members, member => keys[member.Node], static member => new JsonTree().Add("role", member.Role).Add("behind", Calm(Unless0(member.Lag)))));
 
+    private static JsonTree TreeOf(string queue, ConsumerGroupStatistics group) => new JsonTree()
+        .Add("name", queue).Add("group", group.Name).Add("workers", group.Workers).Add("waiting", group.Waiting).Add("delayed", group.Delayed)
+        .Add("running", group.Running).Add("dead", group.DeadLetters).Add("oldest", Calm(Unless0(group.OldestAge.TotalMilliseconds)))
+        .Add("enqueued", Calm(group.EnqueuedPerSecond)).Add("completed", Calm(group.CompletedPerSecond));
+
     private static JsonTree TreeOf(StreamView stream, Verdict verdict, Dictionary<PeerId, string> keys) => new JsonTree()
         .Add("name", stream.Name).Add("type", stream.Type).Add("trouble", Unless0((int)verdict.LevelOf(stream.Id)))
         .Add("rate", Calm(stream.Rate)).Add("bytes", Calm(stream.Bytes)).Add("missed", Calm(stream.Missed))
@@ -119,6 +125,10 @@ internal sealed class PageFeed(IReadOnlyList<(string Key, double?[] Values)> his
             .Add("paths", JsonTree.Of(picture.Paths.GroupBy(static path => path.From), from => keys[from.Key], from => TreeOf(from, keys)))
             .Add("groups", JsonTree.Of(picture.Groups, static group => group.Id.ToString("S", null), group => TreeOf(group, verdict, keys)))
             .Add("streams", JsonTree.Of(picture.Streams, static stream => stream.Id.ToString("S", null), stream => TreeOf(stream, verdict, keys)))
+            .Add("jobs", JsonTree.Of(
+                picture.Groups.SelectMany(static queue => queue.Queue?.ConsumerGroups.Index() ?? [], static (queue, group) => (queue, group)),
+                static row => $"{row.queue.Id:S}/{Key(row.group.Index)}",
+                static row => TreeOf(row.queue.Name, row.group.Item)))
             .Add("events", JsonTree.Of(picture.Digest, static item => Key(item.Number), TreeOf));
     }
 }

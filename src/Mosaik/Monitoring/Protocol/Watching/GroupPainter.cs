@@ -72,6 +72,7 @@ internal sealed class GroupPainter
             GivenName = name,
             Type = type,
             Store = store,
+            Queue = any?.Node.Current?.Figures.Details?.Queues.FirstOrDefault(queue => queue.Id == id).Statistics,
             Members = [.. nodes.Select(node => ViewOf(id, node, leader?.Node, scene))],
             Leader = leader?.Node.Id ?? (furthest?.Figures.Leader is { } other && scene.Alive.Contains(other) ? other : null),
             LeaderlessSince = told.Count > 0 && told.TrueForAll(static m => m is { Figures.Leader: null, Details: not null })

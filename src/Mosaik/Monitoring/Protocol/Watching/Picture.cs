@@ -1,4 +1,5 @@
 using Mosaik.Diagnostics;
+using Mosaik.Jobs;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Monitoring.Protocol.Judging;
 using Mosaik.Primitives;
@@ -194,6 +195,9 @@ internal sealed record GroupView(GroupId Id, string Name)
 
     /// <summary>Of a collection.</summary>
     public StoreId? Store { get; init; }
+
+    /// <summary>The statistics of a work queue; null for any other group.</summary>
+    public WorkQueueStatistics? Queue { get; init; }
 
     /// <summary>All that are known.</summary>
     public IReadOnlyList<MemberView> Members { get; init; } = [];

@@ -1,0 +1,141 @@
+using System.CommandLine;
+using Mosaik.Cli.Collections;
+using Mosaik.Cli.Commands;
+using Mosaik.Cli.Groups;
+using Mosaik.Collections.Json;
+using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli.Jobs;
+
+/// <summary><c>mosaik jobs list|running|dead|requeue|remove|remove-group</c>.</summary>
+internal static class JobsCommand
+{
+    private static readonly Argument<string> Queue = GroupCommands.Word("QUEUE", "The name of the work queue.");
+    private static readonly Argument<string> RetiredGroup = GroupCommands.Word("GROUP", "The name of the consumer group.");
+
+    private static readonly Argument<long[]> Numbers = new("JOB")
+    {
+        Description = "The numbers of the dead letters, as 'jobs dead' prints them.",
+        Arity = ArgumentArity.ZeroOrMore,
+        CustomParser = static result => [.. result.Tokens.Select(static token => long.TryParse(token.Value, null, out var number) ? number : 0)],
+    };
+
+    private static readonly Option<bool> All = new("--all") { Description = "Selects all dead letters." };
+    private static readonly Option<string?> Group = new("--group") { HelpName = "NAME", Description = "The consumer group. Default: all groups." };
+    private static readonly Option<int?> Limit = StreamOptions.Number("--limit", "The maximum number of jobs to print. Default: 100.", 1);
+    private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer("--wait", "The longest time to wait for the nodes and their data. Default: 15s.");
+
+    public static Command Create() => new("jobs", "Inspects work queues, and requeues or removes dead letters.")
+    {
+        List(),
+        Joining(new("running", "Prints the running jobs of a queue, the longest-running first.") { Queue, Limit }, static (node, queue, _) => PrintAsync(node, queue, isDead: false)),
+        Joining(new("dead", "Prints the dead letters of a queue with their errors.") { Queue, Group, Limit }, static (node, queue, _) => PrintAsync(node, queue, isDead: true)),
+        Selecting("requeue", "Runs dead letters again.", Verb.Requeue),
+        Selecting("remove", "Deletes dead letters.", Verb.Remove),
+        Joining(new("remove-group", "Deletes a consumer group that has no workers, with all its jobs.") { Queue, RetiredGroup }, RemoveGroupAsync),
+    };
+
+    private static TimeSpan WaitOf(Node node) => node.Parsed.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
+
+    private static Command List()
+    {
+        var command = new Command("list", "Prints the backlog, the age of the oldest job and the rates of all work queues.") { NodeOptions.Network, Wait };
+        WatchOptions.AddTo(command, keepsData: false);
+        command.SetAction(static (parsed, cancellation) => Node.RunAsync(
+            parsed, NodeSettings.OfObserver(parsed) with { ShowsAddress = false, Goal = "the nodes answered" }, ListAsync, cancellation));
+        return command;
+    }
+
+    private static async Task<int> ListAsync(Node node, CancellationToken cancellation)
+    {
+        await using var watcher = WatchOptions.Watch(node);
+        var picture = await WatchOptions.SettleAsync(node, watcher, WaitOf(node), cancellation);
+        await WriteAsync(node, JobsText.Queues(picture, node.Json), "no node reports a work queue");
+        return ExitCode.Success;
+    }
+
+    private static Command Selecting(string name, string description, Verb verb)
+    {
+        var command = new Command(name, description) { Queue, Numbers, All, Group };
+        command.Validators.Add(static result =>
+        {
+            var numbers = result.GetValue(Numbers) ?? [];
+            if (result.GetValue(All) == numbers.Length > 0 || numbers.Any(static number => number <= 0))
+                result.AddError("give either the numbers of dead letters, as 'jobs dead' prints them, or --all");
+        });
+        return Joining(command, (node, queue, cancellation) => OperateAsync(node, queue, verb, cancellation));
+    }
+
+    private static Command Joining(Command command, Func<Node, JobDriver, CancellationToken, Task> run)
+    {
+        command.Options.Add(NodeOptions.Network);
+        command.Options.Add(Wait);
+        CollectionCommands.Secret.AddTo(command);
+        NodeOptions.AddTo(command, keepsData: false);
+        command.SetAction((parsed, cancellation) => Node.RunAsync(
+            parsed, NodeSettings.Of(parsed) with { ShowsAddress = false, Goal = "the work queue answered" }, RunAsync, cancellation));
+        return command;
+
+        async Task<int> RunAsync(Node node, CancellationToken cancellation)
+        {
+            var secret = CollectionCommands.Secret.ValueOf(node.Parsed) is { } text ? UniqueId.From(text) : default(UniqueId?);
+            await using var queue = await QueueOpener.OpenAsync(node, node.Parsed.GetRequiredValue(Queue), secret, WaitOf(node), cancellation);
+            await run(node, queue, cancellation);
+            return ExitCode.Success;
+        }
+    }
+
+    private static async Task PrintAsync(Node node, JobDriver queue, bool isDead)
+    {
+        var (limit, group) = (node.Parsed.GetValue(Limit) ?? 100, isDead ? Existing(queue, node.Parsed.GetValue(Group)) : null);
+        var form = JsonForm.Of(queue.Identity.Type, "value", await queue.Group.GetPeerLayoutAsync());
+        var rows = queue.Read(table => isDead ? JobReports.Dead(table, group, limit) : JobReports.Running(table, limit));
+        await WriteAsync(node, [.. rows.SelectMany(row => JobsText.Job(row, form, isDead, node.Json))], isDead ? "there are no dead letters" : "no job is running");
+        if (rows.Length == limit)
+            await node.Parsed.InvocationConfiguration.Error.WriteLineAsync("there may be more jobs; raise --limit to see them");
+    }
+
+    private static async Task OperateAsync(Node node, JobDriver queue, Verb verb, CancellationToken cancellation)
+    {
+        var group = Existing(queue, node.Parsed.GetValue(Group)) ?? "";
+        long[] numbers = [.. (node.Parsed.GetValue(Numbers) ?? []).Distinct().DefaultIfEmpty()];
+        var counts = await Task.WhenAll(numbers.Select(number => queue.OperateAsync(new Operation(verb, group, number, ""), cancellation).AsTask()));
+        var (done, total) = (verb == Verb.Requeue ? "requeued" : "removed", (long)counts.Sum());
+        await WriteAsync(node, [node.Json ? JsonLine.Of((done, total)) : $"{done} {total} dead {(total == 1 ? "letter" : "letters")}"], "");
+        if (numbers.Where((number, i) => number > 0 && counts[i] == 0).ToList() is [_, ..] missing)
+            throw new ToolException($"no dead letter has the number {string.Join(" or ", missing)}; see 'mosaik jobs dead'");
+    }
+
+    private static async Task RemoveGroupAsync(Node node, JobDriver queue, CancellationToken cancellation)
+    {
+        var group = Existing(queue, node.Parsed.GetRequiredValue(RetiredGroup)) ?? "";
+        try
+        {
+            await queue.OperateAsync(new Operation(Verb.RemoveGroup, group, 0, ""), cancellation);
+        }
+        catch (InvalidOperationException error)
+        {
+            throw new ToolException(error.Message);
+        }
+
+        if (queue.Read(table => table.FindGroup(group) is not null))
+            await node.Parsed.InvocationConfiguration.Error.WriteLineAsync("the group was emptied, but a node that lists it in ConsumerGroups has created it again");
+    }
+
+    private static string? Existing(JobDriver queue, string? group)
+    {
+        var names = queue.Read(static table => table.Groups.Select(static known => known.Name).ToList());
+        return group is null || names.Contains(group) ? group : throw new ToolException(
+            $"the work queue '{queue.Name}' has no consumer group '{group}'; its groups are: {string.Join(", ", names.DefaultIfEmpty("none"))}");
+    }
+
+    private static async Task WriteAsync(Node node, List<string> lines, string ifEmpty)
+    {
+        foreach (var line in lines)
+            await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(line);
+        if (lines.Count == 0)
+            await node.Parsed.InvocationConfiguration.Error.WriteLineAsync(ifEmpty);
+    }
+}

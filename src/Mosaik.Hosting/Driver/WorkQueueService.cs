@@ -1,0 +1,63 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Mosaik.Jobs;
+using Mosaik.Primitives;
+
+namespace Mosaik.Hosting.Driver;
+
+/// <summary>Runs the workers and recurring jobs of one queue.</summary>
+internal sealed class WorkQueueService<T>(IServiceProvider provider, NodePart part, WorkQueuePlan<T> plan) : EagerBackgroundService, IHostedLifecycleService
+{
+    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public override Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <summary>Starts after all hosted services, which may prepare what the handlers need, such as a database schema.</summary>
+    public async Task StartedAsync(CancellationToken cancellationToken)
+    {
+        // A release with a missing dependency must fail to start, instead of turning the backlog into dead letters.
+        var scope = provider.CreateAsyncScope();
+        await using (scope.ConfigureAwait(false))
+            plan.Workers.ForEach(worker => worker.Resolve(scope.ServiceProvider));
+        await base.StartAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Cancels the handlers before the web server drains its requests. <c>StopAsync</c> waits for them.</summary>
+    public Task StoppingAsync(CancellationToken cancellationToken) => StopAsync(new CancellationToken(canceled: true));
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    protected override Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        var queue = (WorkQueue<T>)part.Open(provider);
+        var workers = plan.Workers.Select(worker => queue.ProcessAsync((job, stop) => RunAsync(worker.Resolve, job, stop), worker.Options, stoppingToken));
+        return Task.WhenAll(workers.Concat(plan.Schedules.Select(schedule => schedule.RunAsync(queue, stoppingToken))).Select(ObserveAsync));
+    }
+
+    private async Task RunAsync(Func<IServiceProvider, IWorker<T>> resolve, Job<T> job, CancellationToken stop)
+    {
+        var scope = provider.CreateAsyncScope();
+        await using (scope.ConfigureAwait(false))
+            await resolve(scope.ServiceProvider).RunAsync(job, stop).ConfigureAwait(false);
+    }
+
+    private async Task ObserveAsync(Task work)
+    {
+        try
+        {
+            await work.WaitAsync(CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is MosaikException or InvalidOperationException)
+        {
+            HostingLog.WorkerStopped(provider.Logger, error, part.Name);
+        }
+    }
+}
+
+/// <summary>The workers and recurring jobs that the application has registered for a queue.</summary>
+internal sealed class WorkQueuePlan<T>
+{
+    public List<(WorkerOptions Options, Func<IServiceProvider, IWorker<T>> Resolve)> Workers { get; } = [];
+
+    public List<(string Name, Func<WorkQueue<T>, CancellationToken, Task> RunAsync)> Schedules { get; } = [];
+}

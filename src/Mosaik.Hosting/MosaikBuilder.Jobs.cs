@@ -1,0 +1,44 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Mosaik.Collections;
+using Mosaik.Hosting.Driver;
+using Mosaik.Jobs;
+
+namespace Mosaik.Hosting;
+
+/// <content>Work queues.</content>
+public sealed partial class MosaikBuilder
+{
+    /// <summary>Registers a durable <see cref="WorkQueue{T}"/> for background jobs or events. It requires <c>Mosaik:Replicas</c>.</summary>
+    /// <typeparam name="T">The type of the jobs' payload.</typeparam>
+    /// <param name="name">The name of the queue, which is also its service key.</param>
+    /// <param name="configure">Changes the options, after the settings in <c>Mosaik:Collections:NAME</c> have been applied.</param>
+    /// <returns>A builder that adds workers and recurring jobs to the queue.</returns>
+    public WorkQueueBuilder<T> AddWorkQueue<T>(string name, Func<WorkQueueOptions, WorkQueueOptions>? configure = null)
+    {
+        var plan = new WorkQueuePlan<T>();
+        Add("work queue", name, starter =>
+        {
+            var settings = OptionsOf(starter, name, static (CollectionOptions own) => own);
+            var options = new WorkQueueOptions
+            {
+                Secret = settings.Secret,
+                Safety = settings.Safety,
+                Format = settings.Format,
+                IsStored = settings.IsStored,
+                AllowBootstrap = settings.AllowBootstrap,
+                AllowEmptyStart = settings.AllowEmptyStart,
+                AffectsReadiness = settings.AffectsReadiness,
+            };
+            options = configure?.Invoke(options) ?? options;
+            options.Validate();
+
+            // The groups of this process must also receive a job that it enqueues before their workers have started.
+            var groups = options.ConsumerGroups.Union(plan.Workers.Select(static worker => worker.Options.ConsumerGroup), StringComparer.Ordinal);
+            return starter.Network.Jobs.WorkQueue<T>(name, options with { ConsumerGroups = [.. groups] });
+        });
+        var part = _plan.Parts[^1];
+        Services.AddSingleton<IHostedService>(provider => new WorkQueueService<T>(provider, part, plan));
+        return new WorkQueueBuilder<T>(Services, plan);
+    }
+}

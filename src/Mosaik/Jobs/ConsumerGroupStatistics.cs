@@ -1,0 +1,38 @@
+namespace Mosaik.Jobs;
+
+/// <summary>The backlog of a consumer group. Rates are averages over up to a minute.</summary>
+public sealed record ConsumerGroupStatistics
+{
+    /// <summary>Gets the name of the group. It is empty for jobs that were enqueued before any group existed.</summary>
+    public string Name { get; init; } = "";
+
+    /// <summary>Gets the number of processes that have a worker in the group.</summary>
+    public long Workers { get; init; }
+
+    /// <summary>Gets the number of jobs that are due, and wait for a worker or for their ordering key.</summary>
+    public long Waiting { get; init; }
+
+    /// <summary>Gets the number of jobs that are not yet due, including retries.</summary>
+    public long Delayed { get; init; }
+
+    /// <summary>Gets the number of jobs that workers hold.</summary>
+    public long Running { get; init; }
+
+    /// <summary>Gets the number of dead letters.</summary>
+    public long DeadLetters { get; init; }
+
+    /// <summary>Gets the number of jobs that the group has completed since it was created.</summary>
+    public long Completed { get; init; }
+
+    /// <summary>Gets how long the oldest waiting job has been due, or zero if no job waits.</summary>
+    public TimeSpan OldestAge { get; init; }
+
+    /// <summary>Gets the rate of new jobs.</summary>
+    public double EnqueuedPerSecond { get; init; }
+
+    /// <summary>Gets the rate of completed jobs.</summary>
+    public double CompletedPerSecond { get; init; }
+
+    /// <summary>Gets the rate of attempts that failed, could not be deserialized or were interrupted by a crash.</summary>
+    public double FailedPerSecond { get; init; }
+}

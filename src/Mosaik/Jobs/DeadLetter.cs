@@ -1,0 +1,42 @@
+using Mosaik.Collections;
+using Mosaik.Collections.Protocol.Values;
+using Mosaik.Jobs.Protocol;
+
+namespace Mosaik.Jobs;
+
+/// <summary>A job that has failed permanently in a consumer group. It stays in the queue until it is requeued or removed.</summary>
+/// <typeparam name="T">The type of the payload.</typeparam>
+public sealed class DeadLetter<T>
+{
+    private readonly JobRow _row;
+
+    internal DeadLetter(JobRow row, ValueCodec<T> values) => (_row, Values) = (row, values);
+
+    /// <summary>Gets the job's sequence number in the queue.</summary>
+    public long Number => _row.Job.Number;
+
+    /// <summary>Gets the consumer group in which the job has failed.</summary>
+    public string ConsumerGroup => _row.Group;
+
+    /// <summary>Gets the job's <see cref="JobOptions.Id"/>, or null.</summary>
+    public string? Id => _row.Id;
+
+    /// <summary>Gets the job's <see cref="JobOptions.Key"/>, or null.</summary>
+    public string? Key => _row.Key;
+
+    /// <summary>Gets the number of failed attempts.</summary>
+    public int Attempts => _row.Job.CountAttempts();
+
+    /// <summary>Gets the time at which the job became a dead letter.</summary>
+    public DateTimeOffset FailedAt => _row.Since;
+
+    /// <summary>Gets the first 2,000 characters of the last error.</summary>
+    public string Error => _row.Error;
+
+    internal ValueCodec<T> Values { get; }
+
+    /// <summary>Deserializes the payload.</summary>
+    /// <returns>A new object.</returns>
+    /// <exception cref="CollectionDecodingException">This release cannot deserialize the payload.</exception>
+    public T GetValue() => Values.Decode(_row.Payload, Number);
+}

@@ -1,0 +1,135 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Jobs.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.Jobs.Driver;
+
+// The calls of the application and of its handlers.
+internal sealed partial class JobDriver
+{
+    private Completion? _lastCall;
+
+    public ValueTask<int> EnqueueAsync(NewJob job, CancellationToken cancellationToken) =>
+        CallAsync(new Call(Context.Scheduler, cancellationToken) { Job = job }, cancellationToken);
+
+    public ValueTask<int> OperateAsync(Operation operation, CancellationToken cancellationToken) =>
+        CallAsync(new Call(Context.Scheduler, cancellationToken) { Operation = operation }, cancellationToken);
+
+    /// <summary>Runs a worker until it is canceled or the queue is closed, and until its handlers have returned.</summary>
+    public async Task ProcessAsync(JobWorker worker, CancellationToken cancellationToken)
+    {
+        lock (_lock)
+        {
+            ThrowIfClosed();
+            if (_session.Workers.Any(other => other.Offer.Group == worker.Offer.Group))
+                throw new InvalidOperationException(
+                    $"This node already has a worker in the consumer group \"{worker.Offer.Group}\" of the work queue \"{Name}\". "
+                    + "Raise its Concurrency, or use another ConsumerGroup.");
+            if (_session.Workers.Count == JobLimits.Groups)
+                throw TooManyGroups();
+            _session.AddWorker(worker);
+        }
+
+        _signal.Set();
+        using (cancellationToken.Register(() => Stop(worker)))
+            await worker.Stopped.WaitAsync(CancellationToken.None).ConfigureAwait(false);
+        if (worker.IsRejected)
+            throw TooManyGroups();
+        if (Volatile.Read(ref _end) is { } failure and not ObjectDisposedException)
+            throw failure;
+    }
+
+    /// <summary>Reports a result from within a handler, and waits until the queue has recorded it or the job is lost.</summary>
+    public ValueTask<bool> SettleAsync(JobExecution execution, Outcome outcome, TimeSpan delay, string error)
+    {
+        var settled = new Completion<bool>(Context.Scheduler);
+        lock (_lock)
+        {
+            if (!_session.Settle(execution.Attempt, outcome, delay, error))
+                throw new InvalidOperationException("The job already has a result. Call only one of CompleteAsync, PostponeAsync and FailAsync, before the handler returns.");
+            execution.Settled = settled;
+            if (execution.Attempt.IsLost)
+                settled.TrySetResult(false);
+        }
+
+        _signal.Set();
+        return settled.WaitAsync();
+    }
+
+    /// <summary>Reports the result of a handler that has returned, unless it has reported one itself.</summary>
+    public void Finish(LocalAttempt attempt, Outcome outcome, TimeSpan delay, string error)
+    {
+        lock (_lock)
+        {
+            _session.Settle(attempt, outcome, delay, error);
+            _session.OnHandlerReturned(attempt);
+            if (_end is not null)
+                Advance(Context.Now); // the loop has exited
+        }
+
+        _signal.Set();
+    }
+
+    private void Stop(JobWorker worker)
+    {
+        lock (_lock)
+            worker.IsStopping = true;
+        _signal.Set();
+    }
+
+    private Task WhenIdleAsync() => Group.IsOnline && _lastCall is { } last ? last.WaitAsync().AsTask() : Task.CompletedTask;
+
+    private async ValueTask<int> CallAsync(Call call, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        var isFutile = Options.WriteTimeout <= RetrySettings.DefaultTimeout && Group.IsAwaitingReplicas;
+        bool wakes;
+        lock (_lock)
+        {
+            ThrowIfClosed();
+            if (isFutile)
+                throw Offline(OfflineOutcome.NotSubmitted);
+            _session.Submit(call, Context.Now);
+            _lastCall = call.Done;
+
+            // While a command is in flight, the loop has nothing to do for a new call.
+            wakes = !_isSending || call.Result is not null || Options.WriteTimeout < CheckInterval;
+        }
+
+        if (wakes)
+            _signal.Set();
+        await call.Done.WaitAsync(cancellationToken).ConfigureAwait(false);
+        if (call.Result is >= 0 and int result)
+            return result;
+        cancellationToken.ThrowIfCancellationRequested();
+        throw call.Result switch
+        {
+            JobReply.Unknown => Offline(OfflineOutcome.Unknown),
+            JobReply.Full => new WorkQueueFullException(Name, GetStatistics()),
+            JobReply.TooManyGroups => TooManyGroups(),
+            JobReply.GroupInUse => new InvalidOperationException(
+                $"The consumer group \"{call.Operation?.Name}\" of the work queue \"{Name}\" still has workers. Stop them before you remove it."),
+            _ => Volatile.Read(ref _end) ?? Offline(OfflineOutcome.NotSubmitted),
+        };
+    }
+
+    private void ThrowIfClosed()
+    {
+        if (_isDisposing || _end is not null)
+            throw _end is null or ObjectDisposedException ? Disposed() : _end;
+    }
+
+    private GroupOfflineException<Unit> Offline(OfflineOutcome outcome) =>
+        new(Group.Id, [], outcome, Group.IsOnline ? OfflineReason.ForwardTimeout : OfflineReason.NoLeader, null, Group.MissingVoters);
+
+    private InvalidOperationException TooManyGroups() => new(
+        $"The work queue \"{Name}\" has reached the limit of {JobLimits.Groups} consumer groups. Remove unused ones with 'mosaik jobs remove-group'.");
+
+    private sealed class Call(TaskScheduler scheduler, CancellationToken cancellationToken) : JobRequest
+    {
+        public Completion Done { get; } = new(scheduler);
+
+        public override bool IsCanceled => cancellationToken.IsCancellationRequested;
+    }
+}

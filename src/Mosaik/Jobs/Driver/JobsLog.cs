@@ -1,0 +1,41 @@
+using Microsoft.Extensions.Logging;
+
+namespace Mosaik.Jobs.Driver;
+
+/// <summary>What work queues log: event ids 55xx.</summary>
+internal static partial class JobsLog
+{
+    [LoggerMessage(5500, LogLevel.Warning, "Work queue {Queue}: attempt {Attempt} of job {Job} failed in consumer group {ConsumerGroup}. The job is retried in {Delay}.")]
+    public static partial void Retrying(ILogger logger, Exception error, string queue, int attempt, long job, string consumerGroup, TimeSpan delay);
+
+    [LoggerMessage(5501, LogLevel.Error,
+        "Work queue {Queue}: job {Job} is a dead letter in consumer group {ConsumerGroup} after attempt {Attempt}, and will not run again. "
+        + "Inspect it with 'mosaik jobs dead', then requeue or remove it.")]
+    public static partial void DeadLetter(ILogger logger, Exception? error, string queue, long job, string consumerGroup, int attempt);
+
+    [LoggerMessage(5502, LogLevel.Warning,
+        "Work queue {Queue}: this release cannot deserialize job {Job}, and has returned it for another worker. "
+        + "The job becomes a dead letter if no worker can read it within about an hour.")]
+    public static partial void Unreadable(ILogger logger, Exception error, string queue, long job);
+
+    [LoggerMessage(5503, LogLevel.Warning,
+        "Work queue {Queue}: job {Job} was canceled, because this node could not renew its lease or has left the queue. The job may run again on another node.")]
+    public static partial void Lost(ILogger logger, string queue, long job);
+
+    [LoggerMessage(5504, LogLevel.Warning,
+        "Work queue {Queue}: the handler of job {Job} threw an exception after it was canceled or had reported a result. The exception is not counted as a failed attempt.")]
+    public static partial void HandlerFailedLate(ILogger logger, Exception error, string queue, long job);
+
+    [LoggerMessage(5505, LogLevel.Warning, "Work queue {Queue}: the recurring job {Name} could not be enqueued. This node tries again, so the job will run late.")]
+    public static partial void OccurrenceDelayed(ILogger logger, Exception error, string queue, string name);
+
+    [LoggerMessage(5506, LogLevel.Warning,
+        "Work queue {Queue}: node {Node} has not renewed its lease, so it has crashed or is unreachable. "
+        + "Its {Jobs} jobs run again, except for {DeadLetters} that have reached MaxCrashes and become dead letters.")]
+    public static partial void LeaseExpired(ILogger logger, string queue, string node, int jobs, int deadLetters);
+
+    [LoggerMessage(5507, LogLevel.Warning,
+        "Work queue {Queue} is kept in memory only, so its jobs are lost if a majority of its voters stops. Set a data directory (Mosaik:DataDirectory), "
+        + "or set IsStored to false to accept that.")]
+    public static partial void NotStored(ILogger logger, string queue);
+}

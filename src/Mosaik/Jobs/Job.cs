@@ -1,0 +1,66 @@
+using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Protocol;
+
+namespace Mosaik.Jobs;
+
+/// <summary>One attempt of a job, as its handler receives it.</summary>
+/// <typeparam name="T">The type of the payload.</typeparam>
+public sealed class Job<T>
+{
+    private readonly JobExecution? _execution;
+
+    /// <summary>Creates a job that belongs to no queue, for unit tests of a handler. Its methods do nothing and return true.</summary>
+    /// <param name="value">The payload.</param>
+    public Job(T value) => Value = value;
+
+    internal Job(JobExecution execution, T value)
+    {
+        var body = new JobBody(execution.Job.Body);
+        (_execution, Value, Id, Key) = (execution, value, JobBody.TextOf(body.Id), JobBody.TextOf(body.Key));
+        (Number, Attempt, FencingToken) = (execution.Job.Number, execution.Job.CountAttempts() + 1, execution.Attempt.Assignment.Token);
+    }
+
+    /// <summary>Gets the payload.</summary>
+    public T Value { get; }
+
+    /// <summary>Gets the job's sequence number in the queue, which is the same in all attempts and consumer groups.</summary>
+    public long Number { get; init; }
+
+    /// <summary>Gets the job's <see cref="JobOptions.Id"/>, or null.</summary>
+    public string? Id { get; init; }
+
+    /// <summary>Gets the job's <see cref="JobOptions.Key"/>, or null. The key of a recurring job is its name.</summary>
+    public string? Key { get; init; }
+
+    /// <summary>Gets the number of this attempt, from 1. Exceptions and crashes increase it; a graceful shutdown does not.</summary>
+    public int Attempt { get; init; } = 1;
+
+    /// <summary>
+    /// Gets a number that increases with every delivery of any job in the queue. A store that rejects lower tokens is safe from a stalled
+    /// process that continues after its job was given to another worker.
+    /// </summary>
+    public long FencingToken { get; init; }
+
+    /// <summary>Completes the job now, and waits until a quorum has recorded that. Most handlers simply return instead.</summary>
+    /// <returns>True if the result is recorded. False if this process has lost its lease, so that the job may run again.</returns>
+    /// <exception cref="InvalidOperationException">The job already has a result.</exception>
+    public ValueTask<bool> CompleteAsync() => _execution?.SettleAsync(Outcome.Completed) ?? new(true);
+
+    /// <summary>Returns the job to the queue without counting the attempt, for example to honor a <c>Retry-After</c> header.</summary>
+    /// <param name="delay">The time until the job runs again. Later jobs with the same key wait too.</param>
+    /// <inheritdoc cref="CompleteAsync" path="/returns|/exception"/>
+    public ValueTask<bool> PostponeAsync(TimeSpan delay)
+    {
+        JobOptions.CheckDelay(delay, nameof(delay));
+        return _execution?.SettleAsync(Outcome.Returned, delay) ?? new(true);
+    }
+
+    /// <summary>Makes the job a dead letter without further retries.</summary>
+    /// <param name="reason">The error that operators see. The first 2,000 characters are stored.</param>
+    /// <inheritdoc cref="CompleteAsync" path="/returns|/exception"/>
+    public ValueTask<bool> FailAsync(string reason)
+    {
+        ArgumentNullException.ThrowIfNull(reason);
+        return _execution?.SettleAsync(Outcome.Dead, error: reason) ?? new(true);
+    }
+}

@@ -1,0 +1,132 @@
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>The jobs of one consumer group that no worker holds, and the ownership of its ordering keys.</summary>
+/// <remarks>A job that becomes due takes its key, or is blocked behind the key's owner. It owns the key through all its retries.</remarks>
+internal sealed class Backlog(GroupTotals totals)
+{
+    private readonly PriorityQueue<StoredJob, StoredJob> _delayed = new(StoredJob.ByDueTime), _ready = new(StoredJob.ByDueTime);
+    private readonly HashSet<byte[]> _ownedKeys = new(JobBody.ByKey);
+    private readonly Dictionary<byte[], Queue<StoredJob>> _blocked = new(JobBody.ByKey);
+    private int _blockedCount;
+
+    public GroupTotals Totals { get; } = totals;
+
+    public string Name => Totals.Name;
+
+    /// <summary>The jobs that are ready, and have been held by a process whose lease expired.</summary>
+    public SortedSet<StoredJob> Interrupted { get; } = new(StoredJob.ByDueTime);
+
+    public SortedDictionary<long, StoredJob> Dead { get; } = [];
+
+    public bool HasReady => _ready.Count > 0;
+
+    public int Waiting => _ready.Count + _blockedCount + Interrupted.Count;
+
+    public int Delayed => _delayed.Count;
+
+    public long NextDue => DueOf(_delayed);
+
+    /// <summary>When the longest-waiting job became due, or <see cref="long.MaxValue"/>.</summary>
+    public long OldestDue => _blocked.Values.Select(static line => line.Peek().DueAt).Append(DueOf(_ready)).Append(Interrupted.Min?.DueAt ?? long.MaxValue).Min();
+
+    public void Add(StoredJob job, long now)
+    {
+        // A job must not overtake the due jobs that Promote has left for the next command.
+        if (job.DueAt > now || NextDue <= now)
+            _delayed.Enqueue(job, job);
+        else
+            Admit(job);
+    }
+
+    /// <summary>Makes a bounded number of due jobs ready.</summary>
+    public void Promote(long now, int limit)
+    {
+        for (var i = 0; i < limit && NextDue <= now; i++)
+            Admit(Take(_delayed));
+    }
+
+    public StoredJob TakeReady() => Take(_ready);
+
+    /// <summary>Passes the key of a completed or dead job to the next job that waits for it.</summary>
+    public void ReleaseKey(StoredJob job)
+    {
+        if (!HasKey(job) || !_ownedKeys.Remove(job.Body) || !_blocked.Remove(job.Body, out var line))
+            return;
+        var next = line.Dequeue();
+        _blockedCount--;
+        if (line.Count > 0)
+            _blocked.Add(next.Body, line); // the old entry would keep the finished job's body alive
+        Admit(next);
+    }
+
+    /// <summary>Returns false if another job owns the key.</summary>
+    public bool TryOwnKey(StoredJob job) => !HasKey(job) || _ownedKeys.Add(job.Body);
+
+    /// <summary>Copies the references to all jobs. Blocked jobs keep their order.</summary>
+    public (JobPlace Place, StoredJob[] Jobs)[] Copy() =>
+    [
+        (JobPlace.Delayed, [.. _delayed.UnorderedItems.Select(static item => item.Element)]),
+        (JobPlace.Ready, [.. _ready.UnorderedItems.Select(static item => item.Element), .. Interrupted]),
+        (JobPlace.Blocked, [.. _blocked.Values.SelectMany(static line => line)]),
+        (JobPlace.Dead, [.. Dead.Values]),
+    ];
+
+    /// <summary>Adds a job of a snapshot.</summary>
+    public void Restore(JobPlace place, StoredJob job)
+    {
+        if (place == JobPlace.Ready || (place == JobPlace.Delayed && job.History is not null))
+            TryOwnKey(job);
+        if (place == JobPlace.Delayed)
+            _delayed.Enqueue(job, job);
+        else if (place == JobPlace.Ready)
+            MakeReady(job);
+        else if (place == JobPlace.Blocked)
+            Block(job);
+        else
+            Dead.Add(job.Number, job);
+    }
+
+    private static bool HasKey(StoredJob job) => !new JobBody(job.Body).Key.IsEmpty;
+
+    private static long DueOf(PriorityQueue<StoredJob, StoredJob> heap) => heap.TryPeek(out var first, out _) ? first.DueAt : long.MaxValue;
+
+    private static StoredJob Take(PriorityQueue<StoredJob, StoredJob> heap)
+    {
+        var job = heap.Dequeue();
+        if (heap is { Count: 0, Capacity: > 4 * JobLimits.BatchItems })
+            heap.TrimExcess();
+        return job;
+    }
+
+    private void Admit(StoredJob job)
+    {
+        if (job.History is not null || TryOwnKey(job))
+            MakeReady(job);
+        else
+            Block(job);
+    }
+
+    private void MakeReady(StoredJob job)
+    {
+        if (job.History?.Crashes > 0)
+            Interrupted.Add(job);
+        else
+            _ready.Enqueue(job, job);
+    }
+
+    private void Block(StoredJob job)
+    {
+        if (!_blocked.TryGetValue(job.Body, out var line))
+            _blocked.Add(job.Body, line = new Queue<StoredJob>(1));
+        line.Enqueue(job);
+        _blockedCount++;
+    }
+}
+
+internal enum JobPlace : byte
+{
+    Delayed,
+    Ready,
+    Blocked,
+    Dead,
+}

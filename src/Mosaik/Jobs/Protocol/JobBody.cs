@@ -1,0 +1,51 @@
+using System.Text;
+using Mosaik.Postcard;
+
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>The immutable content of a job, in one array so that a backlog needs little memory. An empty header is absent.</summary>
+internal readonly ref struct JobBody
+{
+    private const int MaxHeaderBytes = 3 * JobLimits.TextLength;
+
+    public readonly ReadOnlySpan<byte> Id, Key, TraceParent, TraceState, Payload;
+
+    private readonly bool _isValid;
+
+    public JobBody(byte[] bytes)
+    {
+        var reader = new PostcardReader(bytes);
+        _isValid = reader.TryReadBytes(MaxHeaderBytes, out Id) && reader.TryReadBytes(MaxHeaderBytes, out Key)
+            && reader.TryReadBytes(MaxHeaderBytes, out TraceParent) && reader.TryReadBytes(MaxHeaderBytes, out TraceState);
+        Payload = reader.Unread;
+    }
+
+    /// <summary>Compares bodies by their ordering key.</summary>
+    public static IEqualityComparer<byte[]> ByKey { get; } = EqualityComparer<byte[]>.Create(
+        static (one, other) => new JobBody(one ?? []).Key.SequenceEqual(new JobBody(other ?? []).Key),
+        static body =>
+        {
+            var hash = default(HashCode);
+            hash.AddBytes(new JobBody(body).Key);
+            return hash.ToHashCode();
+        });
+
+    public static bool IsValid(byte[] bytes) => new JobBody(bytes) is { _isValid: true, Payload.Length: <= JobLimits.PayloadBytes };
+
+    public static string? TextOf(ReadOnlySpan<byte> header) => header.IsEmpty ? null : Encoding.UTF8.GetString(header);
+
+    public static byte[] Encode(ReadOnlySpan<byte> payload, string? id = null, string? key = null, string? traceParent = null, string? traceState = null)
+    {
+        var writer = new PostcardWriter(stackalloc byte[256]);
+        try
+        {
+            foreach (var header in (ReadOnlySpan<string?>)[id, key, traceParent, traceState])
+                writer.WriteString(header);
+            return [.. writer.Written, .. payload];
+        }
+        finally
+        {
+            writer.Dispose();
+        }
+    }
+}

@@ -1,0 +1,91 @@
+using System.Runtime.InteropServices;
+using Mosaik.Groups.Protocol.Calls;
+using PolyType;
+
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>The only command of a work queue: everything that one process has to submit (docs/protocol/jobs.md#commands).</summary>
+/// <remarks>Settings travel with the requests that they govern, so releases with different settings can share a queue.</remarks>
+[GenerateShape]
+internal sealed partial record JobCommand(
+    CommandNumber Number, Presence Presence, Admission Admission, Settlement[] Settlements, NewJob[] Jobs, Operation[] Operations, Expiration[] Expirations)
+{
+    /// <summary>Whether the command is within the bounds that the state machine relies on.</summary>
+    public bool IsValid() =>
+        Presence is { Node.Length: <= JobLimits.NameLength, Offers.Length: <= JobLimits.Groups, Renewal: >= 0 and <= long.MaxValue / 2 }
+        && Presence.LeaseMs is > 0 and <= JobLimits.LeaseMs
+        && Array.TrueForAll(Presence.Offers, static offer => IsName(offer.Group) && offer.Slots is >= 0 and <= JobLimits.Concurrency)
+        && Presence.Offers.DistinctBy(static offer => offer.Group, StringComparer.Ordinal).Count() == Presence.Offers.Length
+        && Admission is { Groups.Length: <= JobLimits.Groups, IdWindowMs: >= 0 and <= JobLimits.DelayMs } && Array.TrueForAll(Admission.Groups, IsName)
+        && Math.Max(Math.Max(Settlements.Length, Jobs.Length), Operations.Length) <= JobLimits.BatchItems
+        && Array.TrueForAll(Settlements, static item => item is { Outcome: <= Outcome.Declined, DelayMs: >= 0 and <= JobLimits.DelayMs, Error.Length: <= JobLimits.ErrorLength })
+        && Array.TrueForAll(Jobs, static job => job.DelayMs is >= 0 and <= JobLimits.DelayMs && JobBody.IsValid(job.Body)
+            && job.Occurrence is null or { Name.Length: <= JobLimits.NameLength, Definition.Length: <= JobLimits.TextLength, At: >= 0 })
+        && Array.TrueForAll(Operations, static item => item is { Verb: <= Verb.AddSchedule, Name.Length: <= JobLimits.NameLength, Definition.Length: <= JobLimits.TextLength });
+
+    // The handle also rejects invisible characters. That check depends on the runtime's Unicode version, so replicas must not repeat it.
+    private static bool IsName(string text) => text.Length is > 0 and <= JobLimits.NameLength;
+}
+
+/// <summary>Renews the sender's lease, and replaces its list of workers.</summary>
+/// <param name="Node">The name of the sender, for operators.</param>
+/// <param name="Renewal">The sender's monotonic time in ticks.</param>
+/// <param name="LeaseMs">The duration of its lease.</param>
+/// <param name="Offers">Its workers.</param>
+internal sealed record Presence(string Node, long Renewal, long LeaseMs, Offer[] Offers);
+
+/// <summary>A worker, which may hold up to <c>Slots</c> jobs of a consumer group.</summary>
+internal readonly record struct Offer(string Group, int Slots, int MaxCrashes);
+
+/// <summary>The sender's settings for new jobs, and the consumer groups that must exist.</summary>
+internal sealed record Admission(long MaxBytes, long IdWindowMs, string[] Groups);
+
+/// <summary>The result of the attempt with a fencing token.</summary>
+internal readonly record struct Settlement(long Token, Outcome Outcome, long DelayMs, string Error);
+
+/// <summary>A job to enqueue. <c>Occurrence</c> is null unless the job is recurring.</summary>
+internal readonly record struct NewJob(byte[] Body, long DelayMs, Occurrence? Occurrence);
+
+/// <summary>A point in time of a recurring job. <c>Definition</c> is the text of its schedule.</summary>
+internal sealed record Occurrence(string Name, string Definition, long At);
+
+/// <summary>An administrative request. For dead letters, an empty name selects all consumer groups and the number 0 selects all jobs.</summary>
+internal sealed record Operation(Verb Verb, string Name, long Number, string Definition);
+
+/// <summary>Expires a lease, unless it was renewed after the named renewal.</summary>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct Expiration(ulong Session, long Renewal);
+
+/// <summary>One result for each settlement, job and operation of a command, in that order.</summary>
+[GenerateShape]
+internal sealed partial record JobReply(int[] Results)
+{
+    /// <summary>The job is a duplicate, the settlement is stale, or the operation matched nothing.</summary>
+    public const int Ignored = 0;
+
+    public const int Accepted = 1, Full = -1, TooManyGroups = -2, GroupInUse = -3;
+
+    /// <summary>Results that a session produces itself when a request times out.</summary>
+    public const int NotSubmitted = -4, Unknown = -5;
+}
+
+internal enum Outcome : byte
+{
+    Completed,
+    Retry,
+    Dead,
+
+    /// <summary>The job was not started, was canceled or was postponed. The attempt is not counted.</summary>
+    Returned,
+
+    /// <summary>The worker's release cannot deserialize the job. The attempt is not counted.</summary>
+    Declined,
+}
+
+internal enum Verb : byte
+{
+    Requeue,
+    Remove,
+    RemoveGroup,
+    AddSchedule,
+}

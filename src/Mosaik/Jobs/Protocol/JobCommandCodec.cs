@@ -1,0 +1,19 @@
+using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Primitives;
+
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>Postcard with a check of the bounds, so that the leader rejects a command that the state machine could not apply.</summary>
+internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
+{
+    private readonly PostcardDatumCodec<JobCommand> _postcard = new();
+
+    public static JobCommandCodec Instance { get; } = new();
+
+    /// <inheritdoc/>
+    public void Encode(JobCommand datum, IBufferWriter<byte> writer) => _postcard.Encode(datum, writer);
+
+    /// <inheritdoc/>
+    public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out JobCommand datum) => _postcard.TryDecode(payload, out datum) && datum.IsValid();
+}

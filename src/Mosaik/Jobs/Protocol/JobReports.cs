@@ -1,0 +1,57 @@
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>Describes a work queue for operators.</summary>
+internal static class JobReports
+{
+    public static ConsumerGroupStatistics[] Statistics(JobTableCore table, long now) =>
+        [.. table.Groups.Select(group => StatisticsOf(table, group, Math.Max(now, table.Time)))];
+
+    /// <summary>The longest-running jobs.</summary>
+    public static JobRow[] Running(JobTableCore table, int limit) =>
+    [
+        .. table.Holders.SelectMany(static holder => holder.Running.Values, static (holder, attempt) => (holder.Presence.Node, Attempt: attempt))
+            .OrderBy(static item => item.Attempt.Token).Take(limit)
+            .Select(static item => new JobRow(item.Attempt.Group, item.Attempt.Job, DateTimeOffset.FromUnixTimeMilliseconds(item.Attempt.StartedAt), item.Node)),
+    ];
+
+    /// <summary>The first dead letters by number, of one consumer group or of all.</summary>
+    public static JobRow[] Dead(JobTableCore table, string? group, int limit) =>
+    [
+        .. table.Groups.Where(backlog => group is null || backlog.Name == group)
+            .SelectMany(backlog => backlog.Dead.Values.Take(limit), static (backlog, job) => new JobRow(backlog.Name, job, DateTimeOffset.FromUnixTimeMilliseconds(job.DueAt), ""))
+            .OrderBy(static row => row.Job.Number).Take(limit),
+    ];
+
+    private static ConsumerGroupStatistics StatisticsOf(JobTableCore table, Backlog group, long now)
+    {
+        var totals = group.Totals with { };
+        totals.Sample(now);
+        var seconds = Math.Max(1, (now - totals.Older.At) / 1000.0);
+        return new ConsumerGroupStatistics
+        {
+            Name = group.Name,
+            Workers = table.Holders.Count(holder => holder.OfferFor(group.Name) is not null),
+            Waiting = group.Waiting,
+            Delayed = group.Delayed,
+            Running = table.Holders.Sum(holder => holder.CountRunning(group.Name)),
+            DeadLetters = group.Dead.Count,
+            Completed = totals.Completed,
+            OldestAge = TimeSpan.FromMilliseconds(now - Math.Min(now, group.OldestDue)),
+            EnqueuedPerSecond = (totals.Enqueued - totals.Older.Enqueued) / seconds,
+            CompletedPerSecond = (totals.Completed - totals.Older.Completed) / seconds,
+            FailedPerSecond = (totals.Failed - totals.Older.Failed) / seconds,
+        };
+    }
+}
+
+/// <summary>A running job with its node, or a dead letter.</summary>
+internal sealed record JobRow(string Group, StoredJob Job, DateTimeOffset Since, string Node)
+{
+    public string? Id => JobBody.TextOf(new JobBody(Job.Body).Id);
+
+    public string? Key => JobBody.TextOf(new JobBody(Job.Body).Key);
+
+    public ReadOnlySpan<byte> Payload => new JobBody(Job.Body).Payload;
+
+    public string Error => Job.History?.Error ?? "";
+}

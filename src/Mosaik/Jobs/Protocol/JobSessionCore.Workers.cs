@@ -1,0 +1,119 @@
+namespace Mosaik.Jobs.Protocol;
+
+// The workers of this process. Their jobs are derived from the replica's state, so a snapshot needs no special handling.
+internal sealed partial class JobSessionCore
+{
+    private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(5);
+
+    private readonly List<LocalWorker> _workers = [];
+    private readonly List<LocalAttempt> _attempts = [];
+    private readonly HashSet<long> _tokens = [];
+    private readonly Queue<LocalAttempt> _settling = [];
+    private bool _hasNews;
+
+    public IReadOnlyList<LocalWorker> Workers => _workers;
+
+    private TimeSpan NextWorkerDeadline => _workers.Select(static worker => worker.LeavesAt ?? TimeSpan.MaxValue)
+        .Append(_attempts.Exists(CanBeLost) ? _leases.ValidUntil : TimeSpan.MaxValue).Min();
+
+    /// <summary>Adds a worker. The process must have no other worker in its consumer group.</summary>
+    public void AddWorker(LocalWorker worker) => _workers.Add(worker);
+
+    /// <summary>Reports the result of an attempt. Returns false if it already has one.</summary>
+    public bool Settle(LocalAttempt attempt, Outcome outcome, TimeSpan delay = default, string error = "")
+    {
+        if (attempt.Settlement is not null)
+            return false;
+        attempt.Settlement = new Settlement(attempt.Assignment.Token, outcome, (long)Math.Ceiling(delay.TotalMilliseconds), error);
+        _settling.Enqueue(attempt);
+        return true;
+    }
+
+    /// <summary>Frees the slot of a handler that has returned. A job without a result goes back to the queue.</summary>
+    public void OnHandlerReturned(LocalAttempt attempt)
+    {
+        Settle(attempt, Outcome.Returned);
+        attempt.Worker?.Executing -= 1;
+        attempt.Worker = null;
+    }
+
+    private static bool CanBeLost(LocalAttempt attempt) => attempt is { Worker: not null, IsLost: false, IsAccepted: not true };
+
+    // A handler that continues after it has lost its job still occupies a slot.
+    private IEnumerable<Offer> Offers() => _workers.Where(static worker => !worker.IsStopping).Select(worker =>
+        worker.Offer with { Slots = worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt is { IsHeld: false, IsLost: true }) });
+
+    private void AdvanceWorkers(TimeSpan now)
+    {
+        if (_hasNews)
+            ReadAssignments();
+        var (isValid, isFresh) = (now < _leases.ValidUntil, now < _leases.FreshUntil);
+        foreach (var attempt in _attempts)
+        {
+            if (attempt.Worker is { } worker)
+                CancelIfNeeded(attempt, worker, isValid);
+            else if (attempt is { IsHeld: true, Settlement: null })
+                TryStart(attempt, isFresh);
+        }
+
+        _attempts.RemoveAll(attempt => attempt is { IsHeld: false, Worker: null } && _tokens.Remove(attempt.Assignment.Token));
+        foreach (var worker in _workers.FindAll(static worker => worker is { IsStopping: true, Executing: 0 }))
+        {
+            worker.LeavesAt ??= now + LeaveTimeout;
+            if (now < worker.LeavesAt && IsRegistered(worker.Offer.Group))
+                continue;
+            _workers.Remove(worker);
+            Effects.Stopped.Add(worker);
+        }
+    }
+
+    private void ReadAssignments()
+    {
+        _hasNews = false;
+        var running = Table.FindHolder(_id)?.Running;
+        foreach (var attempt in _attempts)
+            attempt.IsHeld = running?.ContainsKey(attempt.Assignment.Token) == true;
+        foreach (var assignment in running?.Values ?? [])
+        {
+            if (_tokens.Add(assignment.Token))
+                _attempts.Add(new LocalAttempt(assignment));
+        }
+    }
+
+    private void CancelIfNeeded(LocalAttempt attempt, LocalWorker worker, bool isLeaseValid)
+    {
+        var isRevoked = attempt is { IsHeld: false, Settlement: null } or { IsAccepted: false };
+        var isLost = CanBeLost(attempt) && (isRevoked || !isLeaseValid);
+        if (!isLost && (attempt.IsCanceled || !worker.IsStopping))
+            return;
+        (attempt.IsCanceled, attempt.IsLost) = (true, isLost);
+        Effects.Canceled.Add(attempt);
+    }
+
+    private void TryStart(LocalAttempt attempt, bool isLeaseFresh)
+    {
+        if (_workers.Find(worker => worker.Offer.Group == attempt.Assignment.Group) is not { IsStopping: false } worker)
+        {
+            Settle(attempt, Outcome.Returned);
+        }
+        else if (isLeaseFresh && worker.Executing < worker.Offer.Slots)
+        {
+            attempt.Worker = worker;
+            worker.Executing++;
+            Effects.Started.Add(attempt);
+        }
+    }
+
+    private bool IsRegistered(string group) => _inFlight?.Presence.Offers.Any(offer => offer.Group == group) == true
+        || (Table.FindHolder(_id) is { } own && (own.OfferFor(group) is not null || own.CountRunning(group) > 0));
+
+    private void OnSettled(ReadOnlySpan<int> results)
+    {
+        foreach (var result in results)
+        {
+            var attempt = _settling.Dequeue();
+            attempt.IsAccepted = result == JobReply.Accepted;
+            Effects.Settled.Add(attempt);
+        }
+    }
+}

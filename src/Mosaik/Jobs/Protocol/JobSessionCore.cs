@@ -1,0 +1,151 @@
+using Mosaik.Groups;
+using Mosaik.Postcard;
+
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>
+/// One process's side of a work queue (docs/protocol/jobs.md#sessions): it batches calls and results into commands, renews its lease, and
+/// starts and cancels the jobs that its replica assigns to it. All times are monotonic.
+/// </summary>
+/// <remarks>
+/// The driver calls <see cref="Advance"/> after every input and at <see cref="NextDeadline"/>. At <see cref="NextCommand"/> it takes a
+/// command, retries it until it is applied, and then calls <see cref="OnExecuted"/>.
+/// </remarks>
+internal sealed partial class JobSessionCore
+{
+    private static readonly TimeSpan MinTickInterval = TimeSpan.FromMilliseconds(10);
+
+    private readonly ulong _id;
+    private readonly SessionSettings _settings;
+    private readonly LeaseTracker _leases;
+    private readonly RequestQueue _requests;
+    private JobCommand? _inFlight;
+    private ulong _lastNumber;
+    private long _lastRenewal;
+    private TimeSpan _appliedAt;
+
+    // Null unless this node leads. After an outage, the holders that are still alive get time to renew before their leases expire.
+    private TimeSpan? _expiresFrom;
+
+    public JobSessionCore(ulong id, SessionSettings settings)
+    {
+        (_id, _settings) = (id, settings);
+        _leases = new LeaseTracker(id, settings.Lease);
+        _requests = new RequestQueue(settings.Admission.MaxBytes, settings.Timeout, Effects.Answered);
+    }
+
+    /// <summary>The local replica.</summary>
+    public JobTableCore Table { get; private set; } = new();
+
+    public JobEffects Effects { get; } = new();
+
+    public TimeSpan NextDeadline => Min(_requests.NextDeadline, NextWorkerDeadline);
+
+    /// <summary>When this process has a command to send. Only the leader sends commands for expirations and delayed jobs.</summary>
+    public TimeSpan NextCommand
+    {
+        get
+        {
+            if (_inFlight is not null)
+                return TimeSpan.MaxValue;
+            var own = Table.FindHolder(_id);
+            if (_settling.Count > 0 || !Offers().SequenceEqual(own?.Presence.Offers ?? []))
+                return TimeSpan.Zero;
+            var next = Min(_requests.NextSend(Table), own is null ? TimeSpan.MaxValue : _leases.RenewAt);
+            if (_expiresFrom is not { } from)
+                return next;
+            if (Table.NextDue is not long.MaxValue and var due)
+                next = Min(next, _appliedAt + Max(MinTickInterval, TimeSpan.FromMilliseconds(Math.Clamp(due - Table.Time, 0, JobLimits.LeaseMs))));
+            return Min(next, Max(from, _leases.NextExpiration));
+        }
+    }
+
+    /// <summary>Applies a committed command of any process to the local replica.</summary>
+    public void Apply(JobCommand command, long time, TimeSpan now)
+    {
+        Table.Apply(command, time);
+        _appliedAt = now;
+        Track(command.Number.Session, now);
+        foreach (var expiration in command.Expirations)
+            Track(expiration.Session, now);
+    }
+
+    /// <summary>Replaces the local replica with one that was loaded from a snapshot.</summary>
+    public void Install(JobTableCore table, TimeSpan now)
+    {
+        (Table, _appliedAt, _hasNews) = (table, now, true);
+        _leases.Clear();
+        foreach (var holder in table.Holders)
+            Track(holder.Session, now);
+    }
+
+    public void Submit(JobRequest request, TimeSpan now) => _requests.Add(request, now);
+
+    public void Advance(TimeSpan now, bool isLeader)
+    {
+        _expiresFrom = isLeader ? _expiresFrom ?? now + (_settings.Lease / 4) : null;
+        _requests.Expire(now);
+        AdvanceWorkers(now);
+    }
+
+    public JobCommand TakeCommand(TimeSpan now)
+    {
+        _lastRenewal = Math.Max(_lastRenewal + 1, now.Ticks);
+        var (jobs, operations) = _requests.Take(Table, now);
+        return _inFlight = new JobCommand(
+            Table.Sessions.Stamp(_id, ++_lastNumber),
+            new Presence(_settings.Node, _lastRenewal, (long)Math.Ceiling(_settings.Lease.TotalMilliseconds), [.. Offers()]),
+            _settings.Admission,
+            [.. _settling.Take(JobLimits.BatchItems).Select(static attempt => attempt.Settlement.GetValueOrDefault())],
+            jobs,
+            operations,
+            now >= _expiresFrom ? [.. _leases.GetExpired(now).Select(static lease => new Expiration(lease.Holder, lease.Renewal.Ticks))] : []);
+    }
+
+    /// <summary>Handles the reply to the command in flight, which the local replica has applied.</summary>
+    public void OnExecuted(TimeSpan now)
+    {
+        if (_inFlight is not { } command)
+            return;
+        _inFlight = null;
+        if (Table.Sessions.ReplyTo(command.Number) is not { } reply)
+        {
+            _requests.OnResults([], now); // the settlements are sent again, which is harmless
+            return;
+        }
+
+        var results = PostcardSerializer.Default.Decode<JobReply>(reply).Results;
+        OnSettled(results.AsSpan(0, command.Settlements.Length));
+        _requests.OnResults(results.AsSpan(command.Settlements.Length), now);
+        foreach (var worker in _workers)
+        {
+            if (Table.FindHolder(_id)?.OfferFor(worker.Offer.Group) is not null && Table.FindGroup(worker.Offer.Group) is null)
+                worker.IsStopping = worker.IsRejected = true;
+        }
+    }
+
+    /// <summary>Fails all calls and cancels all handlers, because the group has stopped on this node.</summary>
+    public void Close()
+    {
+        _requests.Expire(TimeSpan.MaxValue);
+        foreach (var worker in _workers)
+            (worker.IsStopping, worker.LeavesAt) = (true, TimeSpan.Zero);
+        AdvanceWorkers(TimeSpan.MaxValue);
+    }
+
+    private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
+
+    private static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;
+
+    private void Track(ulong session, TimeSpan now)
+    {
+        _hasNews = true;
+        if (Table.FindHolder(session)?.Presence is { } presence)
+            _leases.OnRenewed(session, TimeSpan.FromTicks(presence.Renewal), TimeSpan.FromMilliseconds(presence.LeaseMs), now);
+        else
+            _leases.Remove(session);
+    }
+}
+
+/// <summary>The settings of a process.</summary>
+internal sealed record SessionSettings(string Node, TimeSpan Lease, TimeSpan Timeout, Admission Admission);

@@ -1,0 +1,113 @@
+using Mosaik.Postcard;
+using PolyType;
+
+namespace Mosaik.Jobs.Protocol;
+
+// Snapshots (docs/protocol/jobs.md#snapshots).
+internal sealed partial class JobTableCore
+{
+    private const int PieceBytes = 256 * 1024;
+
+    /// <summary>Copies the references to all jobs now, and serializes them as the chunks are read.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> Save()
+    {
+        var head = new SavedHead(Time, _lastNumber, _lastToken, [.. _groups.Select(static group => group.Totals with { })], [.. _schedules.Values]);
+        List<IEnumerable<SavedPiece>> parts = [[new SavedPiece { Head = head }]];
+        foreach (var holder in Holders)
+        {
+            parts.Add([new SavedPiece { Holder = new SavedHolder(holder.Session, holder.Presence, holder.SeenAt) }]);
+            parts.Add(Split(holder.Running.Values.ToArray(), static attempt => attempt.Job.CountBytes()).Select(static chunk => new SavedPiece { Running = chunk }));
+        }
+
+        foreach (var (index, group) in _groups.Index())
+        {
+            foreach (var (place, jobs) in group.Copy())
+                parts.Add(Split(jobs, static job => job.CountBytes()).Select(chunk => new SavedPiece { Group = index, Place = place, Jobs = chunk }));
+        }
+
+        parts.Add(Split(_ids.ToArray(), static entry => JobIds.BytesOf(entry.Id)).Select(static chunk => new SavedPiece { Ids = chunk }));
+        return Sessions.Save().Concat(parts.SelectMany(static part => part, static (_, piece) => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(piece)));
+    }
+
+    /// <summary>Fills a new table from a snapshot, and returns it. Each chunk is released when it has been read.</summary>
+    public JobTableCore Load(Queue<ReadOnlyMemory<byte>> pieces)
+    {
+        for (var read = LoadSessions(pieces); read > 0; read--)
+            pieces.Dequeue();
+        while (pieces.TryDequeue(out var bytes))
+            Load(PostcardSerializer.Default.Decode<SavedPiece>(bytes.Span));
+        return this;
+    }
+
+    private static IEnumerable<T[]> Split<T>(T[] items, Func<T, long> bytesOf)
+    {
+        for (var (start, end) = (0, 0); start < items.Length; start = end)
+        {
+            for (var bytes = 0L; end < items.Length && bytes < PieceBytes; end++)
+                bytes += bytesOf(items[end]);
+            yield return items[start..end];
+        }
+    }
+
+    private int LoadSessions(Queue<ReadOnlyMemory<byte>> pieces) => Sessions.Load([.. pieces]);
+
+    private void Load(SavedPiece piece)
+    {
+        if (piece.Head is { } head)
+        {
+            (Time, _lastNumber, _lastToken) = (head.Time, head.LastNumber, head.LastToken);
+            _groups.AddRange(head.Groups.Select(static totals => new Backlog(totals)));
+            foreach (var schedule in head.Schedules)
+                _schedules[schedule.Name] = schedule;
+        }
+
+        if (piece.Holder is { } holder)
+            _holders[holder.Session] = new Holder(holder.Session, holder.Presence) { SeenAt = holder.SeenAt };
+        foreach (var attempt in piece.Running)
+        {
+            Require(FindHolder(attempt.Session) is not null && FindGroup(attempt.Group) is not null, attempt.Job);
+            _holders[attempt.Session].Running.Add(attempt.Token, attempt);
+            GroupOf(attempt).TryOwnKey(attempt.Job);
+            _jobBytes += attempt.Job.CountBytes();
+        }
+
+        foreach (var job in piece.Jobs)
+        {
+            Require(piece.Group >= 0 && piece.Group < _groups.Count, job);
+            _groups[piece.Group].Restore(piece.Place, job);
+            _jobBytes += job.CountBytes();
+        }
+
+        foreach (var entry in piece.Ids)
+            _ids.Add(entry);
+
+        static void Require(bool hasPlace, StoredJob job)
+        {
+            if (!hasPlace || !JobBody.IsValid(job.Body))
+                throw new InvalidDataException($"Job {job.Number} in the snapshot of the work queue is malformed.");
+        }
+    }
+}
+
+internal sealed record SavedHead(long Time, long LastNumber, long LastToken, GroupTotals[] Groups, Occurrence[] Schedules);
+
+internal sealed record SavedHolder(ulong Session, Presence Presence, long SeenAt);
+
+/// <summary>A snapshot chunk. <see cref="Group"/> and <see cref="Place"/> apply to its <see cref="Jobs"/>.</summary>
+[GenerateShape]
+internal sealed partial record SavedPiece
+{
+    public SavedHead? Head { get; init; }
+
+    public SavedHolder? Holder { get; init; }
+
+    public Assignment[] Running { get; init; } = [];
+
+    public int Group { get; init; }
+
+    public JobPlace Place { get; init; }
+
+    public StoredJob[] Jobs { get; init; } = [];
+
+    public KnownId[] Ids { get; init; } = [];
+}

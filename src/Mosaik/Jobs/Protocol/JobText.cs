@@ -1,0 +1,14 @@
+using System.Text;
+
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>Prepares the application's text for a command.</summary>
+internal static class JobText
+{
+    /// <summary>Cuts a text, and replaces unpaired surrogates, which cannot be serialized.</summary>
+    public static string Shorten(string text, int length) => Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(text, 0, Math.Min(text.Length, length)));
+
+    /// <summary>Whether a text is not empty, and is unchanged by <see cref="Shorten"/>.</summary>
+    public static bool Fits(string text, int length) =>
+        text.Length > 0 && text.Length <= length && (!text.AsSpan().ContainsAnyInRange('\ud800', '\udfff') || Shorten(text, length) == text);
+}

@@ -1,0 +1,157 @@
+using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Collections.Protocol.Values;
+using Mosaik.Groups;
+using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Protocol;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+
+namespace Mosaik.Jobs;
+
+/// <summary>
+/// A durable work queue with at-least-once delivery. Each consumer group receives every job, and the workers of a group compete for it.
+/// </summary>
+/// <remarks>The queue is a Raft group, and every node that opens it keeps the whole backlog in memory. The handle is thread-safe.</remarks>
+/// <typeparam name="T">The type of the jobs' payload.</typeparam>
+[SuppressMessage("Naming", "CA1711", Justification = "work queue is the field's term")]
+public sealed class WorkQueue<T> : IAsyncDisposable
+{
+    private readonly ValueCodec<T> _values;
+    private int _isDisposed;
+
+    internal WorkQueue(JobDriver driver, ValueCodec<T> values) => (Driver, _values) = (driver, values);
+
+    /// <summary>Gets the name of the queue.</summary>
+    public string Name => Driver.Name;
+
+    /// <summary>Gets awaitable conditions of the queue's group, such as <c>When.Online()</c>.</summary>
+    public GroupWhen When => Driver.Group.When;
+
+    internal JobDriver Driver { get; }
+
+    /// <summary>Enqueues a job. The task completes when a quorum has stored it. A failover never duplicates the job.</summary>
+    /// <remarks>The calls of one node are enqueued in order, and concurrent calls share a consensus round trip.</remarks>
+    /// <param name="value">The payload, which is limited to 1 MiB when serialized.</param>
+    /// <param name="options">The id, ordering key and delay of the job, or null for none.</param>
+    /// <param name="cancellationToken">Cancels the wait. The job may still be enqueued.</param>
+    /// <returns>False if the job was not enqueued because its <see cref="JobOptions.Id"/> is a duplicate.</returns>
+    /// <exception cref="WorkQueueFullException">The queue had no room within <see cref="WorkQueueOptions.WriteTimeout"/>.</exception>
+    /// <exception cref="GroupOfflineException">The queue had no quorum within that time. <c>Outcome</c> says whether the job may still be enqueued.</exception>
+    /// <exception cref="DatumEncodingException">The payload cannot be serialized.</exception>
+    /// <exception cref="DatumTooLargeException">The payload is too large.</exception>
+    public async ValueTask<bool> EnqueueAsync(T value, JobOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        var (span, startedAt) = (Driver.Telemetry.StartSend(), Driver.Context.Now);
+        Exception? failure = null;
+        try
+        {
+            var trace = (span ?? Activity.Current) is { IdFormat: ActivityIdFormat.W3C } current ? current : null;
+            var state = trace?.TraceStateString is { } text && JobText.Fits(text, JobLimits.TextLength) ? text : null;
+            var job = new NewJob(JobBody.Encode(Encode(value), options?.Id, options?.Key, trace?.Id, state), (long)Math.Ceiling(options?.Delay.TotalMilliseconds ?? 0), null);
+            return await Driver.EnqueueAsync(job, cancellationToken).ConfigureAwait(false) == JobReply.Accepted;
+        }
+        catch (Exception error)
+        {
+            failure = error;
+            throw;
+        }
+        finally
+        {
+            Driver.Telemetry.EndSend(span, startedAt, failure);
+        }
+    }
+
+    /// <summary>Runs a worker on this node until it is canceled or the queue is disposed.</summary>
+    /// <param name="handler">Processes a job, as described for <see cref="IWorker{T}.RunAsync"/>.</param>
+    /// <param name="options">The consumer group, concurrency and retry settings, or null for the defaults.</param>
+    /// <param name="cancellationToken">Stops the worker. Running handlers are canceled, and their jobs go to other workers.</param>
+    /// <returns>A task that completes when all handlers have returned. Cancellation completes it normally.</returns>
+    /// <exception cref="InvalidOperationException">This node already has a worker in the consumer group, or the queue has too many groups.</exception>
+    /// <exception cref="MosaikException">The queue has failed on this node, for example because of a disk error.</exception>
+    public Task ProcessAsync(Func<Job<T>, CancellationToken, Task> handler, WorkerOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(handler);
+        (options ??= new WorkerOptions()).Validate();
+        return Driver.ProcessAsync(new JobWorker(options, Prepare, Driver.Context.Scheduler), cancellationToken);
+
+        Func<CancellationToken, Task> Prepare(JobExecution execution)
+        {
+            var job = new Job<T>(execution, _values.Decode(new JobBody(execution.Job.Body).Payload, execution.Job.Number));
+            return stop => handler(job, stop);
+        }
+    }
+
+    /// <summary>Reads the size of the queue and the backlog of each consumer group from the local replica, which may be stale.</summary>
+    /// <returns>The statistics.</returns>
+    public WorkQueueStatistics GetStatistics() => Driver.GetStatistics();
+
+    /// <summary>Reads dead letters from the local replica, in the order in which their jobs were enqueued.</summary>
+    /// <param name="consumerGroup">The consumer group, or null for all groups.</param>
+    /// <param name="limit">The maximum number of results.</param>
+    /// <returns>The dead letters.</returns>
+    public IReadOnlyList<DeadLetter<T>> GetDeadLetters(string? consumerGroup = null, int limit = 100)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(limit);
+        return Array.ConvertAll(Driver.Read(table => JobReports.Dead(table, consumerGroup, limit)), row => new DeadLetter<T>(row, _values));
+    }
+
+    /// <summary>Moves a dead letter to the end of its consumer group's backlog, and resets its attempts.</summary>
+    /// <param name="deadLetter">A result of <see cref="GetDeadLetters"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait. The call may still take effect.</param>
+    /// <returns>False if the job is no longer a dead letter.</returns>
+    /// <exception cref="GroupOfflineException">The queue had no quorum within <see cref="WorkQueueOptions.WriteTimeout"/>.</exception>
+    public ValueTask<bool> RequeueAsync(DeadLetter<T> deadLetter, CancellationToken cancellationToken = default) =>
+        OperateAsync(Verb.Requeue, deadLetter, cancellationToken);
+
+    /// <summary>Deletes a dead letter.</summary>
+    /// <inheritdoc cref="RequeueAsync" path="/param|/returns|/exception"/>
+    public ValueTask<bool> RemoveAsync(DeadLetter<T> deadLetter, CancellationToken cancellationToken = default) =>
+        OperateAsync(Verb.Remove, deadLetter, cancellationToken);
+
+    /// <summary>Deletes a consumer group with its backlog and its dead letters.</summary>
+    /// <param name="consumerGroup">The name of the group. A node that lists it in <see cref="WorkQueueOptions.ConsumerGroups"/> creates it again.</param>
+    /// <param name="cancellationToken">Cancels the wait. The call may still take effect.</param>
+    /// <returns>False if the group does not exist.</returns>
+    /// <exception cref="InvalidOperationException">The group still has workers.</exception>
+    /// <exception cref="GroupOfflineException">The queue had no quorum within <see cref="WorkQueueOptions.WriteTimeout"/>.</exception>
+    public async ValueTask<bool> RemoveConsumerGroupAsync(string consumerGroup, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(consumerGroup);
+        OptionCheck.Name(consumerGroup, nameof(consumerGroup));
+        return await Driver.OperateAsync(new Operation(Verb.RemoveGroup, consumerGroup, 0, ""), cancellationToken).ConfigureAwait(false) > 0;
+    }
+
+    /// <summary>Stops this node's workers, waits up to five seconds for them to return their jobs, and leaves the queue.</summary>
+    /// <returns>A task that completes when the node has left the queue's group.</returns>
+    public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposed, 1) == 0 ? Driver.DisposeAsync() : default;
+
+    /// <summary>Enqueues a recurring job until it is canceled. Its name is its ordering key, so that its runs never overlap.</summary>
+    internal Task RecurAsync(
+        string name, string definition, Func<DateTimeOffset, DateTimeOffset?> nextAfter, Func<DateTimeOffset, T> valueOf, CancellationToken cancellationToken) =>
+        new RecurringJob(Driver, name, JobText.Shorten(definition, JobLimits.TextLength), nextAfter, at => JobBody.Encode(Encode(valueOf(at)), key: name))
+            .RunAsync(cancellationToken);
+
+    private async ValueTask<bool> OperateAsync(Verb verb, DeadLetter<T> deadLetter, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(deadLetter);
+        if (deadLetter.Values != _values)
+            throw new ArgumentException("The dead letter must have been read from this queue.", nameof(deadLetter));
+        return await Driver.OperateAsync(new Operation(verb, deadLetter.ConsumerGroup, deadLetter.Number, ""), cancellationToken).ConfigureAwait(false) > 0;
+    }
+
+    private byte[] Encode(T value)
+    {
+        byte[] payload;
+        try
+        {
+            payload = _values.Encode(value);
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            throw new DatumEncodingException(value, error);
+        }
+
+        return payload.Length <= JobLimits.PayloadBytes ? payload : throw new DatumTooLargeException(payload.Length, JobLimits.PayloadBytes, setting: null);
+    }
+}

@@ -1,0 +1,24 @@
+using System.Globalization;
+using Mosaik.Primitives;
+
+namespace Mosaik.Jobs;
+
+/// <summary>A job was not enqueued, because the queue had no room for it within <see cref="WorkQueueOptions.WriteTimeout"/>.</summary>
+public sealed class WorkQueueFullException : MosaikException
+{
+    internal WorkQueueFullException(string queue, WorkQueueStatistics statistics)
+        : base(string.Create(
+            CultureInfo.InvariantCulture,
+            $"The job was not enqueued, because it would exceed the MaxBytes of the work queue \"{queue}\" ({statistics.Bytes:N0} of {statistics.MaxBytes:N0} bytes are used). "
+            + $"{Largest(statistics)}Add workers, remove dead letters and unused consumer groups, or raise MaxBytes."))
+    {
+    }
+
+    /// <inheritdoc/>
+    public override bool IsTransient => true;
+
+    private static string Largest(WorkQueueStatistics statistics) =>
+        statistics.ConsumerGroups.MaxBy(static group => group.Waiting + group.Delayed + group.DeadLetters) is { Name.Length: > 0 } group
+            ? $"The consumer group \"{group.Name}\" has {group.Waiting + group.Delayed} jobs, {group.DeadLetters} dead letters and {group.Workers} workers. "
+            : "";
+}

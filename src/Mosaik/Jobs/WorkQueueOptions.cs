@@ -1,0 +1,91 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Jobs.Protocol;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+
+namespace Mosaik.Jobs;
+
+/// <summary>The options of a work queue on one node. Only those that are marked with <see cref="AffectsGroupIdAttribute"/> must match on all nodes.</summary>
+public sealed record WorkQueueOptions
+{
+    /// <summary>
+    /// The size of the queue at which this node's enqueue calls wait, and then fail. It includes a copy of each job for each consumer
+    /// group, dead letters and remembered ids. The default is 256 MiB.
+    /// </summary>
+    public long MaxBytes { get; init; } = 256L * 1024 * 1024;
+
+    /// <summary>
+    /// The consumer groups that this node creates before it enqueues, so that they miss no job before their first worker starts. The default
+    /// is none.
+    /// </summary>
+    public IReadOnlyList<string> ConsumerGroups { get; init; } = [];
+
+    /// <summary>How long the id of a job is remembered after the job has left the queue. The default is 10 minutes.</summary>
+    public TimeSpan DeduplicationWindow { get; init; } = TimeSpan.FromMinutes(10);
+
+    /// <summary>
+    /// How long this process keeps its jobs after it has crashed or become unreachable. The lease is renewed automatically, and does not
+    /// limit how long a job runs. The default is 10 s.
+    /// </summary>
+    public TimeSpan Lease { get; init; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>How long a call waits for a quorum, or for room in a full queue. The default is 15 s.</summary>
+    public TimeSpan WriteTimeout { get; init; } = RetrySettings.DefaultTimeout;
+
+    /// <summary>
+    /// The serialization format of payloads. If null (the default), the queue uses JSON, or <see cref="NetworkOptions.Format"/> if that is
+    /// not postcard.
+    /// </summary>
+    [AffectsGroupId]
+    public DatumFormat? Format { get; init; }
+
+    /// <summary>The safety mode, which must be Majority or Strict. If null (the default), it is derived from <see cref="NetworkOptions.Replicas"/>.</summary>
+    [AffectsGroupId]
+    public Safety? Safety { get; init; }
+
+    /// <summary>A shared secret that nodes must know to open the queue. If null (the default), any node in the network can.</summary>
+    [AffectsGroupId]
+    public UniqueId? Secret { get; init; }
+
+    /// <summary>
+    /// Whether this node may be part of the queue's quorum. The default is <see cref="GroupRole.Voter"/>. Use <see cref="GroupRole.Learner"/>
+    /// for a service that has no persistent volume or may be scaled to zero; it can still enqueue and process jobs.
+    /// </summary>
+    public GroupRole Role { get; init; } = GroupRole.Voter;
+
+    /// <summary>
+    /// Whether the queue is persisted in <see cref="NetworkOptions.DataDirectory"/>. Null (the default) persists it if the node has a data
+    /// directory, true requires one, and false keeps the queue in memory only.
+    /// </summary>
+    public bool? IsStored { get; init; }
+
+    /// <summary>Whether this node may bootstrap a new, empty queue. The default is true.</summary>
+    public bool AllowBootstrap { get; init; } = true;
+
+    /// <summary>Whether this node may start the queue empty although its name already exists with a different definition. The default is false.</summary>
+    public bool AllowEmptyStart { get; init; }
+
+    /// <summary>Whether the queue is included in <see cref="Network.CheckReadiness()"/> and in the host's health checks. The default is true.</summary>
+    public bool AffectsReadiness { get; init; } = true;
+
+    /// <summary>Validates the options.</summary>
+    /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
+    public void Validate()
+    {
+        OptionCheck.AtLeast(MaxBytes, 1024);
+        OptionCheck.NoNulls(ConsumerGroups);
+        OptionCheck.Require(ConsumerGroups.Count <= JobLimits.Groups, nameof(ConsumerGroups), $"must have at most {JobLimits.Groups} names");
+        foreach (var group in ConsumerGroups)
+            OptionCheck.Name(group, nameof(ConsumerGroups));
+        OptionCheck.Require(DeduplicationWindow.TotalDays is >= 0 and <= 365, nameof(DeduplicationWindow), "must be between zero and a year");
+        OptionCheck.Require(Lease.TotalMilliseconds is >= 1000 and <= JobLimits.LeaseMs, nameof(Lease), "must be between one second and one day");
+        OptionCheck.PositiveUpTo(1, WriteTimeout);
+    }
+
+    /// <summary>Returns the options as a string, with the secret redacted.</summary>
+    /// <returns>The string representation.</returns>
+    public override string ToString() =>
+        $"{nameof(WorkQueueOptions)} {{ MaxBytes = {MaxBytes}, Lease = {Lease}, Safety = {Safety}, Role = {Role}, Format = {Format}, "
+        + $"Secret = {(Secret is null ? "none" : "(hidden)")} }}";
+}

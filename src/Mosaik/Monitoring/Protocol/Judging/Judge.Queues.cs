@@ -1,0 +1,58 @@
+using Mosaik.Jobs;
+
+namespace Mosaik.Monitoring.Protocol.Judging;
+
+// Work queues whose jobs are not being processed.
+internal sealed partial class Judge
+{
+    private const double NearlyFull = 0.9;
+
+    // A restart of the workers and a burst of jobs are not problems.
+    private static readonly TimeSpan WorkerAbsence = TimeSpan.FromSeconds(10), BacklogAge = TimeSpan.FromMinutes(1);
+
+    private static IEnumerable<Problem> ProblemsOf(string name, WorkQueueStatistics queue)
+    {
+        if (queue.Bytes >= NearlyFull * queue.MaxBytes)
+        {
+            yield return new Problem(
+                Level.Impaired, $"The work queue {name} is full or nearly full.", $"It uses {Words.Count(queue.Bytes)} of {Words.Count(queue.MaxBytes)} bytes.",
+                "Enqueuing waits and then fails when there is no room.", "Add workers, remove dead letters and unused consumer groups, or raise MaxBytes.");
+        }
+
+        foreach (var group in queue.ConsumerGroups)
+        {
+            var subject = group.Name.Length == 0 ? $"The work queue {name}" : $"The consumer group {group.Name} of the work queue {name}";
+            var backlog = $"{Words.Count(group.Waiting, "job")} {Words.Of(group.Waiting, "is", "are")} waiting, the oldest for {Words.About(group.OldestAge.TotalSeconds)} s.";
+            if (group.Workers == 0)
+            {
+                yield return new Problem(
+                    group.OldestAge >= WorkerAbsence ? Level.Impaired : Level.Well, $"{subject} has no worker.", group.Waiting > 0 ? backlog : "",
+                    "Its jobs are kept until the queue is full.", "Start its service, or run 'mosaik jobs remove-group' if the service is retired.");
+            }
+            else if (group.OldestAge >= BacklogAge && group.EnqueuedPerSecond > group.CompletedPerSecond)
+            {
+                yield return new Problem(
+                    Level.Impaired, $"{subject} has a growing backlog.",
+                    $"{Words.About(60 * group.EnqueuedPerSecond)} jobs arrive per minute, and {Words.About(60 * group.CompletedPerSecond)} are completed.", backlog,
+                    "Raise the concurrency or add replicas. Look for stuck jobs with 'mosaik jobs running', and for failing jobs in the log.");
+            }
+
+            if (group.DeadLetters > 0)
+            {
+                yield return new Problem(
+                    Level.Well, $"{subject} has dead letters.", $"{Words.Count(group.DeadLetters, "job")} failed permanently.", "",
+                    "Inspect them with 'mosaik jobs dead', then requeue or remove them.");
+            }
+        }
+    }
+
+    private void FindBacklogs()
+    {
+        foreach (var group in _picture.Groups)
+        {
+            // Without a leader, the missing quorum is the cause.
+            if (group is { Leader: not null, Queue: { } queue })
+                _problems.AddRange(ProblemsOf(group.Name, queue).Select(problem => problem with { Subjects = Subjects([group], problem.Level) }));
+        }
+    }
+}

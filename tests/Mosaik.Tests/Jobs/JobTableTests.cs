@@ -1,0 +1,83 @@
+using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Protocol;
+using Mosaik.Postcard;
+
+namespace Mosaik.Tests.Jobs;
+
+public sealed class JobTableTests
+{
+    private const long Time = 1_700_000_000_000;
+
+    private static readonly JobCommand First = new(
+        new(7, 1, 0), new("node", 5, 10_000, [new("a", 2, 4)]), new(1 << 20, 1000, ["b"]), [],
+        [
+            new(JobBody.Encode([1], "id", "key", "parent", "state"), 0, null), new(JobBody.Encode([2]), 0, new("tick", "UTC * * * * *", Time)),
+            new(JobBody.Encode([3], key: "key"), 0, null), new(JobBody.Encode([4]), 500, null),
+        ],
+        [new(Verb.AddSchedule, "other", 0, "UTC 0 0 * * *")], [new(8, 9)]);
+
+    private static readonly JobCommand Second = First with { Number = new(7, 2, 1), Jobs = [], Settlements = [new((Time * 1000) + 1, Outcome.Dead, 0, "error")] };
+
+    /// <summary>The file holds a group id, two commands and the snapshot after them, as data directories store them. It must never change.</summary>
+    [Fact]
+    public void The_stored_format_is_unchanged()
+    {
+        string[] written = [$"{new QueueIdentity("mails", null, "format::json").BaseId}", Hex(First), Hex(Second), .. Hex(Filled())];
+        var stored = File.ReadAllLines(Repository.PathOf("tests", "vectors", "work-queue-1.txt"));
+        var table = new JobTableCore().Load(new(stored[3..].Select(static line => (ReadOnlyMemory<byte>)Convert.FromHexString(line))));
+
+        Assert.Equal(stored, written);
+        Assert.Equal(stored[3..], Hex(table));
+        Assert.True(JobReports.Statistics(table, Time) is [{ Name: "a", Running: 1, Waiting: 1, Delayed: 1, DeadLetters: 1 }, { Name: "b", Waiting: 3, Delayed: 1 }]);
+    }
+
+    [Fact]
+    public void A_damaged_command_is_rejected_or_applied_without_an_exception()
+    {
+        var (random, applied) = (new Random(52), 0);
+        var original = PostcardSerializer.Default.Encode(Second with { Number = new(7, 3, 2), Jobs = First.Jobs, Settlements = [new(Time * 1000, Outcome.Retry, 9, "")] });
+        for (var i = 0; i < 10_000; i++)
+        {
+            var bytes = original.ToArray();
+            for (var changes = random.Next(1, 5); changes > 0; changes--)
+                bytes[random.Next(bytes.Length)] = (byte)random.Next(random.Next(2) == 0 ? 5 : 256);
+            if (!JobCommandCodec.Instance.TryDecode(bytes, out var command))
+                continue;
+            var table = Filled();
+            table.Apply(command, Time + 600);
+            Assert.Equal(table.Bytes, new JobTableCore().Load(new(table.Save())).Bytes);
+            applied++;
+        }
+
+        Assert.InRange(applied, 1000, 9000);
+    }
+
+    [Fact]
+    public void An_evicted_session_cannot_repeat_a_command_but_can_send_a_new_one()
+    {
+        var (sessions, loaded) = (new SessionTable(capacity: 40), new SessionTable(capacity: 40));
+        var first = sessions.Stamp(100, 1);
+        sessions.Record(first, [1]);
+        for (var session = 0UL; session < 40; session++)
+            sessions.Record(sessions.Stamp(session, 1), [2]);
+
+        Assert.Equal(2, loaded.Load([.. sessions.Save(), new byte[1]]));
+        Assert.False(loaded.IsNew(first));
+        Assert.Null(loaded.ReplyTo(first));
+        Assert.True(loaded.IsNew(loaded.Stamp(100, 2)));
+        Assert.Equal([2], loaded.ReplyTo(new(39, 1, 0)));
+    }
+
+    private static string Hex(JobCommand command) => Convert.ToHexStringLower(PostcardSerializer.Default.Encode(command));
+
+    private static IEnumerable<string> Hex(JobTableCore table) => table.Save().Select(static piece => Convert.ToHexStringLower(piece.Span));
+
+    private static JobTableCore Filled()
+    {
+        var table = new JobTableCore();
+        table.Apply(First, Time);
+        table.Apply(Second, Time + 1);
+        return table;
+    }
+}
