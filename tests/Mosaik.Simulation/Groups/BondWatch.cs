@@ -123,11 +123,11 @@ internal sealed class BondWatch(GroupsWorld world, Membership member)
         if (code == CloseCode.Timeout)
             return far.IsRunning || far.HasCrashed || !member.Node.IsCalm;
 
-        // A dial that gave way to the other side's during a cut: its start arrives when the cut ends, and its end behind it.
-        if (code == CloseCode.AlreadyBonded && !far.BondWatch._known.Contains(bond.Id))
-            return true;
+        // When both ends dial, one abandons its dial. The other end may already have accepted that dial as a bond.
+        if (code == CloseCode.AlreadyBonded)
+            return !far.BondWatch._known.Contains(bond.Id);
         return code == CloseCode.Cancelled
             || (code == CloseCode.GroupNotAllowed && member.Group.Plan.HasTickets)
-            || (wasBroken && (code == CloseCode.UnexpectedClose || code == CloseCode.AlreadyBonded));
+            || (wasBroken && code == CloseCode.UnexpectedClose);
     }
 }
