@@ -66,6 +66,12 @@ internal enum FaultKind
     FullDisk,
     IncompatibleRelease,
     UnreadableValue,
+
+    /// <summary>A merge needed log entries that a restart or a short log had discarded.</summary>
+    MergeWithoutLog,
+
+    /// <summary>A merge needed a past state that its member did not have.</summary>
+    MergeWithoutBase,
 }
 
 /// <summary>How often each fault really happened, so that a clean run can be told from an idle one.</summary>

@@ -149,6 +149,9 @@ public sealed record CollectionOptions
     /// <summary>For tests and the simulation: a member that neither sends nor reads extensions, as one of Rust.</summary>
     internal bool IsPlain { get; init; }
 
+    /// <summary>For the simulation: receives everything that this member applies.</summary>
+    internal Protocol.Merging.IHistoryObserver? Observer { get; init; }
+
     /// <summary>For the CLI, which handles the application's types as bytes: their wire names, in place of those of the opened types.</summary>
     internal string[]? TypeNames { get; init; }
 

@@ -80,7 +80,7 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     /// The reports. The sequence can be enumerated only once, and ends when the collection is closed.
     /// </returns>
     public IAsyncEnumerable<MapDivergence<TKey, TValue>> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        Instance.Merger.ReportsAsync((report, missed) => new MapDivergence<TKey, TValue>(report, missed, Codec), cancellationToken);
+        Instance.Merger.Reports.ReadAsync((report, missed) => new MapDivergence<TKey, TValue>(report, missed, Codec), cancellationToken);
 
     /// <summary>Enumerates a snapshot of the entries. Later writes do not affect the enumeration.</summary>
     /// <returns>The entries.</returns>

@@ -175,7 +175,7 @@ public sealed partial class NetworkCollections
         var replica = new Replica(rules(), _context.LocalId, _context.TimeProvider.GetUtcNow, ReplayGuard * options.SnapshotTtl)
         {
             History = instance.Options is { Safety.Digest: null, IsPlain: false }
-                ? new History(rules, _context.LocalId, options, instance.Merger)
+                ? new History(rules, _context.LocalId, options, instance.Merger.Run) { Observer = instance.Options.Observer }
                 : null,
             Publish = instance.Publish,
             Watch = instance.Metrics,

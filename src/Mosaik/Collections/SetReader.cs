@@ -70,7 +70,7 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<CollectionDivergence> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        Instance.Merger.ReportsAsync(static (report, missed) => new CollectionDivergence(report, missed), cancellationToken);
+        Instance.Merger.Reports.ReadAsync(static (report, missed) => new CollectionDivergence(report, missed), cancellationToken);
 
     /// <summary>Enumerates a snapshot of the elements. Later writes do not affect the enumeration.</summary>
     /// <returns>An enumerator over the elements.</returns>

@@ -58,7 +58,7 @@ public abstract class ValueReader<T> : CollectionReader
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<ValueDivergence<T>> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        Instance.Merger.ReportsAsync((report, missed) => new ValueDivergence<T>(report, missed, Codec), cancellationToken);
+        Instance.Merger.Reports.ReadAsync((report, missed) => new ValueDivergence<T>(report, missed, Codec), cancellationToken);
 
     private protected Optional<T> ValueOf(CollectionState state) => Stored.SingleValue(state.Items.Count > 0 ? state.Items[0] : null, Codec);
 }

@@ -76,7 +76,7 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<VecDivergence<T>> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        Instance.Merger.ReportsAsync((report, missed) => new VecDivergence<T>(report, missed, Codec), cancellationToken);
+        Instance.Merger.Reports.ReadAsync((report, missed) => new VecDivergence<T>(report, missed, Codec), cancellationToken);
 
     /// <summary>Enumerates a snapshot of the elements. Later writes do not affect the enumeration.</summary>
     /// <returns>An enumerator over the elements.</returns>

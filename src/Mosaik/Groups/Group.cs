@@ -242,7 +242,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
     /// <param name="cancellationToken">Cancels the enumeration.</param>
     /// <returns>The rollbacks. The sequence can be enumerated only once.</returns>
     public IAsyncEnumerable<Divergence<TCommand>> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        ReadDivergencesAsync(_driver.Divergences.Subscribe(), cancellationToken);
+        _driver.Divergences.ReadAsync(Decode, cancellationToken);
 
     /// <summary>
     /// Closes the handle. Disposing the node's last handle leaves the group, usually within milliseconds.
@@ -380,27 +380,16 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable
             : throw new MosaikDecodeException($"the query result is not a valid {typeof(TResult).Name}", 0);
     }
 
-    private async IAsyncEnumerable<Divergence<TCommand>> ReadDivergencesAsync(
-        DivergenceHub<RaftDivergence>.Reader reader, [EnumeratorCancellation] CancellationToken cancellationToken)
+    private Divergence<TCommand> Decode(RaftDivergence divergence, long missed)
     {
-        try
+        var lost = new List<TCommand>();
+        foreach (var entry in divergence.Lost)
         {
-            while (await reader.NextAsync(cancellationToken).ConfigureAwait(false) is var (divergence, missed))
-            {
-                var lost = new List<TCommand>();
-                foreach (var entry in divergence.Lost)
-                {
-                    if (_instance.Machine.TryDecode(entry.Bytes.Span, out _, out var command))
-                        lost.Add(command);
-                }
+            if (_instance.Machine.TryDecode(entry.Bytes.Span, out _, out var command))
+                lost.Add(command);
+        }
 
-                yield return new Divergence<TCommand>(divergence.From, divergence.To, divergence.Leader, lost, missed);
-            }
-        }
-        finally
-        {
-            _driver.Divergences.Unsubscribe(reader);
-        }
+        return new Divergence<TCommand>(divergence.From, divergence.To, divergence.Leader, lost, missed);
     }
 
     [SuppressMessage("Maintainability", "CA1513", Justification = "that would name the types with their assemblies, and not the group")]

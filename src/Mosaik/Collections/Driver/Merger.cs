@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
@@ -10,49 +9,28 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>Executes what the merges of a collection ask for, and tells what has come of them.</summary>
-/// <remarks>A <see cref="Merge"/> belongs to the group's loop, and is asked there.</remarks>
-internal sealed class Merger(CollectionInstance instance, GroupsContext context, ILogger logger) : IMergeWatch
+/// <summary>Proposes the commands of a collection's merges, and publishes their reports. A merge is accessed only on the group's loop.</summary>
+internal sealed class Merger(CollectionInstance instance, GroupsContext context, ILogger logger)
 {
-    private readonly DivergenceHub<MergeReport> _reports = new(context.Scheduler);
     private readonly TaskSet _tasks = new(context.Scheduler);
     private int _running;
 
-    /// <summary>Whether changes of a history that has ended here are still to be written.</summary>
+    public DivergenceHub<MergeReport> Reports { get; } = new(context.Scheduler);
+
+    /// <summary>Whether rolled-back changes are still being merged.</summary>
     public bool IsMerging => Volatile.Read(ref _running) > 0;
 
-    /// <summary>The group is there.</summary>
+    /// <summary>Starts the driver once the group exists.</summary>
     public void Start() => _tasks.Start(WatchGroupAsync);
 
-    /// <summary>Waits for its tasks, which end with the group.</summary>
+    /// <summary>Waits for the background tasks, which stop with the group.</summary>
     public ValueTask WhenEndedAsync() => _tasks.WhenEmptyAsync();
 
-    /// <summary>The merges that end from now on.</summary>
-    /// <param name="make">Gives one its types; gets how many were missed before it.</param>
-    /// <param name="cancellationToken">Ends the enumeration.</param>
-    public IAsyncEnumerable<T> ReportsAsync<T>(Func<MergeReport, long, T> make, CancellationToken cancellationToken) =>
-        ReadAsync(_reports.Subscribe(), make, cancellationToken);
-
-    /// <inheritdoc/>
-    public void Began(Merge merge)
+    /// <summary>Drives a merge in the background until it finishes.</summary>
+    public void Run(Merge merge)
     {
         Interlocked.Increment(ref _running);
         _tasks.Start(() => RunAsync(merge));
-    }
-
-    private async IAsyncEnumerable<T> ReadAsync<T>(
-        DivergenceHub<MergeReport>.Reader reader, Func<MergeReport, long, T> make,
-        [EnumeratorCancellation] CancellationToken cancellationToken)
-    {
-        try
-        {
-            while (await reader.NextAsync(cancellationToken).ConfigureAwait(false) is var (report, missed))
-                yield return make(report, missed);
-        }
-        finally
-        {
-            _reports.Unsubscribe(reader);
-        }
     }
 
     private async Task WatchGroupAsync()
@@ -65,10 +43,10 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
                 CollectionsLog.BeganAlone(logger, instance.StoreId);
             await GroupCondition.On(group.When.Status, static _ => false).WaitAsync().ConfigureAwait(false);
         }
-        catch (MosaikException end)
+        catch (MosaikException)
         {
-            // However the group ends: those who wait for it are told why.
-            _reports.End(end);
+            // The group has stopped, so no further report follows.
+            Reports.End();
         }
     }
 
@@ -78,16 +56,16 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
         {
             if (!await new Submitter(merge, instance, context).RunAsync(instance.Group.Loop, context).ConfigureAwait(false))
             {
-                if (merge is { HasWork: true, IsOver: false })
+                if (merge is { HasWork: true, IsFinished: false })
                     CollectionsLog.LeftWhileMerging(logger, instance.StoreId);
             }
-            else if (merge is { IsOvertaken: false, Report: { IsWorthTelling: true } report })
+            else if (merge.Report is { IsEmpty: false } report)
             {
-                CollectionsLog.Merged(logger, instance.StoreId, report.Merged, report.ContestedCount);
+                CollectionsLog.Merged(logger, instance.StoreId, report.Merged, report.ConflictCount);
                 if (!report.IsComplete)
                     CollectionsLog.MergedInPart(logger, instance.StoreId);
-                instance.Metrics.Merged(report.Merged, report.ContestedCount);
-                _reports.Post(report);
+                instance.Metrics.Merged(report.Merged, report.ConflictCount);
+                Reports.Post(report);
             }
         }
         finally
@@ -98,7 +76,7 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
 
     private sealed class Submitter(Merge merge, CollectionInstance instance, GroupsContext context) : BatchSubmitter
     {
-        protected override bool IsFinished => merge.IsOver;
+        protected override bool IsFinished => merge.IsFinished;
 
         private int Rank => instance.Group.Bonds.Count(bond => bond.PeerId.CompareTo(context.LocalId) < 0);
 
@@ -108,9 +86,11 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
         protected override void OnEnded(BatchOutcome outcome)
         {
             if (outcome == BatchOutcome.TooLarge)
-                merge.GiveUp();
+                merge.Abandon();
             else if (outcome != BatchOutcome.NotSubmitted)
-                merge.OnCallEnded(outcome == BatchOutcome.Executed);
+                merge.OnProposalEnded(outcome == BatchOutcome.Executed);
+            else if (!instance.Group.IsOnline)
+                merge.PostponeTakeover();
         }
 
         private async Task<BatchOutcome> ExecuteAsync(IEnumerable<byte[]> commands)

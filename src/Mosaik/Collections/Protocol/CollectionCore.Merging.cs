@@ -2,29 +2,29 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol;
 
-// What a merge needs of a kind. An item stands for its key; all items of a single value have the same one.
+// The operations that a merge needs. An item represents its key, and null represents an absent key. A single value has one implicit key.
 internal abstract partial class CollectionCore
 {
     /// <summary>The items after everything that was applied.</summary>
     public Tree<StoredItem> FreezeItems() => Items.Freeze();
 
-    /// <summary>Goes back to a state of this kind, which costs nothing.</summary>
+    /// <summary>Returns to a frozen state in constant time.</summary>
     public virtual void Restore(CollectionState state) => Items.Reset(state.Items);
 
-    /// <summary>The keys for which two states do not have the same bytes.</summary>
+    /// <summary>The keys whose bytes differ between two states.</summary>
     public IEnumerable<TreeChange<StoredItem>> Changes(Tree<StoredItem> before, Tree<StoredItem> after) =>
         TreeDifference.Enumerate(before, after, IsKeyed ? StoredItem.CompareKeys : static (_, _) => 0)
             .Where(static change => !StoredItem.AreSame(change.Before, change.After));
 
-    /// <summary>What a state has for a key.</summary>
+    /// <summary>The item that a state has for a key.</summary>
     public StoredItem? Find(Tree<StoredItem> items, StoredItem key) => !IsKeyed ? items.Count > 0 ? items[0] : null
         : items.TryFind(new KeyProbe(key.KeyBytes), out var item) ? item : null;
 
-    /// <summary>What there is for a key now.</summary>
+    /// <summary>The current item of a key.</summary>
     public StoredItem? Find(StoredItem key) => !IsKeyed ? Items.Count > 0 ? Items[0] : null
         : Items.TryFind(new KeyProbe(key.KeyBytes), out _, out var item) ? item : null;
 
-    /// <summary>Gives a key an item of another state, or nothing, without a command.</summary>
+    /// <summary>Sets or removes a key without a command.</summary>
     public virtual void Put(StoredItem key, StoredItem? item)
     {
         if (!IsKeyed)
@@ -45,16 +45,11 @@ internal abstract partial class CollectionCore
             Items.Remove(path);
     }
 
-    /// <summary>Whether there is a command that replaces an item; null = nothing.</summary>
+    /// <summary>Whether a command can replace the item.</summary>
     public virtual bool CanReplace(StoredItem? item) => true;
 
-    /// <summary>The command that replaces an item by another one of its key, if it is still there as far as the kind can ask that.</summary>
-    /// <param name="expected">The item; null = nothing.</param>
-    /// <param name="replacement">The same for what it leaves. One of the two is an item.</param>
+    /// <summary>The command that replaces one item by another, as a compare-and-swap if the collection has one. At most one item is null.</summary>
     public virtual byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
         throw new NotSupportedException(
             "This collection has no keys, so it does not support a compare-and-swap by key.");
-
-    /// <summary>Where a command of <see cref="Exchange"/> has what it expects; empty where it expects nothing.</summary>
-    public virtual Range FindExpected(ReadOnlySpan<byte> exchange) => default;
 }

@@ -13,12 +13,11 @@ namespace Mosaik.Collections.Protocol;
 /// </summary>
 internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
 {
-    /// <inheritdoc/>
-    /// <remarks>A member that is stopped in the middle of a merge begins with its own history again, and merges what is left of it.</remarks>
-    public bool NeedsOldLog => replica.History is { IsMerging: true };
+    /// <summary>A member that stops during a merge restarts with its old log, and merges the remaining changes.</summary>
+    public bool NeedsOldLog => replica.History?.ActiveMerge is not null;
 
     /// <inheritdoc/>
-    public ISnapshotReader Save() => new Saved(replica.History?.Ancestry.Encode() ?? default, replica.Core.FreezeItems());
+    public ISnapshotReader Save() => new Saved(replica.History?.CausalHistory.Encode() ?? default, replica.Core.FreezeItems());
 
     /// <inheritdoc/>
     public void Restore(IReadOnlyList<ReadOnlyMemory<byte>> pieces, LogCursor cursor)
@@ -35,11 +34,11 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
         }
 
         var tree = items.Build() ?? default;
-        replica.Install(tree, cursor, new Installation(tree, []) { Ancestry = Ancestry.Read(pieces[0].Span) });
+        replica.Install(tree, cursor, new Installation(tree, []) { CausalHistory = CausalHistory.Read(pieces[0].Span) });
         replica.History?.Checkpoints.OnRestored(replica.Core.Freeze(cursor.Index.Value));
     }
 
-    private sealed class Saved(ReadOnlyMemory<byte> ancestry, Tree<StoredItem> items) : ISnapshotReader
+    private sealed class Saved(ReadOnlyMemory<byte> history, Tree<StoredItem> items) : ISnapshotReader
     {
         private const int PieceBytes = 64 * 1024;
 
@@ -48,7 +47,7 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
 
         public SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece)
         {
-            piece = ancestry;
+            piece = history;
             if (_next < 0)
             {
                 _next = 0;

@@ -52,19 +52,6 @@ internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : Keyed
         });
 
     /// <inheritdoc/>
-    public override Range FindExpected(ReadOnlySpan<byte> exchange)
-    {
-        var command = new CommandReader(exchange, isCheck: true);
-        if (command.Number() != (uint)Command.CompareExchange)
-            return default;
-        _ = command.Key(Keys);
-        var start = command.Position;
-        if (command.Option())
-            _ = command.Value();
-        return start..command.Position;
-    }
-
-    /// <inheritdoc/>
     protected override bool Run(uint variant, ref CommandReader command)
     {
         switch ((Command)variant)

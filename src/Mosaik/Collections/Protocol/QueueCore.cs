@@ -127,18 +127,6 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
     }
 
     /// <inheritdoc/>
-    public override Range FindExpected(ReadOnlySpan<byte> exchange)
-    {
-        var command = new CommandReader(exchange, isCheck: true);
-        if (command.Number() != (uint)Command.CompareExchangeValue)
-            return default;
-        _ = command.Key(keys);
-        var start = command.Position;
-        _ = command.Value();
-        return start..command.Position;
-    }
-
-    /// <inheritdoc/>
     protected override bool Run(uint variant, ref CommandReader command)
     {
         switch ((Command)variant)

@@ -39,13 +39,13 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
         for (var i = 0; i < commands.Length; i++)
         {
             var asked = core.Apply(commands[i]);
-            History?.OnCommand(commands[i], first.Term, index, asked, core);
+            History?.OnCommand(commands[i], new LogCursor(first.Term, new LogIndex(index)), asked, core);
 
             // The state right after the request, whatever else is in the batch: so all members offer the same.
             if (asked is { } request && request.Requester != self && (clock() - request.RequestedAt).Duration() <= replayGuard)
             {
                 var anchor = new LogCursor(first.Term, new LogIndex(index));
-                _taken.Add(new TakenSnapshot(request.Requester, anchor, core.FreezeItems(), History?.Ancestry.At(anchor)));
+                _taken.Add(new TakenSnapshot(request.Requester, anchor, core.FreezeItems(), History?.CausalHistory.At(anchor)));
             }
 
             areDone[i] = core.IsDone;

@@ -10,6 +10,6 @@ namespace Mosaik.Collections.Protocol;
 /// <param name="Requester">Who asked for them.</param>
 /// <param name="Anchor">The place: that of the request itself, which is contained.</param>
 /// <param name="Items">The items.</param>
-/// <param name="Ancestry">What they have come from, where that is kept.</param>
+/// <param name="CausalHistory">What they have come from, where that is kept.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct TakenSnapshot(PeerId Requester, LogCursor Anchor, Tree<StoredItem> Items, Ancestry? Ancestry);
+internal readonly record struct TakenSnapshot(PeerId Requester, LogCursor Anchor, Tree<StoredItem> Items, CausalHistory? CausalHistory);

@@ -15,7 +15,7 @@ public class CollectionDivergence
 
     /// <summary>
     /// Gets whether this node examined all changes from its side. It is false if the node lacked the state from before
-    /// the partition, because it joined later or the collection has Rust members. Other members of this side may have
+    /// the partition, because it joined or restarted later, or the collection has Rust members. Other members of this side may have
     /// merged the rest.
     /// </summary>
     public bool IsComplete { get; }

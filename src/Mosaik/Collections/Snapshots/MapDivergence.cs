@@ -10,7 +10,7 @@ public sealed class MapDivergence<TKey, TValue> : CollectionDivergence
     where TKey : notnull
 {
     internal MapDivergence(MergeReport report, long missed, ValueCodec<TValue> values)
-        : base(report, missed) => Contested = MapSnapshot<TKey, TValue>.ChangesOf(report.Contested, values);
+        : base(report, missed) => Contested = MapSnapshot<TKey, TValue>.ChangesOf(report.Conflicts, values);
 
     /// <summary>
     /// Gets the keys that both sides changed. <c>Old</c> is this side's value, and <c>New</c> is the value that

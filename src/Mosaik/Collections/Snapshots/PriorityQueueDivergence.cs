@@ -12,7 +12,7 @@ public sealed class PriorityQueueDivergence<TPriority, TKey, TValue> : Collectio
     where TKey : notnull
 {
     internal PriorityQueueDivergence(MergeReport report, long missed, ValueCodec<TValue> values)
-        : base(report, missed) => Contested = PriorityQueueSnapshot<TPriority, TKey, TValue>.ChangesOf(report.Contested, values);
+        : base(report, missed) => Contested = PriorityQueueSnapshot<TPriority, TKey, TValue>.ChangesOf(report.Conflicts, values);
 
     /// <summary>
     /// Gets the entries that both sides changed. <c>Old</c> is this side's entry, and <c>New</c> is the entry that

@@ -12,7 +12,7 @@ public sealed class ValueDivergence<T> : CollectionDivergence
     internal ValueDivergence(MergeReport report, long missed, ValueCodec<T> values)
         : base(report, missed)
     {
-        if (report.Contested is [.., var last])
+        if (report.Conflicts is [.., var last])
             (IsContested, Old, New) = (true, Stored.SingleValue(last.Before, values), Stored.SingleValue(last.After, values));
     }
 

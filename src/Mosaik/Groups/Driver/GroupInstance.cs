@@ -37,7 +37,7 @@ internal sealed class GroupInstance<TCommand, TQuery, TResult> : GroupInstance
     {
         (Machine, MachineType, machine.NeedsAllLost) = (machine, machine.MachineType, options.ReexecuteLostCommands);
         if (options.ReexecuteLostCommands)
-            new Reexecutor<TCommand, TQuery, TResult>(driver, machine).Start();
+            Reexecutor<TCommand, TQuery, TResult>.Start(driver, machine);
     }
 
     public GroupMachine<TCommand, TQuery, TResult> Machine { get; }

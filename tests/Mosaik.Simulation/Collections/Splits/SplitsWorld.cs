@@ -10,64 +10,68 @@ using Mosaik.Waiting;
 namespace Mosaik.Simulation.Collections.Splits;
 
 /// <summary>
-/// One run: everybody writes all the time, while the network is divided into two or three parts and healed, up to three times. Members
-/// come back late, die in the middle of a merge, or have begun alone. In the end all are equal and have every uncontested write.
+/// One run: all members write while the network is partitioned and healed up to three times. Members reconnect late, bootstrap alone, crash
+/// and restart. In the end, all members must have the same state, and the <see cref="ISplitsOracle"/> must allow it.
 /// </summary>
-/// <remarks>Where one split is all that happens, its parts also contest a key: the larger one's value stays, and the others are told.</remarks>
 internal sealed class SplitsWorld : NodeWorld
 {
-    private const int KeysPerWriter = 4;
     private const int QuietShare = 4;
     private const int LongestBurst = 4;
-    private const ulong ContestedKey = ulong.MaxValue;
-    private const int Fetched = 5001;
-    private const int TakenBack = 4038;
+    private const int ShutdownShare = 8;
+    private const ulong ConflictKey = 99;
+    private const ulong FirstUniqueKey = 1000;
+    private const int FetchedEvent = 5001;
+    private const int RolledBackEvent = 4038;
     private const double ConvergenceSeconds = 90;
 
-    private static readonly TimeSpan FirstSplit = TimeSpan.FromSeconds(12);
-    private static readonly TimeSpan BusyTime = TimeSpan.FromMilliseconds(700);
-
     private readonly SplitsPlan _plan;
-    private readonly SplitsLedger _ledger;
-    private readonly SplitsExcuses _excuses;
+    private readonly ISplitsOracle _oracle;
     private readonly Network?[] _nodes;
+    private readonly NodeDisk?[] _disks;
     private readonly CollectionReader[] _handles;
     private readonly Signal[] _fetched;
-    private readonly SortedSet<int> _told = [];
+    private readonly List<Task> _writers = [];
     private readonly List<Task> _meetings = [];
+
+    // Members that will lose the conflict over ConflictKey, and have not reported it or logged their rollback yet.
+    private readonly SortedSet<int> _mustReport = [];
+    private readonly SortedSet<int> _mustLog = [];
+    private ulong? _valueOfLargerSide;
     private TimeSpan _busyUntil;
     private ulong _values;
-    private readonly SortedSet<int> _losers = [];
-    private readonly SortedSet<int> _noticed = [];
     private bool _isOver;
-    private int _held = -1;
-    private int _writing;
+    private int _writesInFlight;
 
     public SplitsWorld(ulong seed, RunOptions options)
         : base(seed, options)
     {
         _plan = new SplitsPlan(RandomOf("plan"));
-        _ledger = new SplitsLedger(this);
-        _excuses = new SplitsExcuses(_plan, FirstSplit);
-        (_nodes, _handles) = (new Network?[_plan.Nodes], new CollectionReader[_plan.Nodes]);
+        _oracle = _plan.Rust.Count == 0 ? new ModelOracle(this, _plan) : new MixedGroupOracle(this, _plan);
+        _nodes = new Network?[_plan.Nodes];
+        _handles = new CollectionReader[_plan.Nodes];
+        _disks = [.. _nodes.Select((_, i) => _plan.HasDisks ? new NodeDisk(this, i, _plan.SlowestFlush) : null)];
         _fetched = [.. _nodes.Select(_ => new Signal(Scheduler, Time))];
         Transports.Links.Default = Links(_plan.MaxLatency, 0);
     }
 
     private int[] Running => [.. Enumerable.Range(0, _plan.Nodes).Where(i => _nodes[i] is not null)];
 
-    private bool HasOneValue => _plan.Subject is ValueSubject or OnceSubject;
-
     public override void OnEvent(string node, int id)
     {
         var index = node[1] - '0';
-        if (id == TakenBack)
-            _noticed.Add(index);
-        if (id != Fetched)
+        if (id == RolledBackEvent)
+            _mustLog.Remove(index);
+        if (id != FetchedEvent)
             return;
         _fetched[index].Set();
-        if (Now > FirstSplit && _plan.Plain.Count > 0)
-            _excuses.OnFetched(index, IsLedByPlain(index));
+        if (Now > SplitsPlan.FirstSplit && _oracle is MixedGroupOracle mixed)
+            mixed.OnFetched(index, IsLedByRust(index));
+    }
+
+    public override void OnError(string node, string message, Exception? exception)
+    {
+        if (!NodeDisk.IsOfCrash(exception))
+            base.OnError(node, message, exception);
     }
 
     protected override string Describe() => string.Join("; ", Running.Select(i =>
@@ -76,31 +80,29 @@ internal sealed class SplitsWorld : NodeWorld
     protected override async Task RunAsync()
     {
         Log(_plan.ToString());
-        Divide([.. Enumerable.Range(0, _plan.Nodes).Select(i => i == _plan.Newcomer ? 1 : 0)]);
-        for (var i = 0; i < _plan.Nodes; i++)
-        {
-            _nodes[i] = await StartNodeAsync(
-                $"n{i}", new NetworkOptions { SecretKey = SecretKey.FromText($"node {i}"), BindAddresses = [new IPEndPoint(HostOf(i), 4433)] }, []);
-            _handles[i] = _plan.Subject.Open(_nodes[i]!.Collections, _plan.OptionsOf(i), i != _plan.Reader); // just started
-        }
+        Isolate(_plan.Newcomer);
 
+        // A Once is first written during the partition, so that several sides can write it.
+        for (var i = 0; i < _plan.Nodes; i++)
+            await StartAsync(i, firstWrite: TimeSpan.FromSeconds(_plan.Subject is OnceSubject ? 18 : 6));
         Meet();
-        var owner = _plan.Newcomer >= 0 ? _plan.Newcomer : 0;
-        Task[] writers = [.. Running.Where(i => HasOneValue ? i == owner : i != _plan.Reader).Select(i => Spawn($"n{i} writes", () => WriteAsync(i)))];
-        await PassAsync(FirstSplit);
-        _excuses.WasLedByPlain = IsLedByPlain(0);
-        ulong? survivor = null;
+        await PassAsync(SplitsPlan.FirstSplit);
+        if (_oracle is MixedGroupOracle mixed)
+            mixed.WasLedByRust = IsLedByRust(0);
         foreach (var split in _plan.Splits)
-            survivor = await SplitAsync(split);
+            await SplitAsync(split);
         _isOver = true;
-        await Task.WhenAll(writers);
+        await Task.WhenAll(_writers);
 
         var since = TimeSpan.MaxValue;
         await UntilAsync(
             () => (since = !AreEqual() ? TimeSpan.MaxValue : since == TimeSpan.MaxValue ? Now : since) < Now - TimeSpan.FromSeconds(2),
-            ConvergenceSeconds, "convergence", "all members are online, have merged and show the same", TimeSpan.FromMilliseconds(250));
-        Judge(survivor);
+            ConvergenceSeconds, "convergence", "all members are online, have merged and have the same state", TimeSpan.FromMilliseconds(250));
+        CheckFinal();
 
+        // A shutdown is a large part of the cost of a run, and does not depend on the merges.
+        if (RandomOf("shutdown").NextBelow(ShutdownShare) > 0)
+            return;
         IsStopping = true;
         await ExpectAsync(Task.WhenAll(_meetings), 20, "RE-4", "the last sync has ended");
         foreach (var i in Running)
@@ -110,66 +112,116 @@ internal sealed class SplitsWorld : NodeWorld
 
     private static IPAddress HostOf(int node) => new([10, 3, 0, (byte)(node + 1)]);
 
-    /// <returns>The value of the larger part, if a key is contested.</returns>
-    private async Task<ulong?> SplitAsync(Split split)
+    private async Task StartAsync(int node, TimeSpan firstWrite)
     {
-        Faults.Count(FaultKind.Partition);
-        Divide(split.Parts);
-        await PassAsync(split.Duration);
-        var survivor = await ContestAsync(split);
-
-        // Against Rust members alone only a part's leader knows what to merge: a write of another member could come before that.
-        _isOver = _plan.HasPlainPart;
-        while (_isOver && _writing != 0)
-            await DelayAsync(TimeSpan.FromMilliseconds(100));
-        var dies = split == _plan.Splits[0] && _plan.Victim >= 0 && await HasMateAsync(_plan.Victim, split);
-        Divide([.. split.Parts.Select((_, i) => i == split.Late ? 1 : 0)]);
-        if (_plan.Newcomer >= 0)
-            Meet();
-        if (dies)
+        var disk = _disks[node]?.Mount(isEmpty: false, Time) ?? new();
+        var network = await StartNodeAsync($"n{node}", new NetworkOptions
         {
-            // When its part has begun to merge, or else when the others have.
-            for (var end = Now + TimeSpan.FromSeconds(8); Now < end && !IsMerging(_plan.Victim);)
-                await DelayAsync(TimeSpan.FromMilliseconds(5));
-            await DelayAsync(_plan.MaxLatency * RandomOf("death").NextBelow(5));
-            Faults.Count(FaultKind.Crash);
-            Record(_plan.Victim, "crashes");
-            Transports.Crash(HostOf(_plan.Victim));
-            await StopAsync(_plan.Victim);
+            SecretKey = SecretKey.FromText($"node {node}"),
+            BindAddresses = [new IPEndPoint(HostOf(node), 4433)],
+            Disk = _plan.OutgrowsTheLog || !_plan.HasDisks ? disk : disk with { Limits = disk.Limits with { SnapshotAfterBytes = int.MaxValue } },
+        }, []);
+        var options = _plan.OptionsOf(node) with { Observer = (_oracle as ModelOracle)?.OnStarting(node, network.Local.Id) };
+        _handles[node] = _plan.Subject.Open(network.Collections, options, node != _plan.Reader);
+        _nodes[node] = network;
+        if (_plan.IsWriter(node))
+            _writers.Add(Spawn($"n{node} writes", () => RunWriterAsync(node, network, firstWrite)));
+    }
+
+    private async Task SplitAsync(Split split)
+    {
+        var crash = _plan.Crash?.Split == split ? _plan.Crash : null;
+        Faults.Count(FaultKind.Partition);
+        Partition(split.Sides);
+        await PassAsync(split.Duration);
+        await WriteConflictAsync(split);
+        if (crash is { IsDuringMerge: false })
+        {
+            await CrashAsync(crash);
+            await PassAsync(split.Delay / 2);
+        }
+
+        // Against a side of Rust members, only the losing leader knows what to merge, and another member's write could overtake the merge.
+        _isOver = _plan.HasRustSide;
+        while (_isOver && _writesInFlight > 0)
+            await DelayAsync(TimeSpan.FromMilliseconds(100));
+        Heal(except: split.Late);
+        if (crash is { IsDuringMerge: true })
+        {
+            await UntilMergingAsync(crash.Victims);
+            await CrashAsync(crash);
         }
 
         if (split.Late >= 0)
         {
             await PassAsync(split.Delay);
-            Divide(new int[_plan.Nodes]);
-            if (_plan.Newcomer >= 0)
-                Meet();
+            Heal(except: -1);
         }
 
-        await PassAsync(split.Rest);
-        return survivor;
+        await (split.InterruptsMerge && split != _plan.Splits[^1] ? UntilMergingAsync(Running) : PassAsync(split.Rest));
+    }
+
+    /// <summary>Waits until one of the members is at a random step of a merge, or gives up if none of them merges.</summary>
+    private async Task UntilMergingAsync(int[] members)
+    {
+        for (var end = Now + TimeSpan.FromSeconds(6); Now < end && !Array.Exists(members, IsMerging);)
+            await DelayAsync(_plan.MaxLatency + TimeSpan.FromMilliseconds(4));
+        await DelayAsync(_plan.MaxLatency * 5 * RandomOf($"step/{Now.Ticks}").NextDouble());
+    }
+
+    private async Task CrashAsync(Crash crash)
+    {
+        foreach (var node in crash.Victims)
+        {
+            Faults.Count(FaultKind.Crash);
+            Record(node, "crashes");
+            Transports.Crash(HostOf(node));
+            _disks[node]?.Crash();
+            ((ModelOracle)_oracle).OnCrashed(node, willRestart: crash.Downtime is not null);
+        }
+
+        await Task.WhenAll(crash.Victims.Select(StopAsync));
+        if (crash.Downtime is not { } downtime)
+            return;
+        await DelayAsync(downtime);
+        foreach (var node in crash.Victims)
+        {
+            Record(node, "restarts");
+            await StartAsync(node, firstWrite: TimeSpan.FromSeconds(1));
+        }
+
+        Meet();
     }
 
     /// <summary>Waits for the next change of the network, around which writers are busy.</summary>
     private async Task PassAsync(TimeSpan time)
     {
-        var last = time < BusyTime ? time : BusyTime;
+        var last = time < SplitsPlan.BusyTime ? time : SplitsPlan.BusyTime;
         await DelayAsync(time - last);
-        _busyUntil = Now + last + BusyTime;
+        _busyUntil = Now + last + SplitsPlan.BusyTime;
         await DelayAsync(last);
     }
 
-    /// <summary>Everybody is told of the next one. Members that have met find each other again by themselves.</summary>
+    /// <summary>Introduces each node to the next one. Nodes that have met reconnect by themselves.</summary>
     private void Meet() => _meetings.Add(Spawn("meeting", () => MeetAsync(_plan.Nodes, i => _nodes[i])));
 
-    private void Divide(int[] parts)
+    private void Heal(int except)
     {
-        Record(0, "parts", parts.Aggregate(1L, static (number, part) => (number * 10) + part));
-        for (var from = 0; from < parts.Length; from++)
+        Isolate(except);
+        if (_plan.Newcomer >= 0 || _plan.Crash is { Downtime: not null })
+            Meet();
+    }
+
+    private void Isolate(int node) => Partition([.. _nodes.Select((_, i) => i == node ? 1 : 0)]);
+
+    private void Partition(int[] sides)
+    {
+        Record(0, "sides", sides.Aggregate(1L, static (number, side) => (number * 10) + side));
+        for (var from = 0; from < sides.Length; from++)
         {
-            for (var to = 0; to < parts.Length; to++)
+            for (var to = 0; to < sides.Length; to++)
             {
-                if (parts[from] == parts[to])
+                if (sides[from] == sides[to])
                     Transports.Links.Unblock(HostOf(from), HostOf(to));
                 else
                     Transports.Links.Block(HostOf(from), HostOf(to));
@@ -177,150 +229,137 @@ internal sealed class SplitsWorld : NodeWorld
         }
     }
 
-    /// <summary>Stops the writer of a node, if another member of its part has all that it has.</summary>
-    private async Task<bool> HasMateAsync(int node, Split split)
+    /// <summary>If the plan determines which side wins, both sides write one key. The larger side must win, and the other must report it.</summary>
+    private async Task WriteConflictAsync(Split split)
     {
-        _held = node;
-        while ((_writing & (1 << node)) != 0)
-            await DelayAsync(TimeSpan.FromMilliseconds(100));
-        var revision = _handles[node].Revision;
+        var sides = Running.GroupBy(i => split.Sides[i]).OrderByDescending(static side => side.Count()).ToArray();
+        if (_plan is not { Subject: MapSubject, Splits.Count: 1, Crash: null, Rust.Count: 0 } || split.Late >= 0
+            || sides is not [var larger, var smaller] || larger.Count() == smaller.Count() || Running.Any(i => !_handles[i].When.Online().IsMet))
+            return;
+        var (winning, losing) = (++_values, ++_values);
+        await ((Map<ulong, ulong>)_handles[larger.First(_plan.IsWriter)]).SetAsync(ConflictKey, winning);
+        await ((Map<ulong, ulong>)_handles[smaller.First(_plan.IsWriter)]).SetAsync(ConflictKey, losing);
         await DelayAsync(TimeSpan.FromSeconds(1));
-        var hasMate = Running.Any(i => i != node && split.Parts[i] == split.Parts[node] && _handles[i].Revision >= revision
-            && _handles[i].When.Online().IsMet);
-        _held = hasMate ? node : -1;
-        return hasMate;
-    }
-
-    private async Task<ulong?> ContestAsync(Split split)
-    {
-        var parts = Running.GroupBy(i => split.Parts[i]).OrderByDescending(static p => p.Count()).ToArray();
-        if (_plan is not { Subject: MapSubject, Splits.Count: 1, Victim: < 0, Plain.Count: 0 } || split.Late >= 0 || parts.Length != 2
-            || parts[0].Count() == parts[1].Count() || Running.Any(i => !_handles[i].When.Online().IsMet))
-            return null;
-        foreach (var part in parts)
-            await ((Map<ulong, ulong>)_handles[part.First(i => i != _plan.Reader)]).SetAsync(ContestedKey, (ulong)part.Key);
-        await DelayAsync(TimeSpan.FromSeconds(1));
-        foreach (var node in parts[1])
+        _valueOfLargerSide = winning;
+        foreach (var node in smaller)
         {
-            _told.Add(node);
-            _losers.Add(node);
-            _ = Spawn($"n{node} is told", async () =>
+            _mustReport.Add(node);
+            _mustLog.Add(node);
+            _ = Spawn($"n{node} reads its divergences", async () =>
             {
                 await foreach (var divergence in ((MapReader<ulong, ulong>)_handles[node]).DivergencesAsync())
                 {
-                    if (divergence.Contested.Contains(new EntryChange<ulong, ulong>(ContestedKey, (ulong)parts[1].Key, (ulong)parts[0].Key)))
-                        _told.Remove(node);
+                    if (divergence.Contested.Contains(new EntryChange<ulong, ulong>(ConflictKey, losing, winning)))
+                        _mustReport.Remove(node);
                 }
             });
         }
-
-        return (ulong)parts[0].Key;
     }
 
-    private async Task WriteAsync(int node)
+    private async Task RunWriterAsync(int node, Network network, TimeSpan firstWrite)
     {
-        var (random, handle, burst) = (RandomOf($"writer/{node}"), _handles[node], 0);
-
-        // What is written once is written while the network is divided.
-        await DelayAsync(TimeSpan.FromSeconds(handle is Once<ulong> ? 20 : 6));
-        for (var slot = 0; !_isOver && _nodes[node] is not null;)
+        var random = RandomOf($"writer/{node}/{Now.Ticks}");
+        var fetched = _fetched[node] = new Signal(Scheduler, Time);
+        var key = _plan.DrawKey(node, random);
+        await DelayAsync(firstWrite);
+        for (var burst = 0; !_isOver && _nodes[node] == network;)
         {
-            // Writes are what a seed costs: most are made where they can cross something, in the moments of a split and of a merge.
-            slot = burst > 0 && random.NextBelow(2) == 0 ? slot : random.NextBelow(KeysPerWriter);
-            var isDue = burst > 0 || Now < _busyUntil || _plan.OutgrowsTheLog || random.NextBelow(QuietShare) == 0;
-            if (isDue && _held != node && await WriteAsync(node, slot, handle, random) && handle is Once<ulong>)
-                return;
+            // Most writes are made where they can race with something: when the network changes, and in a burst when a merge starts.
+            key = _plan.Subject is VecSubject ? ++_values : burst > 0 && random.NextBelow(2) == 0 ? key : _plan.DrawKey(node, random);
+            if (burst > 0 || Now < _busyUntil || _plan.OutgrowsTheLog || random.NextBelow(QuietShare) == 0)
+                await WriteAsync(node, network, key, random);
             var pause = (burst > 0 ? _plan.MaxLatency * 2 : _plan.Pause) * random.NextDouble();
-            burst = await _fetched[node].WaitAsync(pause) ? random.NextBelow(LongestBurst + 1) : Math.Max(0, burst - 1);
+            burst = await fetched.WaitAsync(pause) ? random.NextBelow(LongestBurst + 1) : Math.Max(0, burst - 1);
         }
     }
 
-    /// <returns>Whether it may have been carried out.</returns>
-    private async Task<bool> WriteAsync(int node, int slot, CollectionReader handle, SimulationRandom random)
+    /// <summary>Changes a key from the value that the node reads.</summary>
+    private async Task WriteAsync(int node, Network network, ulong key, SimulationRandom random)
     {
-        var isRemoval = handle is not (Vec<ulong> or Once<ulong>) && random.NextBelow(3) == 0;
-        var key = handle is Vec<ulong> ? ++_values : HasOneValue ? 0 : (ulong)((node * 100) + slot);
-        if (handle is not Vec<ulong> && _plan.Plain.Count == 0)
-            _ledger.Read(key, ItemsOf(handle));
-        ulong? value = isRemoval ? null : handle is Set<ulong> or Vec<ulong> ? 0 : ++_values;
+        var handle = _handles[node];
 
-        var (before, beganAt) = (StatusOf(node), Now);
-        _writing |= 1 << node;
+        // The oracle distinguishes separately bootstrapped logs by their first entries, which could be equal for a set.
+        if (handle is Set<ulong> && handle.Revision.Value == 0)
+            key = FirstUniqueKey + ++_values;
+        var seen = _plan.Decode(handle.State.Items).Find(item => item.Key == key).Value;
+        if (handle is Once<ulong> && (seen != CausalModel.Absent || (!_plan.SharesKeys && _values > 0)))
+            return;
+        var value = handle is Set<ulong> or Vec<ulong> ? 1 - seen
+            : seen != CausalModel.Absent && random.NextBelow(5) < 2 ? CausalModel.Absent
+            : ++_values;
+        var before = StatusOf(node);
+        var onEnded = _oracle.OnWriting(node, key, seen, value);
+        Log($"n{node} submits {key}={value}");
+        _writesInFlight++;
         try
         {
-            await Submit(handle, key, value, random);
-            if (handle is not Vec<ulong> && (MayBeRepeated(before, StatusOf(node)) || _excuses.MayHaveReachedPlain(beganAt, Now)))
-                _ledger.MayBeElsewhere(key, value);
-            Record(node, value is null ? "removed" : "wrote", (long)((key * 10_000) + (value ?? 0)));
-            _ledger.Done(node, key, value);
-            return true;
+            var revision = await Submit(handle, key, value, random);
+            Record(node, "wrote", (long)((key * 10_000) + value));
+            if (_nodes[node] == network)
+                onEnded(new WriteOutcome(revision.Value, MayBeResent(before, StatusOf(node))));
         }
         catch (CollectionOfflineException e)
         {
             if (e.Outcome == OfflineOutcome.Unknown)
-                _ledger.MayBeElsewhere(key, value);
-            return e.Outcome == OfflineOutcome.Unknown;
+                onEnded(new WriteOutcome(null, MayBeResent: true));
+        }
+        catch (MosaikException) when (_nodes[node] != network)
+        {
+            // The node has crashed. The oracle sees in the logs whether the write was committed.
         }
         finally
         {
-            _writing &= ~(1 << node);
+            _writesInFlight--;
         }
     }
 
-    private static ValueTask<Revision> Submit(CollectionReader handle, ulong key, ulong? value, SimulationRandom random) => (handle, value) switch
+    private static ValueTask<Revision> Submit(CollectionReader handle, ulong key, ulong value, SimulationRandom random) => (handle, value) switch
     {
-        (Map<ulong, ulong> map, { } set) => map.SetAsync(key, set),
-        (Map<ulong, ulong> map, null) => map.RemoveAsync(key),
-        (Set<ulong> set, not null) => set.AddAsync(key),
-        (Set<ulong> set, null) => set.RemoveAsync(key),
-        (PriorityQueue<ulong, ulong, ulong> queue, { } set) => queue.SetAsync((ulong)random.NextBelow(2), key, set),
-        (PriorityQueue<ulong, ulong, ulong> queue, null) => queue.RemoveAsync(key),
-        (Register<ulong> register, { } set) => register.WriteAsync(set),
-        (Register<ulong> register, null) => register.ClearAsync(),
-        (Once<ulong> once, { } set) => once.WriteAsync(set),
+        (Map<ulong, ulong> map, CausalModel.Absent) => map.RemoveAsync(key),
+        (Map<ulong, ulong> map, _) => map.SetAsync(key, value),
+        (Set<ulong> set, CausalModel.Absent) => set.RemoveAsync(key),
+        (Set<ulong> set, _) => set.AddAsync(key),
+        (PriorityQueue<ulong, ulong, ulong> queue, CausalModel.Absent) => queue.RemoveAsync(key),
+        (PriorityQueue<ulong, ulong, ulong> queue, _) => queue.SetAsync((ulong)random.NextBelow(2), key, value),
+        (Register<ulong> register, CausalModel.Absent) => register.ClearAsync(),
+        (Register<ulong> register, _) => register.WriteAsync(value),
+        (Once<ulong> once, _) => once.WriteAsync(value),
         _ => ((Vec<ulong>)handle).PushBackAsync(key),
     };
 
-    /// <summary>Whether a write can have gone to two leaders.</summary>
-    private static bool MayBeRepeated(GroupStatus before, GroupStatus after) =>
+    private static bool MayBeResent(GroupStatus before, GroupStatus after) =>
         before.IsOnline ? after.Core.Term != before.Core.Term : after.Arrivals > before.Arrivals + 1;
 
-    private GroupStatus StatusOf(int node) => _nodes[node]!.Collections.StatusOf(_handles[node].GroupId); // none stops while it writes
+    private GroupStatus StatusOf(int node) => _nodes[node]!.Collections.StatusOf(_handles[node].GroupId); // callers pass running nodes
 
-    private bool IsLedByPlain(int node) => _plan.Plain.Any(i => _nodes[i] is { } plain && plain.Local.Id == StatusOf(node).Leader);
+    private bool IsLedByRust(int node) => _plan.Rust.Any(i => _nodes[i] is { } rust && rust.Local.Id == StatusOf(node).Leader);
 
     private bool IsMerging(int node) => _nodes[node]?.Collections.IsMerging(_handles[node].GroupId) == true;
-
-    private IEnumerable<Item> ItemsOf(CollectionReader handle) =>
-        _plan.Subject.See(handle)().Items.Where(static i => i.Key != ContestedKey).Select(i => HasOneValue ? new Item(0, i.Key) : i);
 
     private bool AreEqual()
     {
         var first = _handles[Running[0]];
+        if (!Running.All(i => _handles[i].When.Online().IsMet && !IsMerging(i) && _handles[i].Revision == first.Revision))
+            return false;
         var sight = new Sight("", first.State, _plan.Subject.See(first));
-        return Running.All(i => _handles[i].When.Online().IsMet && !IsMerging(i) && _handles[i].Revision == first.Revision
-            && sight.IsSame(_handles[i].State));
+        return Running.All(i => sight.IsSame(_handles[i].State) && StatusOf(i).Leader == StatusOf(Running[0]).Leader);
     }
 
-    private void Judge(ulong? survivor)
+    private void CheckFinal()
     {
-        var content = _plan.Subject.See(_handles[Running[0]])();
-        if (survivor is not null && content.Find(ContestedKey)?.Value != survivor)
-            Fail("larger-part", $"the contested key has the value of part {content.Find(ContestedKey)?.Value}, not of part {survivor}");
-        if (_told.Count > 0)
-            Fail("told", $"n{_told.Min} had the other value of the contested key, and was not told");
-        if (!_losers.IsSubsetOf(_noticed))
-            Fail("told", $"n{_losers.Except(_noticed).First()} has not logged that entries were taken back");
-        Record(0, "acknowledged", _ledger.Acknowledged);
-        if (_excuses.MayBringRemoved)
-            _ledger.MayComeBack(FirstSplit, FirstSplit + _plan.Splits[0].Duration + BusyTime);
-        var items = ItemsOf(_handles[Running[0]]);
-        _ledger.Judge(_excuses.MayAppendTwice ? items.Distinct() : items, (writer, isRemoved) => _excuses.KeptUntil(writer, isRemoved) ?? Now);
+        var items = _plan.Decode(_handles[Running[0]].State.Items);
+        if (_valueOfLargerSide is { } value && !items.Contains(new(ConflictKey, value)))
+            Fail("larger-side", "the conflicting key does not have the value of the larger side");
+        if (_mustReport.Count > 0)
+            Fail("told", $"n{_mustReport.Min} has not reported the conflict that it lost");
+        if (_mustLog.Count > 0)
+            Fail("told", $"n{_mustLog.Min} has not logged that entries were rolled back");
+        _oracle.CheckFinal(items);
     }
 
     private async Task StopAsync(int node)
     {
-        var network = _nodes[node]!; // it runs
+        var network = _nodes[node]!; // callers pass running nodes
         _nodes[node] = null;
         await ExpectAsync(network.DisposeAsync().AsTask(), 15, "RE-4", $"n{node} stops");
     }

@@ -4,30 +4,23 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// States of the past, from which the one at a parting is made: a few within the log that is retained anyway, and those from just before
-/// members were lost, with the entries behind them, however much is written since.
+/// Retains past states, from which a merge replays the log to the fork point. A few lie within the retained log. A checkpoint from just before a
+/// member became unreachable is pinned, and outlives log compaction with a copy of its entries. Checkpoints share unchanged items.
 /// </summary>
-/// <remarks>They share with the present state what has not changed, so each costs what was replaced since.</remarks>
-/// <param name="options">How much of the log is retained.</param>
 internal sealed class Checkpoints(SnapshotSyncOptions options)
 {
     private const int PerLog = 4;
     private const int MaxBeforeLog = 3;
 
-    /// <summary>Longer than it takes to notice that a member is gone: the histories part within that time.</summary>
-    private static readonly TimeSpan NoticeTime = TimeSpan.FromSeconds(15);
-    private static readonly TimeSpan LongestSplit = TimeSpan.FromDays(7);
-    private static readonly TimeSpan MeetingTime = TimeSpan.FromMinutes(1);
+    /// <summary>Longer than the failure detector needs, so the fork point lies within this time before a bond is lost.</summary>
+    private static readonly TimeSpan DetectionTime = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan LongestPartition = TimeSpan.FromDays(7);
+    private static readonly TimeSpan GracePeriod = TimeSpan.FromMinutes(1);
 
     private readonly List<Checkpoint> _all = [new(CollectionState.Empty, TimeSpan.MinValue)];
     private long _bytesAtNewest;
 
-    /// <summary>More is committed, and the log is about to be pruned.</summary>
-    /// <param name="state">The state now.</param>
-    /// <param name="bytes">Of all commands so far.</param>
-    /// <param name="log">The log.</param>
-    /// <param name="pruned">The last entry that goes.</param>
-    /// <param name="now">The time.</param>
+    /// <summary>Takes a checkpoint if one is due, and saves the entries of pinned checkpoints before the log is compacted.</summary>
     public void Advance(CollectionState state, long bytes, ILogStore log, LogIndex pruned, TimeSpan now)
     {
         if (_all is not [.., { Saved: null } newest] || newest.Index < pruned.Value
@@ -37,57 +30,58 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
             _bytesAtNewest = bytes;
         }
 
-        if (_all[0].Index < pruned.Value)
-            Save(log, pruned.Value, state.Revision, now);
+        for (var i = 0; i < _all.Count && _all[i].Index < pruned.Value; i++)
+            _all[i].Saved ??= _all[i].PinnedUntil > now ? Between(log, _all[i].Index, state.Revision) : [];
+        Expire(now);
     }
 
-    /// <summary>Lets go of the states from before the log that nobody needs any more, also where nothing is written.</summary>
+    /// <summary>Releases the checkpoints before the log whose pins have expired. Above the limit, those that expire first are released too.</summary>
     public void Expire(TimeSpan now)
     {
-        for (var i = _all.Count - 1; i >= 0; i--)
+        for (var i = 0; i < _all.Count && _all[i].Saved is not null; i++)
         {
-            if (_all[i].Saved is not null && _all[i].KeptUntil <= now)
-                _all.RemoveAt(i);
+            if (_all[i].PinnedUntil <= now)
+                _all.RemoveAt(i--);
         }
+
+        while (_all.Count > MaxBeforeLog && _all[MaxBeforeLog].Saved is not null)
+            _all.Remove(_all.Take(MaxBeforeLog + 1).MinBy(static c => c.PinnedUntil)!); // the list is not empty
     }
 
-    /// <summary>The replica begins with a state that an earlier process has left.</summary>
+    /// <summary>Adds the snapshot that the replica has restored from its disk.</summary>
     public void OnRestored(CollectionState state) => _all.Add(new Checkpoint(state, TimeSpan.MinValue));
 
-    /// <summary>A member is gone without a word: it may go on with others.</summary>
-    public void OnLost(PeerId peer, TimeSpan now)
+    /// <summary>Pins a checkpoint for a member that may now be on another side of a partition.</summary>
+    public void OnUnreachable(PeerId peer, TimeSpan now)
     {
-        Keep(peer, now + LongestSplit);
-        var before = _all.FindLast(c => c.Saved is null && c.TakenAt <= now - NoticeTime) ?? _all.Find(static c => c.Saved is null);
-        before?.KeptFor[peer] = now + LongestSplit;
+        Repin(peer, now + LongestPartition);
+        var before = _all.FindLast(c => c.Saved is null && c.TakenAt <= now - DetectionTime) ?? _all.Find(static c => c.Saved is null);
+        before?.Pin(peer, now + LongestPartition);
 
-        // The log has just been replaced, and that member may still have the old one.
-        if (_all.FindLast(static c => c.Saved is not null) is { } earlier && !(before?.TakenAt <= now - MeetingTime))
-            earlier.KeptFor[peer] = now + LongestSplit;
+        // A snapshot has recently replaced the log, and the member may have forked from the old log.
+        if (_all.FindLast(static c => c.Saved is not null) is { } earlier && !(before?.TakenAt <= now - GracePeriod))
+            earlier.Pin(peer, now + LongestPartition);
     }
 
-    /// <summary>A member is there.</summary>
-    public void OnBack(PeerId peer, TimeSpan now) => Keep(peer, now + MeetingTime);
+    /// <summary>Releases the pins of a member after a grace period, in which the merge takes place.</summary>
+    public void OnReconnected(PeerId peer, TimeSpan now) => Repin(peer, now + GracePeriod);
 
-    /// <summary>The log is about to be replaced by another one.</summary>
-    /// <param name="shared">Up to where that has the same entries.</param>
-    /// <param name="following">Those that it has behind them, as far as they are known.</param>
-    /// <param name="log">The log.</param>
-    /// <param name="now">The time.</param>
-    public void Rewind(ulong shared, IReadOnlyList<LogEntry> following, ILogStore log, TimeSpan now)
+    /// <summary>Keeps the checkpoints that remain valid when a snapshot replaces the log. None does if the fork point is unknown.</summary>
+    public void Rewind(LogSuffix? remote, ILogStore log, TimeSpan now)
     {
-        _all.RemoveAll(c => c.Index > shared);
+        var (shared, following) = remote ?? new LogSuffix(0, []);
+        _all.RemoveAll(c => remote is null || c.Index > shared);
 
-        // For the parts that are still to come, whose members this one may never have met.
-        _all.LastOrDefault()?.KeptFor[default] = now + MeetingTime;
+        // Further sides may follow, whose members this node has never met.
+        _all.LastOrDefault()?.Pin(default, now + GracePeriod);
         List<(Checkpoint Checkpoint, List<LogEntry> Entries)> kept = [];
-        foreach (var checkpoint in _all.Where(c => c.KeptUntil > now))
+        foreach (var checkpoint in _all.Where(c => c.PinnedUntil > now))
         {
-            // A state that can be made from the one before need not be kept itself.
+            // A checkpoint that can be replayed from the previous one passes its pins to that one.
             if (kept is [.., var (earlier, known)] && earlier.Index + (ulong)known.Count >= shared)
             {
-                foreach (var (peer, until) in checkpoint.KeptFor.Where(k => !(earlier.KeptFor.TryGetValue(k.Key, out var own) && own > k.Value)))
-                    earlier.KeptFor[peer] = until;
+                foreach (var (peer, until) in checkpoint.Pins.Where(k => !(earlier.Pins.TryGetValue(k.Key, out var own) && own > k.Value)))
+                    earlier.Pin(peer, until);
             }
             else
             {
@@ -102,41 +96,35 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
             _all.Add(checkpoint);
         }
 
-        Limit(_all.Count);
+        Expire(now);
     }
 
-    /// <summary>The entries behind an index, up to another one or until one is missing, from the log and from before it.</summary>
+    /// <summary>The entries in a range, from the log or from pinned checkpoints. The list stops at a gap or at the size limit.</summary>
     public List<LogEntry> Entries(ulong after, ulong last, ILogStore log, long maxBytes)
     {
         var entries = new List<LogEntry>();
-        for (var index = after + 1; index <= last && Find(index, log) is { } entry && (maxBytes -= Past.SizeOf(entry)) >= 0; index++)
+        for (var index = after + 1; index <= last && Find(index, log) is { } entry && (maxBytes -= LogSuffix.SizeOf(entry)) >= 0; index++)
             entries.Add(entry);
         return entries;
     }
 
-    /// <summary>Nothing is known of the past.</summary>
-    public void Clear() => _all.Clear();
-
-    /// <summary>What is known from an index on: states, each with the entries that follow it. There may be gaps between them.</summary>
-    /// <param name="index">The index.</param>
-    /// <param name="log">The log.</param>
-    /// <param name="state">The state now, which is the last one.</param>
-    public List<Stretch> From(ulong index, ILogStore log, CollectionState state)
+    /// <summary>The retained segments from an index on, possibly with gaps between them. The last one is the current state.</summary>
+    public List<RetainedRange> From(ulong index, ILogStore log, CollectionState state)
     {
-        var stretches = new List<Stretch>();
+        var segments = new List<RetainedRange>();
         for (var i = 0; i < _all.Count; i++)
         {
             var (checkpoint, next) = (_all[i], i + 1 < _all.Count ? _all[i + 1].Index : state.Revision);
             var end = Math.Min(next, checkpoint.Index + (ulong?)checkpoint.Saved?.Count ?? next);
             if (next > index && end >= index)
             {
-                stretches.Add(new Stretch(
-                    checkpoint.State, checkpoint.Saved?.Take((int)(end - checkpoint.Index)) ?? Between(log, checkpoint.Index, end)));
+                segments.Add(new RetainedRange(
+                    checkpoint.State, checkpoint.Saved?.Take((int)(end - checkpoint.Index)).ToList() ?? Between(log, checkpoint.Index, end)));
             }
         }
 
-        stretches.Add(new Stretch(state, []));
-        return stretches;
+        segments.Add(new RetainedRange(state, []));
+        return segments;
     }
 
     private static IReadOnlyList<LogEntry> Between(ILogStore log, ulong before, ulong last) =>
@@ -155,41 +143,10 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         return null;
     }
 
-    private void Keep(PeerId peer, TimeSpan until)
+    private void Repin(PeerId peer, TimeSpan until)
     {
-        foreach (var checkpoint in _all)
-        {
-            if (checkpoint.KeptFor.ContainsKey(peer))
-                checkpoint.KeptFor[peer] = until;
-        }
-    }
-
-    /// <summary>Of those before an index only the ones stay that are kept for somebody, with the entries up to another.</summary>
-    private void Save(ILogStore log, ulong before, ulong last, TimeSpan now)
-    {
-        var saved = 0;
-        for (var i = _all.Count - 1; i >= 0; i--)
-        {
-            var checkpoint = _all[i];
-            if (checkpoint.Index >= before)
-                continue;
-            if (checkpoint.KeptUntil <= now)
-            {
-                _all.RemoveAt(i);
-                continue;
-            }
-
-            checkpoint.Saved ??= Between(log, checkpoint.Index, last);
-            saved++;
-        }
-
-        Limit(saved);
-    }
-
-    private void Limit(int saved)
-    {
-        for (; saved > MaxBeforeLog; saved--)
-            _all.Remove(_all.Take(saved).MinBy(static c => c.KeptUntil)!); // there are some
+        foreach (var checkpoint in _all.Where(c => c.Pins.ContainsKey(peer)))
+            checkpoint.Pin(peer, until);
     }
 
     private sealed class Checkpoint(CollectionState state, TimeSpan takenAt)
@@ -200,24 +157,24 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
 
         public TimeSpan TakenAt => takenAt;
 
-        /// <summary>The members that were lost soon after it, and until when it is kept for each.</summary>
-        public Dictionary<PeerId, TimeSpan> KeptFor { get; } = [];
+        /// <summary>The unreachable members that pin the checkpoint, and when each pin expires.</summary>
+        public Dictionary<PeerId, TimeSpan> Pins { get; } = [];
 
-        public TimeSpan KeptUntil
-        {
-            get
-            {
-                var latest = TimeSpan.MinValue;
-                foreach (var until in KeptFor.Values)
-                    latest = until > latest ? until : latest;
-                return latest;
-            }
-        }
+        public TimeSpan PinnedUntil { get; private set; } = TimeSpan.MinValue;
 
-        /// <summary>The entries behind it, once the log has them no more.</summary>
+        /// <summary>The entries after the checkpoint; null while the log still has them.</summary>
         public IReadOnlyList<LogEntry>? Saved { get; set; }
+
+        public void Pin(PeerId peer, TimeSpan until)
+        {
+            Pins[peer] = until;
+            PinnedUntil = Pins.Values.Max();
+        }
     }
 }
 
-/// <summary>A state of the past and the entries that follow it.</summary>
-internal sealed record Stretch(CollectionState State, IEnumerable<LogEntry> Entries);
+/// <summary>A past state and the entries that follow it.</summary>
+internal sealed record RetainedRange(CollectionState State, IReadOnlyList<LogEntry> Entries)
+{
+    public ulong End => State.Revision + (ulong)Entries.Count;
+}

@@ -1,122 +1,93 @@
-using System.IO.Hashing;
 using System.Runtime.InteropServices;
+using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>
-/// For keys that a history has changed, the writes that their values have come from: the last one of each term, in whatever history it was
-/// made (docs/protocol/collections.md#versions).
-/// </summary>
-/// <remarks>
-/// Values do not tell which of two is the later one, nor that a key was changed and changed back. That matters once writes of one history
-/// have reached two others, up to different points.
-/// </remarks>
-/// <param name="history">The entries whose changes the history has, for all keys.</param>
-internal sealed class KeyVersions(VersionVector history)
+/// <summary>Tracks the version of each key that a log has changed since the fork point (docs/protocol/collections.md#versions).</summary>
+internal sealed class KeyVersions
 {
-    /// <summary>How many terms are kept of a key; the earliest are forgotten.</summary>
+    /// <summary>The most terms in the version of a key. The oldest term is dropped first.</summary>
     public const int MaxTerms = 16;
 
-    private readonly Dictionary<ulong, (StoredItem? Key, EntryName[] Writes)> _keys = [];
+    private readonly Dictionary<ulong, KeyState> _keys = [];
 
-    // The keys that the last marker of versions has named: the commands behind it bring these versions, and are no new writes.
-    private readonly HashSet<ulong> _announced = [];
+    // The keys of the last versions marker. The merge commands that follow it transfer these versions, and are not new writes.
+    private readonly Dictionary<ulong, (EntryId[] Writes, bool IsStale)> _announced = [];
 
-    // Those of them whose versions the keys had had before.
-    private readonly Dictionary<ulong, EntryName[]> _repeated = [];
+    /// <summary>The keys in the order in which they were added.</summary>
+    public IEnumerable<KeyValuePair<ulong, KeyState>> All => _keys;
 
-    /// <summary>The names of the keys, in the order in which they came.</summary>
-    public IEnumerable<ulong> Names => _keys.Keys;
+    public KeyState this[ulong key] => CollectionsMarshal.GetValueRefOrAddDefault(_keys, key, out _) ??= new KeyState();
 
-    /// <summary>The writes of a key; none when it was not changed, as far as is known.</summary>
-    public EntryName[] this[ulong name] => _keys.TryGetValue(name, out var known) ? known.Writes : [];
+    public KeyState? Find(ulong key) => _keys.GetValueOrDefault(key);
 
-    /// <summary>What a key goes by.</summary>
-    public static ulong NameOf(CollectionCore rules, StoredItem key) => rules.IsKeyed ? XxHash3.HashToUInt64(key.KeyBytes) : 0;
+    /// <summary>The version that an entry transfers, and whether the log had superseded it; null if the entry is a new write.</summary>
+    public (EntryId[] Writes, bool IsStale)? AnnouncedFor(AppliedEntry entry, ulong key) =>
+        entry.IsTagged && _announced.TryGetValue(key, out var version) ? version : null;
 
-    /// <summary>An item with the key of a name, if one has been seen.</summary>
-    public StoredItem? KeyOf(ulong name) => _keys.GetValueOrDefault(name).Key;
-
-    /// <summary>Whether the value of a key has come from all of these writes, or has taken their place.</summary>
-    public bool HasSeen(ulong name, EntryName[] writes)
-    {
-        var own = this[name];
-        return Array.TrueForAll(writes, write => history.Has(write) || write.IsIn(own));
-    }
-
-    /// <summary>Whether a command of a merge that changes a key now brings versions that were announced.</summary>
-    public bool IsAnnounced(ulong name) => _announced.Contains(name);
-
-    /// <summary>A marker of versions is in the log.</summary>
     public void OnAnnounced(IEnumerable<KeyVersion> versions)
     {
         _announced.Clear();
-        _repeated.Clear();
-        foreach (var (name, writes) in versions)
+        foreach (var (key, writes) in versions)
         {
-            _announced.Add(name);
-            if (writes.Length > 0 && Array.TrueForAll(writes, write => write.IsIn(this[name])))
-                _repeated[name] = writes;
-            Add(name, null, writes);
+            var state = this[key];
+            _announced[key] = (writes, writes[^1].IsIn(state.Seen) && state.SeenSince(writes[^1]).Any(write => !write.IsIn(writes)));
+            if (state.IsOlderThan(writes))
+                state.StaleChange = null;
+            state.See(writes);
         }
     }
 
-    /// <summary>An entry of the log has changed a key.</summary>
-    public void OnChanged(ulong name, StoredItem key, EntryName entry, bool isOfMerge) =>
-        Add(name, key, isOfMerge && IsAnnounced(name) ? [] : [entry]);
-
-    /// <summary>
-    /// A command of a merge has changed a key. If it brings a version for the second time it has undone a later write, which its sender makes
-    /// once more; until then the value must not pass for that write's.
-    /// </summary>
-    public void OnMergedAgain(ulong name)
+    /// <summary>Records that an entry has written the current value of a key.</summary>
+    public void OnWritten(AppliedEntry entry, ulong id, StoredItem key)
     {
-        if (_repeated.Remove(name, out var writes))
-            _keys[name] = (KeyOf(name), writes);
-    }
-
-    /// <summary>A key has come from some writes, too.</summary>
-    public void Add(ulong name, StoredItem? key, ReadOnlySpan<EntryName> writes)
-    {
-        ref var known = ref CollectionsMarshal.GetValueRefOrAddDefault(_keys, name, out _);
-        known = (key ?? known.Key, known.Writes ?? []);
-        foreach (var write in writes)
-        {
-            if (known.Writes is [] || (known.Writes is [var only] && only.IsIn([write])))
-                known.Writes = [write];
-            else if (!write.IsIn(known.Writes))
-                known.Writes = [.. known.Writes.Where(w => w.Term != write.Term).TakeLast(MaxTerms - 1), write];
-        }
-    }
-
-    /// <summary>Forgets all: entries follow that are not known, and may have changed any key once more.</summary>
-    public void Clear()
-    {
-        _keys.Clear();
-        _announced.Clear();
-        _repeated.Clear();
+        var state = this[id];
+        state.Key = key;
+        state.StaleChange = null;
+        state.SetOrigin(AnnouncedFor(entry, id)?.Writes[^1] ?? entry.Id);
+        state.IsFromApplication = !entry.IsTagged;
     }
 }
 
-/// <summary>A key, by <see cref="KeyVersions.NameOf"/>, and the writes that its value has come from.</summary>
-[StructLayout(LayoutKind.Auto)]
-internal readonly record struct KeyVersion(ulong Name, EntryName[] Writes);
-
-/// <summary>Names an entry in all histories.</summary>
-/// <param name="Term">Its term, by <see cref="Ancestry.NameOf"/>.</param>
-/// <param name="Index">Its index.</param>
-[StructLayout(LayoutKind.Auto)]
-internal readonly record struct EntryName(ulong Term, ulong Index)
+/// <summary>The dotted version vector of one key in one log: the write that produced its value, and all writes that the log has seen.</summary>
+internal sealed class KeyState
 {
-    /// <summary>Whether it is one of some entries, or before one of them in its term.</summary>
-    public bool IsIn(ReadOnlySpan<EntryName> entries)
-    {
-        foreach (var entry in entries)
-        {
-            if (entry.Term == Term)
-                return entry.Index >= Index;
-        }
+    /// <summary>An item with the key; null if only markers have named it.</summary>
+    public StoredItem? Key { get; set; }
 
-        return false;
+    /// <summary>The write that produced the value. The default stands for a write before the fork point, which both logs have seen.</summary>
+    public EntryId Origin { get; private set; }
+
+    /// <summary>The last write of each term, in the order in which the log has seen them.</summary>
+    public EntryId[] Seen { get; private set; } = [];
+
+    /// <summary>Whether the application wrote the value into this log, rather than a merge.</summary>
+    public bool IsFromApplication { get; set; }
+
+    /// <summary>The change by which a delayed merge command has undone the value, until that is repaired.</summary>
+    public TreeChange<StoredItem>? StaleChange { get; set; }
+
+    /// <summary>The value that <see cref="Origin"/> produced, given the value in the state.</summary>
+    public StoredItem? ValueOr(StoredItem? stored) => StaleChange is { } change ? change.Before : stored;
+
+    /// <summary>The writes from the term of a given write on, or all writes if that term is not listed.</summary>
+    public IEnumerable<EntryId> SeenSince(EntryId write) => Seen.Skip(Array.FindIndex(Seen, seen => seen.Term == write.Term));
+
+    /// <summary>Whether a version includes the current value, and a write that this log has not seen.</summary>
+    public bool IsOlderThan(EntryId[] writes) => SeenSince(Origin).All(write => write.IsIn(writes)) && !writes[^1].IsIn(Seen);
+
+    public void See(EntryId[] writes)
+    {
+        foreach (var write in writes.Where(write => !write.IsIn(Seen)))
+            Seen = EndingWith(write);
     }
+
+    public void Forget() => Seen = [];
+
+    public void SetOrigin(EntryId origin) => (Origin, Seen) = (origin, EndingWith(origin));
+
+    /// <summary>The seen writes and a further one, whose term comes last. A marker identifies the origin by that position.</summary>
+    public EntryId[] EndingWith(EntryId write) => write == default ? Seen
+        : Seen is [] ? [write]
+        : [.. Seen.Where(seen => seen.Term != write.Term).TakeLast(KeyVersions.MaxTerms - 1), write.IsIn(Seen) ? SeenSince(write).First() : write];
 }

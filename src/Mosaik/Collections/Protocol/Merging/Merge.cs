@@ -1,206 +1,162 @@
 using Mosaik.Collections.Persistent;
 using Mosaik.Groups;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>
-/// The changes of a history that has ended on this member, until they are in the one that goes on: by ordinary commands
-/// (docs/protocol/collections.md#merging).
-/// </summary>
+/// <summary>Holds the rolled-back changes of this member, and proposes them as ordinary commands until the winning log contains them.</summary>
 /// <remarks>
-/// All members of the part that gave way have such a merge. They take turns by <see cref="MergeMarker"/>s: the first claim in the log
-/// writes, the others watch their work shrink, and one of them takes over when it stops shrinking.
+/// Every member of the losing side has a merge. The members elect one proposer through <see cref="MergeMarker"/>s: the first claim in the log
+/// wins. The others drop their changes as they see them committed, and take over if the proposer stalls.
 /// </remarks>
-/// <param name="rules">A core of its own.</param>
-/// <param name="self">This node.</param>
-/// <param name="scope">What it is about.</param>
-internal abstract class Merge(CollectionCore rules, PeerId self, MergeScope scope)
+internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope, Replay replay)
 {
-    /// <summary>How many commands or elements one call has at most: those of users take turns with them.</summary>
-    public const int PortionCount = 1024;
+    /// <summary>The most commands or elements in one proposal, so that the application's writes can interleave with a large merge.</summary>
+    public const int MaxBatchCount = 1024;
 
-    /// <summary>After how many bytes it ends.</summary>
-    protected const int PortionBytes = 256 * 1024;
+    protected const int MaxBatchBytes = 256 * 1024;
 
-    /// <summary>Longer than a command is on its way before it is given up.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
+    /// <summary>Longer than the timeout of a forwarded proposal.</summary>
+    private static readonly TimeSpan TakeoverTimeout = TimeSpan.FromSeconds(3);
 
-    private bool _isTaken = scope.IsClaimed;
-    private PeerId? _writer;
-    private bool _hasProgress = true;
-    private TimeSpan _waitsUntil;
+    private bool _isClaimed = scope.IsClaimed;
+    private PeerId? _proposer;
+    private TimeSpan? _takeoverAt;
     private bool _isInDoubt;
-    private bool _hasSaidDone;
+    private bool _hasProposedDone;
+    private Tree<StoredItem> _committed;
 
-    /// <summary>What it is about.</summary>
     public MergeScope Scope => scope;
 
-    /// <summary>What has become of the changes so far.</summary>
-    public MergeReport Report { get; } = new();
+    public MergeReport Report { get; private set; } = new();
 
-    /// <summary>Whether nothing is left to do.</summary>
-    public bool IsOver { get; private set; }
+    public bool IsFinished { get; private set; }
 
-    /// <summary>Whether another merge has taken over what was left.</summary>
-    public bool IsOvertaken { get; private set; }
+    /// <summary>Whether all entries of both logs since the fork point were available for the comparison.</summary>
+    public bool HasBothLogs => replay.HasRemoteLog && replay.ContiguousAfter <= scope.ForkIndex;
 
-    /// <summary>Whether the leader keeps the bytes behind commands. A Rust one drops them.</summary>
-    public bool AreSignaturesKept { get; set; } = true;
-
-    /// <summary>Whether there are changes to write.</summary>
+    /// <summary>Whether some changes are not committed yet.</summary>
     public abstract bool HasWork { get; }
 
-    /// <summary>The rules of the kind.</summary>
-    protected CollectionCore Rules => rules;
+    protected CollectionCore Core => core;
 
-    /// <summary>Whether the member that writes may bring the same changes, or earlier ones of the same history.</summary>
-    protected bool IsShared { get; private set; } = scope.MayBeBegun;
+    protected Replay Replay => replay;
 
-    /// <summary>Whether this member writes.</summary>
-    protected bool IsOwnTurn => _writer == self;
+    protected PeerId Self => self;
 
-    /// <summary>Finds out what is to be written; yields how much work each step was.</summary>
-    /// <param name="replay">The states of the past.</param>
-    /// <param name="own">The last state of the history that ends.</param>
-    /// <param name="theirs">That of the one that goes on.</param>
-    /// <param name="unfinished">An earlier merge into the history that ends.</param>
-    public abstract IEnumerable<int> Compare(Replay replay, CollectionState own, Tree<StoredItem> theirs, Merge? unfinished);
+    /// <summary>The current state of the winning log.</summary>
+    protected Tree<StoredItem> Committed => _committed;
 
-    /// <summary>The history into which it writes ends, too: tells the next merge what its entries do not. Yields like <see cref="Compare"/>.</summary>
-    public virtual IEnumerable<int> HandOver(Replay next) => [];
+    /// <summary>Whether another proposer may bring the same changes as this member, or earlier changes from the same log.</summary>
+    protected bool IsShared { get; private set; } = scope.MayOverlap;
 
-    /// <summary>The command of an entry was applied, which has led to these items.</summary>
-    public abstract void OnCommand(byte[] command, LogCursor entry, Tree<StoredItem> items);
+    protected bool IsProposer => _proposer == self;
 
-    /// <summary>What has to go before a command of this node, so that it does to the state what it would do to what its caller has seen.</summary>
-    public virtual List<byte[]> Prerequisites(byte[] command, CollectionState state) => [];
+    /// <summary>Selects the algorithm. The merge takes ownership of the core.</summary>
+    public static Merge Create(CollectionCore core, PeerId self, MergeScope scope, Replay replay) =>
+        core is VecCore ? new SequenceMerge(core, self, scope, replay)
+        : scope.HasEntryIds ? new VersionedMerge(core, self, scope, replay)
+        : new ValueMerge(core, self, scope, replay);
 
-    /// <summary>What was sent may not arrive.</summary>
-    public virtual void OnLeaderLost()
+    /// <summary>Determines the changes to propose, including those of an unfinished merge into the local log. Yields the cost of each step.</summary>
+    public IEnumerable<int> Compare(CollectionState local, Tree<StoredItem> remote, Merge? unfinished)
     {
-        // A call that has failed says so by itself.
+        _committed = remote;
+        foreach (var steps in FindChanges(local, unfinished))
+            yield return steps;
+        Report.IsComplete = scope.IsForkExact && replay.IsBaseExact;
+
+        // Entries without a net change still need a done marker, or a member that has only the first of them would merge those.
+        IsFinished = !HasWork && scope.Missing.IsEmpty;
     }
 
-    /// <summary>What readers see instead of a state; null = that state.</summary>
-    public virtual CollectionState? Preview(ulong revision) => null;
-
-    /// <summary>A marker was applied.</summary>
-    /// <param name="marker">The marker.</param>
-    /// <param name="merged">All that is merged by now.</param>
-    public void OnMarker(MergeMarker marker, VersionVector merged)
+    /// <summary>Handles a committed command of the winning log. A Rust leader strips the tags of commands.</summary>
+    public void OnCommand(byte[] command, LogCursor cursor, Tree<StoredItem> items, bool isLedByRust)
     {
-        if (marker.Kind == MergeMarkerKind.Versions)
+        var id = EntryId.Of(cursor.Term, cursor.Index.Value, scope.RemoteLineage);
+        var entry = new AppliedEntry(id, command, _committed, items, MergeMarker.IsTagged(core, command), null);
+        _committed = items;
+        OnCommitted(entry, mayBeOfMerge: entry.IsTagged || isLedByRust);
+    }
+
+    /// <summary>Handles a committed marker. <paramref name="merged"/> lists all entries that the winning log has merged so far.</summary>
+    public virtual void OnMarker(MergeMarker marker, VersionVector merged)
+    {
+        switch (marker.Kind)
         {
-            _hasProgress |= marker.Member == _writer;
-            OnVersions(marker.Versions);
-        }
-        else if (marker.Kind == MergeMarkerKind.Done)
-        {
-            var isAll = merged.Covers(scope.Lost);
-            IsOver |= DropMerged(merged, isAll) && (isAll || (marker.Member == self && _hasSaidDone));
-            if (_writer is null || _writer == marker.Member)
-                (_isTaken, _writer, IsShared) = (false, null, false);
-        }
-        else if (!_isTaken || marker.Kind == MergeMarkerKind.Takeover)
-        {
-            (_isTaken, _writer, _hasProgress) = (true, marker.Member, true);
-            IsShared = !IsOwnTurn && (scope.Lost.IsEmpty || marker.Entries.IsEmpty || marker.Entries.Overlaps(scope.Touched));
-            if (marker.Kind == MergeMarkerKind.Takeover)
-                OnTakeover();
+            case MergeMarkerKind.Versions when marker.Member == _proposer:
+                PostponeTakeover();
+                break;
+            case MergeMarkerKind.Done:
+                IsFinished |= DropMerged(merged) && (merged.Covers(scope.Missing) || (marker.Member == self && _hasProposedDone));
+                if (_proposer is null || _proposer == marker.Member)
+                    (_isClaimed, _proposer, IsShared) = (false, null, false);
+                break;
+            case MergeMarkerKind.Claim when !_isClaimed:
+            case MergeMarkerKind.Takeover:
+                (_isClaimed, _proposer) = (true, marker.Member);
+                IsShared = !IsProposer && (scope.Missing.IsEmpty || marker.Entries.IsEmpty || marker.Entries.Overlaps(scope.Claim));
+                PostponeTakeover();
+                break;
         }
     }
 
-    /// <summary>Learns whose turn it is. Else it would write after a claim that the others pass over, and so would one of them.</summary>
-    /// <param name="past">The last entries of the history that goes on.</param>
-    /// <param name="core">A core to read them with.</param>
-    public IEnumerable<int> FindWriter(Past past, CollectionCore core)
-    {
-        MergeMarker? turn = null;
-        foreach (var entry in past.Entries)
-        {
-            var command = entry.Bytes.ToArray();
-            var marker = core.Apply(command) is { } request ? MergeMarker.Of(request, command) : null;
-            turn = marker?.Kind switch
-            {
-                MergeMarkerKind.Claim => turn ?? marker,
-                MergeMarkerKind.Takeover => marker,
-                MergeMarkerKind.Done when marker.Member == turn?.Member => null,
-                _ => turn,
-            };
-            yield return 1 + (command.Length / Replay.BytesPerStep);
-        }
-
-        if (turn is not null && turn.Member != self)
-            OnMarker(turn with { Kind = MergeMarkerKind.Claim }, new());
-    }
-
-    /// <summary>What to execute next, as one call; nothing = ask again in a while.</summary>
-    /// <param name="now">The time.</param>
-    /// <param name="rank">How many members come before this one, so that they do not take over at once.</param>
+    /// <summary>The commands to propose next, or none while another member is the proposer. The member's rank staggers takeovers.</summary>
     public List<byte[]> Next(TimeSpan now, int rank)
     {
-        if (!_isTaken)
-            return Mark(MergeMarkerKind.Claim);
-        if (!IsOwnTurn)
+        if (!_isClaimed)
+            return Mark(MergeMarkerKind.Claim, scope.Claim);
+        if (!IsProposer)
         {
-            if (_hasProgress)
-                (_hasProgress, _waitsUntil) = (false, now + Patience + TimeSpan.FromSeconds(rank));
-            return now < _waitsUntil ? [] : Mark(MergeMarkerKind.Takeover);
+            _takeoverAt ??= now + TakeoverTimeout + TimeSpan.FromSeconds(rank);
+            return now < _takeoverAt ? [] : Mark(MergeMarkerKind.Takeover, scope.Claim);
         }
 
-        // Once this has come back, so has whatever was carried out of the call that failed.
+        // The marker is a barrier: once it is applied, so is any part of the failed proposal that reached the log.
         if (_isInDoubt)
-            return Mark(MergeMarkerKind.Takeover);
-        if (NextPortion() is { Count: > 0 } portion)
-            return portion;
-        _hasSaidDone = true;
-        return Mark(MergeMarkerKind.Done);
+            return Mark(MergeMarkerKind.Takeover, scope.Claim);
+        if (NextBatch() is { Count: > 0 } batch)
+            return batch;
+        Invariant.Always(!HasWork, "a merge is done only when no change is pending");
+        _hasProposedDone = true;
+
+        // A member that may have missed changes must not stop other members from merging them.
+        return Mark(MergeMarkerKind.Done, Report.IsComplete ? scope.Missing : new());
     }
 
-    /// <summary>The call has ended.</summary>
-    /// <param name="isExecuted">False: it may have been, or not.</param>
-    public virtual void OnCallEnded(bool isExecuted) => _isInDoubt = !isExecuted;
-
-    /// <summary>Nothing is to be written.</summary>
-    public void End() => IsOver = true;
-
-    /// <summary>A command is too large for any message: what is left is lost.</summary>
-    public void GiveUp() => (IsOver, Report.IsComplete) = (true, false);
-
-    /// <summary>The history into which it writes has been replaced.</summary>
-    public void Overtake() => IsOver = IsOvertaken = true;
-
-    /// <summary>The next commands; none when all is written.</summary>
-    protected abstract List<byte[]> NextPortion();
-
-    /// <summary>A member has taken the turn from another one, whose commands may still be on their way.</summary>
-    protected virtual void OnTakeover()
+    /// <summary>Handles the outcome of the last proposal. A failed proposal may still be committed.</summary>
+    public virtual void OnProposalEnded(bool isCommitted)
     {
-        // Commands that compare do no harm when they come twice.
+        _isInDoubt = !isCommitted;
+        PostponeTakeover();
     }
 
-    /// <summary>A marker has announced versions.</summary>
-    protected virtual void OnVersions(IReadOnlyList<KeyVersion> versions)
+    /// <summary>Restarts the takeover timeout: on progress, and during an election, after which all members would otherwise take over at once.</summary>
+    public void PostponeTakeover() => _takeoverAt = null;
+
+    /// <summary>Discards the remaining changes, because a command exceeds the message size.</summary>
+    public void Abandon() => (IsFinished, Report.IsComplete) = (true, false);
+
+    /// <summary>Finishes this merge because the winning log was replaced in turn. The next merge reports for both.</summary>
+    public void SupersedeBy(Merge next)
     {
-        // Only keys have some.
+        next.Report.Include(Report);
+        Report = new();
+        IsFinished = true;
     }
 
-    /// <summary>A member is done: drops the changes that it has dealt with. False when others are left.</summary>
-    /// <param name="merged">All that is merged by now.</param>
-    /// <param name="isAll">Whether that is all that this merge is about.</param>
-    protected virtual bool DropMerged(VersionVector merged, bool isAll) => true;
+    protected abstract IEnumerable<int> FindChanges(CollectionState local, Merge? unfinished);
 
-    /// <summary>The marker that goes before commands.</summary>
-    protected byte[] Announce(IReadOnlyList<KeyVersion> versions) => new MergeMarker(MergeMarkerKind.Versions, self, new()) { Versions = versions }.Encode(rules);
+    protected abstract void OnCommitted(AppliedEntry entry, bool mayBeOfMerge);
 
-    /// <summary>Whether a command is one of a merge, as far as that can be told.</summary>
-    protected bool MayBeMerging(byte[] command) => !AreSignaturesKept || MergeMarker.IsSigned(rules, command);
+    /// <summary>The commands for the next pending changes, or none if all are committed.</summary>
+    protected abstract List<byte[]> NextBatch();
 
-    /// <summary>Somebody has written one of the changes.</summary>
-    protected void OnProgress() => _hasProgress = true;
+    /// <summary>Drops the changes that a done marker covers. Returns false if the merge must continue regardless of that marker.</summary>
+    protected virtual bool DropMerged(VersionVector merged) => true;
 
-    // Who may have overlooked changes must not keep others from looking for them.
-    private List<byte[]> Mark(MergeMarkerKind kind) =>
-        [new MergeMarker(kind, self, kind != MergeMarkerKind.Done ? scope.Touched : Report.IsComplete ? scope.Lost : new()).Encode(rules)];
+    protected byte[] Announce(IReadOnlyList<KeyVersion> versions) => new MergeMarker(MergeMarkerKind.Versions, self, new()) { Versions = versions }.Encode(core);
+
+    private List<byte[]> Mark(MergeMarkerKind kind, VersionVector entries) => [new MergeMarker(kind, self, entries).Encode(core)];
 }

@@ -2,32 +2,37 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>What has become of the changes of a history that has ended. Does not change any more once it is told.</summary>
+/// <summary>The outcome of a merge, from which the public divergence types are built. It does not change after it is published.</summary>
 internal sealed class MergeReport
 {
-    /// <summary>How many of them are in the history that goes on.</summary>
+    /// <summary>The number of local changes that the winning log contains.</summary>
     public int Merged { get; set; }
 
-    /// <summary>What both have changed: before is what this one had, after is what stays.</summary>
-    public List<TreeChange<StoredItem>> Contested { get; } = [];
+    /// <summary>The conflicts that the local side lost, each as a change from the local value to the one that was kept.</summary>
+    public List<TreeChange<StoredItem>> Conflicts { get; } = [];
 
-    /// <summary>A sequence as it was, if more was done to it than appending.</summary>
+    /// <summary>The local state of a <c>Vec</c>, if it had changes other than appends.</summary>
     public CollectionState? Rearranged { get; set; }
 
-    /// <summary>Whether all changes were looked at.</summary>
+    /// <summary>False if the member could not determine or propose all local changes.</summary>
     public bool IsComplete { get; set; } = true;
 
-    /// <summary>How many changes gave way.</summary>
-    public int ContestedCount => Contested.Count + (Rearranged is null ? 0 : 1);
+    public int ConflictCount => Conflicts.Count + (Rearranged is null ? 0 : 1);
 
-    /// <summary>Whether there is anything to tell.</summary>
-    public bool IsWorthTelling => Merged > 0 || ContestedCount > 0 || !IsComplete;
+    public bool IsEmpty => Merged == 0 && ConflictCount == 0 && IsComplete;
 
-    /// <summary>Takes in that of a merge which this one has overtaken, and whose changes it has looked at again.</summary>
+    /// <summary>Records that another write has replaced a pending change.</summary>
+    public void OnLost(StoredItem? pending, StoredItem? kept)
+    {
+        Merged = Math.Max(0, Merged - 1);
+        Conflicts.Add(new TreeChange<StoredItem>(pending, kept));
+    }
+
+    /// <summary>Adds the report of an unfinished merge, whose changes this merge has compared again.</summary>
     public void Include(MergeReport earlier)
     {
         Merged = Math.Max(Merged, earlier.Merged);
-        Contested.InsertRange(0, earlier.Contested);
+        Conflicts.InsertRange(0, earlier.Conflicts);
         Rearranged ??= earlier.Rearranged;
         IsComplete &= earlier.IsComplete;
     }

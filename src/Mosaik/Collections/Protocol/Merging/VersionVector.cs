@@ -1,100 +1,87 @@
+using System.Buffers.Binary;
+using System.Runtime.InteropServices;
+using Mosaik.Groups;
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>Entries of histories: for each term the last one. Keeps the terms that were raised last, so it may know less than is true.</summary>
-/// <remarks>Terms are named by <see cref="Ancestry.NameOf"/>, which tells foundings apart.</remarks>
+/// <summary>An immutable set of log entries, given by the last entry of each term. It keeps the 256 terms that were raised last.</summary>
 internal sealed class VersionVector
 {
-    /// <summary>The most bytes <see cref="Write"/> takes.</summary>
-    public const int MaxLength = 2 + (MaxTerms * 20);
+    public const int MaxLength = 2 + (MaxTerms * EntryId.MaxLength);
 
     private const int MaxTerms = 256;
 
-    private readonly List<(ulong Term, ulong Index)> _ends = [];
+    private readonly List<EntryId> _ends = [];
 
-    /// <summary>Whether it names no entry.</summary>
+    public VersionVector(params IEnumerable<EntryId> entries)
+    {
+        foreach (var entry in entries.Where(entry => !Has(entry)))
+        {
+            if (_ends.RemoveAll(end => end.Term == entry.Term) == 0 && _ends.Count == MaxTerms)
+                _ends.RemoveAt(0);
+            _ends.Add(entry);
+        }
+    }
+
     public bool IsEmpty => _ends.Count == 0;
 
-    /// <summary>The last entry of a term; 0 = none.</summary>
-    public ulong this[ulong term]
+    /// <summary>The last index of a term, or 0.</summary>
+    public ulong this[ulong term] => _ends.Find(end => end.Term == term).Index;
+
+    /// <summary>Reads what <see cref="Write"/> wrote; null if it is malformed.</summary>
+    public static VersionVector? Read(scoped ref PostcardReader reader) =>
+        EntryId.ReadList(ref reader, MaxTerms) is var ends && reader.IsValid() ? new(ends) : null;
+
+    public static VersionVector Union(params VersionVector[] vectors) => new(vectors.SelectMany(static vector => vector._ends));
+
+    public bool Has(EntryId entry) => entry.Index == 0 || entry.IsIn(CollectionsMarshal.AsSpan(_ends));
+
+    /// <summary>The terms in which this vector is ahead of another one.</summary>
+    public VersionVector Beyond(VersionVector other) => new(_ends.Where(end => !other.Has(end)));
+
+    /// <summary>Whether another vector is a subset of this one. An empty vector stands for unknown entries, and is never covered.</summary>
+    public bool Covers(VersionVector other) => !other.IsEmpty && other._ends.TrueForAll(Has);
+
+    /// <summary>Whether the vectors have a term in common.</summary>
+    public bool Overlaps(VersionVector other) => _ends.Exists(end => other[end.Term] > 0);
+
+    public void Write(ref PostcardWriter writer) => EntryId.WriteList(ref writer, _ends);
+}
+
+/// <summary>Identifies an entry among the logs of all sides, because .NET leaders never share a term.</summary>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct EntryId(ulong Term, ulong Index)
+{
+    public const int MaxLength = 20;
+
+    /// <summary>Every bootstrap starts with term 1, so its lineage replaces that term. The term is 0 if the lineage is unknown.</summary>
+    public static EntryId Of(Term term, ulong index, UniqueId? lineage) =>
+        new(term.Value != 1 ? term.Value : lineage is { } id ? BinaryPrimitives.ReadUInt64LittleEndian(id.AsSpan()) | (1UL << 63) : 0, index);
+
+    public static EntryId[] ReadList(scoped ref PostcardReader reader, int maxCount) =>
+        reader.ReadList(maxCount, static (ref r) => new EntryId(r.ReadUInt64(), r.ReadUInt64()), minItemBytes: 2);
+
+    public static void WriteList(ref PostcardWriter writer, IReadOnlyList<EntryId> entries)
     {
-        get
-        {
-            foreach (var end in _ends)
-            {
-                if (end.Term == term)
-                    return end.Index;
-            }
-
-            return 0;
-        }
-    }
-
-    /// <summary>Reads what <see cref="Write"/> wrote; null when it is malformed.</summary>
-    public static VersionVector? Read(scoped ref PostcardReader reader)
-    {
-        if (!reader.TryReadCount(2, out var count) || count > MaxTerms)
-            return null;
-        var vector = new VersionVector();
-        for (; count > 0; count--)
-        {
-            if (!reader.TryReadUInt64(out var term) || !reader.TryReadUInt64(out var index))
-                return null;
-            vector.Raise(term, index);
-        }
-
-        return vector;
-    }
-
-    /// <summary>One that has all entries of several.</summary>
-    public static VersionVector Union(params ReadOnlySpan<VersionVector> vectors)
-    {
-        var union = new VersionVector();
-        foreach (var vector in vectors)
-        {
-            foreach (var (term, index) in vector._ends)
-                union.Raise(term, index);
-        }
-
-        return union;
-    }
-
-    /// <summary>Has the entries of a term up to an index from now on.</summary>
-    public void Raise(ulong term, ulong index)
-    {
-        if (index <= this[term])
-            return;
-        if (_ends.RemoveAll(e => e.Term == term) == 0 && _ends.Count == MaxTerms)
-            _ends.RemoveAt(0);
-        _ends.Add((term, index));
-    }
-
-    /// <summary>Whether it has an entry.</summary>
-    public bool Has(EntryName entry) => entry.Index <= this[entry.Term];
-
-    /// <summary>The terms of which it has more than another one.</summary>
-    public VersionVector Beyond(VersionVector other)
-    {
-        var rest = new VersionVector();
-        rest._ends.AddRange(_ends.Where(e => e.Index > other[e.Term]));
-        return rest;
-    }
-
-    /// <summary>Whether another one names entries, and all of them are here.</summary>
-    public bool Covers(VersionVector other) => !other.IsEmpty && other.Beyond(this).IsEmpty;
-
-    /// <summary>Whether they have a term in common.</summary>
-    public bool Overlaps(VersionVector other) => _ends.Exists(e => other[e.Term] > 0);
-
-    /// <summary>Writes it.</summary>
-    public void Write(ref PostcardWriter writer)
-    {
-        writer.WriteCount(_ends.Count);
-        foreach (var (term, index) in _ends)
+        writer.WriteCount(entries.Count);
+        foreach (var (term, index) in entries)
         {
             writer.WriteUInt64(term);
             writer.WriteUInt64(index);
         }
+    }
+
+    /// <summary>Whether a list has this entry, or a later one of the same term.</summary>
+    public bool IsIn(ReadOnlySpan<EntryId> entries)
+    {
+        foreach (var entry in entries)
+        {
+            if (entry.Term == Term)
+                return entry.Index >= Index;
+        }
+
+        return false;
     }
 }

@@ -120,7 +120,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     {
         var canContinue = _wait == FirstWait && Leader.IsExtended && !Host.Committed.Index.IsZero;
         return canContinue
-            ? SnapshotMessage.RequestFrame(Host.Committed, Host.LineageToSend, _replica.History?.Ancestry)
+            ? SnapshotMessage.RequestFrame(Host.Committed, Host.LineageToSend, _replica.History?.CausalHistory)
             : SnapshotMessage.RequestFrame();
     }
 
@@ -130,7 +130,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         foreach (var bond in Host.Bonds)
         {
             if (bond.IsExtended)
-                return Reach.IsJustMet(Leader, Host.Now);
+                return ForkEstimator.IsNew(Leader, Host.Now);
         }
 
         return false;
@@ -138,7 +138,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
 
     private bool OnOffer(BondView sender, SnapshotMessage.Offer offer)
     {
-        if (offer.Past?.Entries.All(entry => _replica.Core.IsWellFormed(entry.Bytes.Span)) == false)
+        if (offer.Suffix?.Entries.All(entry => _replica.Core.IsWellFormed(entry.Bytes.Span)) == false)
             return false;
         var isOfThisLog = offer.Anchor.Term == Host.Term || sender.Peer == Leader.Peer;
         if (!isOfThisLog || !IsUsable(offer.Anchor)
@@ -150,8 +150,8 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         else if (known.Count != offer.Count || !SnapshotVoters.AreSame(known.VoterSet, offer.VoterSet))
             return true; // a conflicting snapshot for this anchor; the first offer wins
         known.Sources.Add(sender.Peer);
-        known.Ancestry ??= offer.Ancestry;
-        known.Past ??= offer.Past;
+        known.CausalHistory ??= offer.CausalHistory;
+        known.Suffix ??= offer.Suffix;
         _awaitsBetter &= Leader.IsExtended ? sender.Peer != Leader.Peer : !sender.IsExtended;
         if (!_awaitsBetter && (_chosen is null || (_chosen.IsOfRust && sender.IsExtended)))
             Choose(known); // a .NET snapshot can be verified and fetched in parallel
@@ -232,7 +232,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     {
         if (_chosen is not { } chosen || _fetched is not { } fetched || !fetched.TryFinish())
             return true;
-        _replica.History?.Leave(Host, chosen.Anchor, fetched);
+        _replica.History?.OnInstalling(Host, chosen.Anchor, fetched);
         _replica.Install(fetched.Items, chosen.Anchor, fetched);
         _replica.Watch?.Installed(Host.Now - _beganAt, chosen.Count);
         Host.Install(Leader, chosen.Anchor, LeaderLineage, chosen.VoterSet?.In(Host.Settings.Voters), fetched.Shared);

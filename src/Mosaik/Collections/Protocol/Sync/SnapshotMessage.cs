@@ -13,8 +13,8 @@ namespace Mosaik.Collections.Protocol.Sync;
 internal abstract record SnapshotMessage
 {
     private const ulong VotersType = 0x13;
-    private const ulong AncestryType = TermHistory.TlvType;
-    private const ulong PastType = 0x19;
+    private const ulong CausalHistoryType = TermHistory.TlvType;
+    private const ulong SuffixType = 0x19;
     private const int MaxSmall = 96;
 
     private SnapshotMessage()
@@ -50,33 +50,33 @@ internal abstract record SnapshotMessage
         return value is Offer offer && isExtended ? ReadTail(ref reader, offer) : value;
     }
 
-    public static SharedFrame RequestFrame(LogCursor? last = null, UniqueId? lineage = null, Ancestry? ancestry = null)
+    public static SharedFrame RequestFrame(LogCursor? last = null, UniqueId? lineage = null, CausalHistory? history = null)
     {
-        var terms = ancestry?.Encode() ?? default;
+        var terms = history?.Encode() ?? default;
         var frame = SharedFrame.Rent(MaxSmall + MessageTail.MaxLength + terms.Length);
         var writer = Begin(frame, Kind.Request);
         if (last is { } cursor)
         {
             cursor.Write(ref writer);
             new MessageTail(lineage, null).Write(ref writer);
-            WriteTlv(ref writer, AncestryType, terms);
+            WriteTlv(ref writer, CausalHistoryType, terms);
         }
 
         return RaftFrames.Seal(frame, ref writer);
     }
 
-    public static SharedFrame OfferFrame(LogCursor anchor, int count, SnapshotVoters? voters, Ancestry? ancestry = null, Past? past = null)
+    public static SharedFrame OfferFrame(LogCursor anchor, int count, SnapshotVoters? voters, CausalHistory? history = null, LogSuffix? suffix = null)
     {
         var entry = voters?.Encode() ?? default;
-        var terms = ancestry?.Encode() ?? default;
-        var entries = past?.Encode() ?? default;
+        var terms = history?.Encode() ?? default;
+        var entries = suffix?.Encode() ?? default;
         var frame = SharedFrame.Rent(MaxSmall + entry.Length + terms.Length + entries.Length);
         var writer = Begin(frame, Kind.Offer);
         anchor.Write(ref writer);
         writer.WriteCount(count);
         WriteTlv(ref writer, VotersType, entry);
-        WriteTlv(ref writer, AncestryType, terms);
-        WriteTlv(ref writer, PastType, entries);
+        WriteTlv(ref writer, CausalHistoryType, terms);
+        WriteTlv(ref writer, SuffixType, entries);
         return RaftFrames.Seal(frame, ref writer);
     }
 
@@ -134,15 +134,15 @@ internal abstract record SnapshotMessage
             return new Request(null, null);
         var last = reader.ReadCursor();
         var terms = TermHistory.FindIn(reader);
-        var ancestry = terms.IsEmpty ? null : Ancestry.Read(terms);
-        return MessageTail.TryRead(ref reader, isExtended, out var tail) && (terms.IsEmpty || ancestry is not null)
-            ? new Request(last, tail.Lineage, ancestry)
+        var history = terms.IsEmpty ? null : CausalHistory.Read(terms);
+        return MessageTail.TryRead(ref reader, isExtended, out var tail) && (terms.IsEmpty || history is not null)
+            ? new Request(last, tail.Lineage, history)
             : null;
     }
 
     private static Offer? ReadTail(scoped ref PostcardReader reader, Offer offer)
     {
-        var (voters, ancestry, past) = (default(SnapshotVoters), default(Ancestry), default(Past));
+        var (voters, history, suffix) = (default(SnapshotVoters), default(CausalHistory), default(LogSuffix));
         while (!reader.IsAtEnd)
         {
             if (!reader.TryReadUInt64(out var type) || !reader.TryReadBytes(out var value))
@@ -150,22 +150,22 @@ internal abstract record SnapshotMessage
             var isGood = type switch
             {
                 VotersType => voters is null && SnapshotVoters.TryRead(value, out voters),
-                AncestryType => ancestry is null && (ancestry = Ancestry.Read(value))?.Last == offer.Anchor,
-                PastType => past is null && (past = Past.Read(value, offer.Anchor)) is not null,
+                CausalHistoryType => history is null && (history = CausalHistory.Read(value))?.Terms.Last == offer.Anchor,
+                SuffixType => suffix is null && (suffix = LogSuffix.Read(value, offer.Anchor)) is not null,
                 _ => true,
             };
             if (!isGood)
                 return null;
         }
 
-        return offer with { VoterSet = voters, Ancestry = ancestry, Past = past };
+        return offer with { VoterSet = voters, CausalHistory = history, Suffix = suffix };
     }
 
     /// <summary>Requests a snapshot, or the log suffix after the requester's last committed entry.</summary>
-    internal sealed record Request(LogCursor? Last, UniqueId? Lineage, Ancestry? Ancestry = null) : SnapshotMessage;
+    internal sealed record Request(LogCursor? Last, UniqueId? Lineage, CausalHistory? CausalHistory = null) : SnapshotMessage;
 
     /// <summary>Offers a snapshot that ends at the anchor.</summary>
-    internal sealed record Offer(LogCursor Anchor, int Count, SnapshotVoters? VoterSet, Ancestry? Ancestry = null, Past? Past = null) : SnapshotMessage;
+    internal sealed record Offer(LogCursor Anchor, int Count, SnapshotVoters? VoterSet, CausalHistory? CausalHistory = null, LogSuffix? Suffix = null) : SnapshotMessage;
 
     /// <summary>Requests a range of items. The end is exclusive.</summary>
     internal sealed record Fetch(LogCursor Anchor, ulong Start, ulong End) : SnapshotMessage;

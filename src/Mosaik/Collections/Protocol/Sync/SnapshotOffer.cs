@@ -17,10 +17,10 @@ internal sealed class SnapshotOffer(LogCursor anchor, int count, SnapshotVoters?
     public SnapshotVoters? VoterSet => voters;
 
     /// <summary>Its causal history, if a source has sent it.</summary>
-    public Ancestry? Ancestry { get; set; }
+    public CausalHistory? CausalHistory { get; set; }
 
     /// <summary>The entries before it that this member lacks, if the leader has sent them.</summary>
-    public Past? Past { get; set; }
+    public LogSuffix? Suffix { get; set; }
 
     public SortedSet<PeerId> Sources { get; } = [];
 }

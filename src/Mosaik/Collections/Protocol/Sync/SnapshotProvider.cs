@@ -23,13 +23,13 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     private readonly Dictionary<PeerId, TimeSpan> _askedAt = [];
 
     // The divergence point of each requester's history.
-    private readonly Dictionary<PeerId, LogIndex> _partings = [];
+    private readonly Dictionary<PeerId, LogIndex> _forks = [];
     private readonly ServingQueue<SnapshotMessage.Fetch> _asked = new(host);
     private readonly RetainedTail _tail = new(host, options.RetainedWrites, options.RetainedBytes, options.MaxBufferedBytes);
 
     public override RetainedTail? Tail => _tail;
 
-    public override TermHistory? Terms => replica.History?.Ancestry.Terms;
+    public override TermHistory? Terms => replica.History?.CausalHistory.Terms;
 
     public override TimeSpan NextDeadline
     {
@@ -65,7 +65,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     {
         base.Committed(committed);
         replica.History?.OnCommitted(host, _tail.SafeToPrune);
-        foreach (var (requester, anchor, items, ancestry) in replica.TakeSnapshots())
+        foreach (var (requester, anchor, items, history) in replica.TakeSnapshots())
         {
             var voters = host.CommittedConfigEntry;
             if (voters?.Index > anchor.Index)
@@ -74,12 +74,12 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             _askedAt.Remove(requester);
             if (host.Bonds.Find(requester) is not { } bond)
                 continue;
-            replica.History?.Reach.OnServing(bond);
+            replica.History?.Estimator.OnServing(bond);
             if (!bond.IsExtended && !CanServeRust(snapshot, bond))
                 continue;
             snapshot.IsForRust |= !bond.IsExtended;
-            var past = _partings.Remove(requester, out var parting) ? replica.History?.PastBetween(host, parting, anchor.Index) : null;
-            Offer(requester, snapshot, voters, bond.IsExtended ? ancestry : null, past);
+            var suffix = _forks.Remove(requester, out var fork) ? replica.History?.SuffixBetween(host, fork, anchor.Index) : null;
+            Offer(requester, snapshot, voters, bond.IsExtended ? history : null, suffix);
         }
     }
 
@@ -90,7 +90,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     public override void BondDown(BondView bond)
     {
         _askedAt.Remove(bond.Peer);
-        _partings.Remove(bond.Peer);
+        _forks.Remove(bond.Peer);
         _asked.Forget(bond);
         replica.History?.OnBondDown(host, bond);
     }
@@ -105,9 +105,9 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
     private void Answer(BondView sender, SnapshotMessage.Request request)
     {
-        replica.History?.Reach.OnServing(sender);
-        if (request.Ancestry is not null && replica.History?.PartingWith(host, request.Ancestry, request.Lineage) is { } parting)
-            _partings[sender.Peer] = parting.Index;
+        replica.History?.Estimator.OnServing(sender);
+        if (request.CausalHistory is not null && replica.History?.ForkWith(host, request.CausalHistory, request.Lineage) is { } fork)
+            _forks[sender.Peer] = fork.Index;
         if (request.Last is { } last && last.Index >= host.Log.Available.Start)
         {
             if (host.IsSameEntry(last, sender, request.Lineage))
@@ -144,9 +144,9 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     }
 
     private void Offer(
-        PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, ConfigEntry Entry)? voters, Ancestry? ancestry = null, Past? past = null)
+        PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, ConfigEntry Entry)? voters, CausalHistory? history = null, LogSuffix? suffix = null)
     {
-        host.Send(requester, SnapshotMessage.OfferFrame(snapshot.Anchor, snapshot.Count, SnapshotVoters.Of(voters), ancestry, past));
+        host.Send(requester, SnapshotMessage.OfferFrame(snapshot.Anchor, snapshot.Count, SnapshotVoters.Of(voters), history, suffix));
         replica.Watch?.Offered();
     }
 

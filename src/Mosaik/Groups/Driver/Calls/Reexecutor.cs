@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Mosaik.Groups.Driver.Telling;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Networking.Driver;
@@ -11,33 +10,40 @@ namespace Mosaik.Groups.Driver.Calls;
 /// Re-executes, in their order, the commands that were rolled back on this node. Every member that had them may do so: a command has the same
 /// deduplication id on all members, so the group applies it once.
 /// </summary>
-internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, GroupMachine<TCommand, TQuery, TResult> machine)
+internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, GroupMachine<TCommand, TQuery, TResult> machine, RaftDivergence divergence)
+    : BatchSubmitter
 {
     private const int MaxBatchCommands = 1024;
     private const int MaxBatchBytes = 256 * 1024;
 
     private readonly GroupContext _context = driver.Context;
 
-    /// <summary>Starts the background task, which runs until the group stops.</summary>
-    public void Start()
-    {
-        var divergences = driver.Divergences.Subscribe();
-        new TaskSet(_context.Scheduler).Start(() => RunAsync(divergences));
-    }
+    // How many commands are handled and how many of those were skipped: so far, and once the submitted batch is executed.
+    private (int Count, int Skipped) _done, _submitted;
 
-    private async Task RunAsync(DivergenceHub<RaftDivergence>.Reader divergences)
+    // Whether other members may have re-executed many of the commands already, because this node was offline.
+    private bool _mayLag = true;
+
+    protected override bool IsFinished => _done.Count >= divergence.Lost.Count;
+
+    /// <summary>Starts the background task, which handles one rollback after another until the group stops.</summary>
+    public static void Start(GroupDriver driver, GroupMachine<TCommand, TQuery, TResult> machine)
     {
-        while (await divergences.NextAsync(CancellationToken.None).ConfigureAwait(false) is var (divergence, missed))
+        var divergences = driver.Divergences.ReadAsync(static (next, missed) => (next, missed), CancellationToken.None);
+        new TaskSet(driver.Context.Scheduler).Start(async () =>
         {
-            if (!divergence.IsRebuilt)
-                continue; // this node stays offline
-            if (missed > 0 || divergence.From.Index.Value - divergence.To.Index.Value > (ulong)divergence.Lost.Count)
-                ReexecutionLog.NotKept(_context.Logger, driver.GroupId);
-            var work = new Work(this, divergence);
-            if (!await work.RunAsync(driver.Loop, _context.Node).ConfigureAwait(false))
-                return;
-            ReexecutionLog.Reexecuted(_context.Logger, driver.GroupId, divergence.Lost.Count - work.LeftOut, work.LeftOut);
-        }
+            await foreach (var (next, missed) in divergences.ConfigureAwait(false))
+            {
+                if (!next.IsRebuilt)
+                    continue; // this node stays offline
+                if (missed > 0 || next.From.Index.Value - next.To.Index.Value > (ulong)next.Lost.Count)
+                    ReexecutionLog.NotKept(driver.Context.Logger, driver.GroupId);
+                var work = new Reexecutor<TCommand, TQuery, TResult>(driver, machine, next);
+                if (!await work.RunAsync(driver.Loop, driver.Context.Node).ConfigureAwait(false))
+                    return;
+                ReexecutionLog.Reexecuted(driver.Context.Logger, driver.GroupId, next.Lost.Count - work._done.Skipped, work._done.Skipped);
+            }
+        });
     }
 
     private static async Task<BatchOutcome> OutcomeOf(CommandCall? call)
@@ -53,18 +59,18 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
     }
 
     /// <summary>Submits the next batch. It has a single command if the state machine reconsiders each command against the current state.</summary>
-    private Task<BatchOutcome> TrySubmit(Work work)
+    protected override Task<BatchOutcome> TrySubmit()
     {
         if (!driver.IsOnline)
-            return BatchSubmitter.NotSubmitted;
-        var (lost, commands, bytes, leftOut) = (work.Divergence.Lost, new List<ReadOnlyMemory<byte>>(), 0L, 0);
-        var at = work.MayLag ? FirstPending(work) : work.Next;
+            return NotSubmitted;
+        var (lost, commands, bytes, leftOut) = (divergence.Lost, new List<ReadOnlyMemory<byte>>(), 0L, 0);
+        var at = _mayLag ? FirstPending() : _done.Count;
         var last = Math.Min(lost.Count, at + MaxBatchCommands);
         for (; at < last && bytes < MaxBatchBytes && (commands.Count == 0 || machine.Reconsidering is null); at++)
         {
             if (!machine.TryDecode(lost[at].Bytes.Span, out var own, out var command))
                 throw new MosaikDecodeException($"an applied command is not a valid {typeof(TCommand).Name}", 0);
-            var id = own ?? IdOf(work, at);
+            var id = own ?? IdOf(at);
             if (IsApplied(id))
                 continue;
             if (Encode(command, id) is not { } encoded)
@@ -80,26 +86,33 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         var call = commands.Count > 0 ? new CommandCall([.. commands], bytes, SubmitMode.Execute, _context.Scheduler) : null;
         if (call is not null)
             driver.Calls.Add(call);
-        work.InFlight = (at, leftOut);
+        _submitted = (at, _done.Skipped + leftOut);
         return OutcomeOf(call);
     }
 
-    /// <summary>Skips past the last applied command. Another member has handled all earlier ones, even if their ids were evicted.</summary>
-    private int FirstPending(Work work)
+    protected override void OnEnded(BatchOutcome outcome)
     {
-        var at = work.Divergence.Lost.Count;
-        while (at > work.Next && !machine.Once!.Contains(IdOf(work, at - 1))) // re-execution requires deduplication
+        _mayLag = outcome != BatchOutcome.Executed;
+        if (!_mayLag)
+            _done = _submitted;
+    }
+
+    /// <summary>Skips past the last applied command. Another member has handled all earlier ones, even if their ids were evicted.</summary>
+    private int FirstPending()
+    {
+        var at = divergence.Lost.Count;
+        while (at > _done.Count && !machine.Once!.Contains(IdOf(at - 1))) // re-execution requires deduplication
             at--;
         return at;
     }
 
     private bool IsApplied(UniqueId id) => machine.Once!.Contains(id) || driver.HasOriginalOf(id); // re-execution requires deduplication
 
-    private UniqueId IdOf(Work work, int at)
+    private UniqueId IdOf(int at)
     {
-        var (from, lost) = (work.Divergence.From.Index.Value, work.Divergence.Lost);
+        var (from, lost) = (divergence.From.Index.Value, divergence.Lost);
         var entry = new LogCursor(lost[at].Term, new LogIndex(from - (ulong)(lost.Count - 1 - at)));
-        return LostCallId.Of(driver.GroupId, entry, work.Divergence.Lineage);
+        return LostCallId.Of(driver.GroupId, entry, divergence.Lineage);
     }
 
     /// <summary>Lets the state machine reconsider a command, and encodes the result. Returns null if the command is skipped.</summary>
@@ -120,32 +133,6 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         {
             ReexecutionLog.Failed(_context.Logger, error, driver.GroupId);
             return null;
-        }
-    }
-
-    private sealed class Work(Reexecutor<TCommand, TQuery, TResult> owner, RaftDivergence divergence) : BatchSubmitter
-    {
-        public RaftDivergence Divergence => divergence;
-
-        public int Next { get; private set; }
-
-        public int LeftOut { get; private set; }
-
-        /// <summary>Whether other members may have re-executed many of the commands already, because this node was offline.</summary>
-        public bool MayLag { get; private set; } = true;
-
-        /// <summary>Where the submitted batch ends, and how many of its commands were skipped.</summary>
-        public (int End, int LeftOut) InFlight { get; set; }
-
-        protected override bool IsFinished => Next >= divergence.Lost.Count;
-
-        protected override Task<BatchOutcome> TrySubmit() => owner.TrySubmit(this);
-
-        protected override void OnEnded(BatchOutcome outcome)
-        {
-            MayLag = outcome != BatchOutcome.Executed;
-            if (!MayLag)
-                (Next, LeftOut) = (InFlight.End, LeftOut + InFlight.LeftOut);
         }
     }
 }

@@ -1,60 +1,59 @@
+using System.Runtime.CompilerServices;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Telling;
 
-/// <summary>
-/// Tells everybody who wants to know of entries that were taken back. A slow reader misses the oldest ones.
-/// </summary>
-/// <typeparam name="T">What is told of them.</typeparam>
+/// <summary>Delivers the reports of rollbacks or merges to all subscribers. A slow subscriber misses the oldest reports.</summary>
 internal sealed class DivergenceHub<T>(TaskScheduler scheduler)
 {
     private const int Backlog = 16;
 
     private readonly Lock _lock = new();
-    private readonly List<Reader> _readers = [];
-    private Exception? _ended;
+    private readonly List<EventQueue<T>> _queues = [];
+    private bool _isEnded;
 
-    /// <summary>Begins to read: everything from now on.</summary>
-    public Reader Subscribe()
+    /// <summary>Subscribes immediately. <paramref name="convert"/> receives each report and the number of reports missed before it.</summary>
+    public IAsyncEnumerable<TResult> ReadAsync<TResult>(Func<T, long, TResult> convert, CancellationToken cancellationToken)
     {
-        var reader = new Reader(scheduler);
+        var queue = new EventQueue<T>(Backlog, scheduler);
         lock (_lock)
         {
-            if (_ended is null)
-                _readers.Add(reader);
-            else
-                reader.End();
+            _queues.Add(queue);
+            if (_isEnded)
+                End();
         }
 
-        return reader;
+        return DrainAsync(queue, convert, cancellationToken);
     }
 
-    public void Unsubscribe(Reader reader)
+    public void Post(T report)
     {
         lock (_lock)
-            _readers.Remove(reader);
+            _queues.ForEach(queue => queue.Post(report));
     }
 
-    public void Post(T divergence)
-    {
-        lock (_lock)
-        {
-            foreach (var reader in _readers)
-                reader.Post(divergence);
-        }
-    }
-
-    public void End(Exception reason)
+    public void End()
     {
         lock (_lock)
         {
-            _ended = reason;
-            foreach (var reader in _readers)
-                reader.End();
-            _readers.Clear();
+            _isEnded = true;
+            _queues.ForEach(static queue => queue.End());
+            _queues.Clear();
         }
     }
 
-    /// <summary>One reader.</summary>
-    internal sealed class Reader(TaskScheduler scheduler) : EventQueue<T>(Backlog, scheduler);
+    private async IAsyncEnumerable<TResult> DrainAsync<TResult>(
+        EventQueue<T> queue, Func<T, long, TResult> convert, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        try
+        {
+            while (await queue.NextAsync(cancellationToken).ConfigureAwait(false) is var (report, missed))
+                yield return convert(report, missed);
+        }
+        finally
+        {
+            lock (_lock)
+                _queues.Remove(queue);
+        }
+    }
 }

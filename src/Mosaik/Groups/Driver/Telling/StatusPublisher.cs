@@ -100,7 +100,7 @@ internal sealed class StatusPublisher
             IsVoterSetComplete = false,
         }));
         Status.Fail(error);
-        Divergences.End(error);
+        Divergences.End();
     }
 
     /// <summary>Waits for callbacks of the application.</summary>

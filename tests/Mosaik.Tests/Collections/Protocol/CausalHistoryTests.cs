@@ -7,32 +7,32 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Collections.Protocol;
 
-/// <summary>Where histories part, and the messages that say so.</summary>
-public sealed class AncestryTests
+/// <summary>Fork points, and the encodings that merging uses.</summary>
+public sealed class CausalHistoryTests
 {
     private static readonly PeerId Member = SecretKey.FromText("member").PeerId;
 
     [Fact]
-    public void Histories_part_where_they_have_branched_or_it_is_too_long_ago()
+    public void The_fork_point_is_found_within_the_last_256_terms()
     {
         var (random, found) = (new Random(1), 0);
         for (var run = 0; run < 500; run++)
         {
-            var (common, term) = (Ancestry.Since(LogCursor.Zero), 0UL);
+            var (common, term) = (CausalHistory.Since(LogCursor.Zero), 0UL);
             Grow(common, random.Next(300), mayContinue: false);
-            var (one, other) = (common.At(common.Last), common.At(common.Last));
+            var (one, other) = (common.At(common.Terms.Last), common.At(common.Terms.Last));
             var most = Math.Max(Grow(one, random.Next(300), mayContinue: true), Grow(other, random.Next(300), mayContinue: false));
-            var shared = one.LastShared(Ancestry.Read(other.Encode().Span)!);
-            Assert.Equal(most < 256 ? common.Last : null, shared);
-            Assert.Equal(shared, other.LastShared(one));
+            var shared = one.Terms.LastShared(CausalHistory.Read(other.Encode().Span)!.Terms);
+            Assert.Equal(most < 256 ? common.Terms.Last : null, shared);
+            Assert.Equal(shared, other.Terms.LastShared(one.Terms));
             found += shared is null ? 0 : 1;
 
-            int Grow(Ancestry ancestry, int terms, bool mayContinue)
+            int Grow(CausalHistory history, int terms, bool mayContinue)
             {
-                if (mayContinue && !ancestry.Last.Term.IsZero)
-                    ancestry.Advance(new LogCursor(ancestry.Last.Term, new LogIndex(ancestry.Last.Index.Value + (ulong)random.Next(5))));
+                if (mayContinue && !history.Terms.Last.Term.IsZero)
+                    history.Advance(new LogCursor(history.Terms.Last.Term, new LogIndex(history.Terms.Last.Index.Value + (ulong)random.Next(5))));
                 for (var i = 0; i < terms; i++)
-                    ancestry.Advance(new LogCursor(new Term(++term), new LogIndex(ancestry.Last.Index.Value + 1 + (ulong)random.Next(5))));
+                    history.Advance(new LogCursor(new Term(++term), new LogIndex(history.Terms.Last.Index.Value + 1 + (ulong)random.Next(5))));
                 return terms;
             }
         }
@@ -43,33 +43,32 @@ public sealed class AncestryTests
     [Theory]
     [InlineData(7, 30, "(0,0) (1,10) (7,30)", true), InlineData(7, 12, "(0,0) (1,10) (7,12)", false), InlineData(1, 4, "(0,0) (1,4)", false)]
     [InlineData(8, 30, "(8,30)", false), InlineData(7, 10, "(7,10)", false)]
-    public void One_entry_of_another_history_tells_the_terms_before_its_own_and_what_was_merged_before_the_parting(
+    public void One_entry_of_another_history_tells_the_terms_before_its_own_and_what_was_merged_before_the_fork_point(
         ulong term, ulong index, string ends, bool hasMerged)
     {
-        var (own, entries) = (Ancestry.Since(LogCursor.Zero), new VersionVector());
-        entries.Raise(5, 300);
+        var (own, entries) = (CausalHistory.Since(LogCursor.Zero), new VersionVector(new EntryId(5, 300)));
         own.Advance(new LogCursor(Term.One, new LogIndex(10)));
         own.Advance(new LogCursor(new Term(7), new LogIndex(20)));
-        own.Note(new MergeMarker(MergeMarkerKind.Done, Member, entries), 15);
+        own.OnMarker(new MergeMarker(MergeMarkerKind.Done, Member, entries), 15);
 
-        var theirs = Ancestry.Read(own.Towards(new LogCursor(new Term(term), new LogIndex(index))).Encode().Span)!;
+        var theirs = CausalHistory.Read(own.Towards(new LogCursor(new Term(term), new LogIndex(index))).Encode().Span)!;
         Assert.Equal((ends, hasMerged), (string.Join(' ', theirs.Terms.All), theirs.Merged.Covers(entries)));
     }
 
     [Fact]
     public void A_lost_member_has_what_was_there_shortly_before_it_was_last_heard_and_all_that_it_has_sent_as_the_leader()
     {
-        var (recent, other) = (new RecentEnds(), SecretKey.FromText("other").PeerId);
+        var (recent, other) = (new LogTimeline(), SecretKey.FromText("other").PeerId);
         for (var i = 1; i <= 500; i++)
-            recent.Note(TimeSpan.FromMilliseconds(10 * i), new LogCursor(Term.One, new LogIndex((ulong)i)), i <= 333 ? other : null);
+            recent.Record(TimeSpan.FromMilliseconds(10 * i), new LogCursor(Term.One, new LogIndex((ulong)i)), i <= 333 ? other : null);
         Assert.Equal<ulong?>([null, 179, 333, 379], [LastWith(Member, 0.1), LastWith(Member, 2), LastWith(other, 2), LastWith(other, 4)]);
 
         // What is forgotten may be later than that.
         for (var i = 501; i <= 1000; i++)
-            recent.Note(TimeSpan.FromSeconds(i), new LogCursor(Term.One, new LogIndex((ulong)i)), null);
+            recent.Record(TimeSpan.FromSeconds(i), new LogCursor(Term.One, new LogIndex((ulong)i)), null);
         Assert.Equal(745UL, LastWith(Member, 2));
 
-        ulong? LastWith(PeerId member, double heardAt) => recent.LastWith(member, TimeSpan.FromSeconds(heardAt))?.Index.Value;
+        ulong? LastWith(PeerId member, double heardAt) => recent.LastReplicatedTo(member, TimeSpan.FromSeconds(heardAt))?.Index.Value;
     }
 
     [Theory]
@@ -77,8 +76,7 @@ public sealed class AncestryTests
     [InlineData("PriorityQueue<ulong, string, ulong>")]
     public void A_marker_is_a_request_that_changes_nothing_and_says_less_without_its_tail(string type)
     {
-        var (core, entries) = (CollectionVectors.CoreOf(type), new VersionVector());
-        entries.Raise(7, 300);
+        var (core, entries) = (CollectionVectors.CoreOf(type), new VersionVector(new EntryId(7, 300)));
         var command = new MergeMarker(MergeMarkerKind.Done, Member, entries).Encode(core);
         var request = core.Apply(command)!.Value;
         Assert.Equal((0, 1970), (core.FreezeItems().Count, request.RequestedAt.Year));
@@ -97,15 +95,15 @@ public sealed class AncestryTests
         var request = core.Apply(command)!.Value;
         Assert.Equal([0x19, 1, 2, 1, 0, 0, 0, 0, 0, 0, 2, 7, 0xAC, 0x02, 9, 1], command[^16..]);
         Assert.Equal(marker.Versions[0].Writes, Assert.Single(MergeMarker.Of(request, command)!.Versions).Writes);
-        var past = new Past(10, [new LogEntry(new Term(7), new byte[] { 1, 1, 5 }), new LogEntry(anchor.Term, new byte[] { 0 })]).Encode().ToArray();
-        Assert.Equal([2, 7, 3, 1, 1, 5, 9, 1, 0], past);
-        Assert.Equal((10UL, 2), Past.Read(past, anchor) is { } read ? (read.Parting, read.Entries.Count) : default);
-        Assert.Null(Past.Read(past, new LogCursor(anchor.Term, LogIndex.One)));
+        var suffix = new LogSuffix(10, [new LogEntry(new Term(7), new byte[] { 1, 1, 5 }), new LogEntry(anchor.Term, new byte[] { 0 })]).Encode().ToArray();
+        Assert.Equal([2, 7, 3, 1, 1, 5, 9, 1, 0], suffix);
+        Assert.Equal((10UL, 2), LogSuffix.Read(suffix, anchor) is { } read ? (read.Fork, read.Entries.Count) : default);
+        Assert.Null(LogSuffix.Read(suffix, new LogCursor(anchor.Term, LogIndex.One)));
         for (var i = 0; i < 100_000; i++)
         {
-            var (changed, entries) = (command[..^random.Next(3)], past[..^random.Next(3)]);
+            var (changed, entries) = (command[..^random.Next(3)], suffix[..^random.Next(3)]);
             changed[^(1 + random.Next(14))] = entries[random.Next(entries.Length)] = (byte)random.Next(256);
-            Assert.InRange(Past.Read(entries, anchor)?.Parting ?? 0, 0UL, 11UL);
+            Assert.InRange(LogSuffix.Read(entries, anchor)?.Fork ?? 0, 0UL, 11UL);
             if (i % 10 == 0)
                 Assert.All(MergeMarker.Of(request, changed)!.Versions, v => Assert.InRange(v.Writes.Length, 1, KeyVersions.MaxTerms));
         }
@@ -114,26 +112,26 @@ public sealed class AncestryTests
     [Fact]
     public void Changed_bytes_are_refused_or_read_as_something_that_can_be_written()
     {
-        var (ancestry, entries, random) = (Ancestry.Since(LogCursor.Zero), new VersionVector(), new Random(2));
+        var (history, entries, random) = (CausalHistory.Since(LogCursor.Zero), new VersionVector(), new Random(2));
         for (var i = 1UL; i < 6; i++)
         {
-            ancestry.Advance(new LogCursor(new Term(i << 20), new LogIndex(i * 100)));
-            entries.Raise(i, i * 1000);
+            history.Advance(new LogCursor(new Term(i << 20), new LogIndex(i * 100)));
+            entries = VersionVector.Union(entries, new(new EntryId(i, i * 1000)));
         }
 
-        ancestry.Note(new MergeMarker(MergeMarkerKind.Done, Member, entries), 9);
+        history.OnMarker(new MergeMarker(MergeMarkerKind.Done, Member, entries), 9);
         var writer = new PostcardWriter(new byte[PartitionSide.MaxLength]);
-        new PartitionSide(3, [ancestry.Last, LogCursor.Zero]).Write(ref writer);
-        byte[][] originals = [ancestry.Encode().ToArray(), writer.Written[1..].ToArray()];
-        Assert.Equal([ancestry.Last, LogCursor.Zero], PartitionSide.Read(originals[1])!.TermHistory);
+        new PartitionSide(3, [history.Terms.Last, LogCursor.Zero]).Write(ref writer);
+        byte[][] originals = [history.Encode().ToArray(), writer.Written[1..].ToArray()];
+        Assert.Equal([history.Terms.Last, LogCursor.Zero], PartitionSide.Read(originals[1])!.TermHistory);
         for (var i = 0; i < 200_000; i++)
         {
             var bytes = originals[i % 2][..^random.Next(2)];
             for (var changes = 1 + random.Next(3); changes > 0; changes--)
                 bytes[random.Next(bytes.Length)] = (byte)random.Next(256);
             Assert.InRange(PartitionSide.Read(bytes)?.TermHistory.Count ?? 1, 1, PartitionSide.MaxTerms);
-            if (Ancestry.Read(bytes) is { } read && i % 50 == 0)
-                Assert.Equal(read.Last, Ancestry.Read(read.Encode().Span)!.Last);
+            if (CausalHistory.Read(bytes) is { } read && i % 50 == 0)
+                Assert.Equal(read.Terms.Last, CausalHistory.Read(read.Encode().Span)!.Terms.Last);
         }
     }
 }

@@ -1,0 +1,91 @@
+using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Merging;
+
+namespace Mosaik.Simulation.Collections.Splits;
+
+/// <summary>
+/// The world <c>collections/merge-races</c>: scripted logs for races that <c>collections/splits</c> rarely reaches. Their mutants are thus
+/// detected however the timing of the protocols changes. The seed selects the script.
+/// </summary>
+internal sealed class MergeRacesWorldKind : IWorld
+{
+    private const ulong ThirdSide = 5;
+
+    private static readonly byte[] Put = RegisterCommands<string>.Put("job");
+    private static readonly byte[] Clear = RegisterCommands<string>.Empty(default);
+    private static readonly byte[] MergedAppend = MergeMarker.Tag(VecCommands<string>.AllBack(["a"]));
+
+    private static readonly (string Rule, Func<bool> Holds)[] Scripts =
+    [
+        ("a value that was merged and removed stays removed", static () => MergeRemovedValue(compacted: 0, hasIds: true) == 0),
+        ("it also stays removed if the member lacks the merge base", static () => MergeRemovedValue(compacted: 1, hasIds: true) == 0),
+        ("it also stays removed after a Rust leader", static () => MergeRemovedValue(compacted: 0, hasIds: false) == 0),
+        ("an element that was merged and removed is not appended again", static () => MergeRemovedElement() == 0),
+        ("a stale merge command is repaired even if its log is rolled back first", static () => MergeStaleCommand() == 0),
+        ("a key that was changed back supersedes its first change in a later merge", static () => MergeUndoneChangeTwice() == 0),
+        ("a merge that continues on both sides of a new partition appends once", static () => MergeOnBothSides() == 1),
+    ];
+
+    public string Name => "collections/merge-races";
+
+    public int Plan => 1;
+
+    public string Summary => "scripted races between the merges of several members";
+
+    public int SeedsAmongAll(int seeds) => Scripts.Length;
+
+    public RunResult Run(ulong seed, RunOptions options)
+    {
+        var script = seed % (ulong)Scripts.Length;
+        var (rule, holds) = Scripts[script];
+        return new RunResult(seed, 1, TimeSpan.Zero, script, new FaultCounters(), holds() ? null : new Violation("merged", $"expected: {rule}", []));
+    }
+
+    private static MergeFixture Register() => new(static () => new RegisterCore(null));
+
+    private static MergeFixture Vec() => new(static () => new VecCore());
+
+    private static int MergeRemovedValue(int compacted, bool hasIds)
+    {
+        var register = Register();
+        register.Commit([Clear, .. register.Merged(new(MergeFixture.LocalTerm, 3), Put), Clear]);
+        register.Start([Clear, Put], fork: 1, compacted, hasIds);
+        return register.Finish();
+    }
+
+    private static int MergeRemovedElement()
+    {
+        var vec = Vec();
+        vec.Commit(vec.Marker(MergeMarkerKind.Claim), MergedAppend, vec.Marker(MergeMarkerKind.Done), [(byte)VecCore.Command.Clear]);
+        vec.Start([VecCommands<string>.Back("a")]);
+        return vec.Finish();
+    }
+
+    private static int MergeStaleCommand()
+    {
+        var register = Register();
+        var merged = register.Merged(new(ThirdSide, 1), Put);
+        register.Commit(merged);
+        register.Start([.. merged, Clear, .. merged]);
+        return register.Finish();
+    }
+
+    private static int MergeUndoneChangeTwice()
+    {
+        var first = Register();
+        first.Start([Put, Clear]);
+        first.Finish();
+        var second = Register();
+        second.Commit(second.Merged(new(MergeFixture.LocalTerm, 1), Put));
+        second.Start([.. first.Commands]);
+        return second.Finish();
+    }
+
+    private static int MergeOnBothSides()
+    {
+        var vec = Vec();
+        vec.Commit(vec.Marker(MergeMarkerKind.Claim, ThirdSide), MergedAppend);
+        vec.Start([MergedAppend], fork: 1);
+        return vec.Finish();
+    }
+}
