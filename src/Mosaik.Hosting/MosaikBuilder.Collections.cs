@@ -20,6 +20,14 @@ public sealed partial class MosaikBuilder
         where TKey : notnull =>
         AddCollection("map", name, configure, static (c, store, options) => c.Map<TKey, TValue>(store, options));
 
+    /// <summary>
+    /// Adds a table with ordered keys, expiration and transactions, injected as <see cref="Table{TKey, TValue}"/>. It requires <c>Mosaik:Replicas</c>.
+    /// </summary>
+    /// <inheritdoc cref="AddMap{TKey, TValue}"/>
+    public MosaikBuilder AddTable<TKey, TValue>(string name, Func<CollectionOptions, CollectionOptions>? configure = null)
+        where TKey : notnull =>
+        AddCollection("table", name, configure, static (c, store, options) => c.Table<TKey, TValue>(store, options));
+
     /// <summary>Adds a replicated set, injected as <see cref="Set{T}"/>.</summary>
     /// <typeparam name="T">The type of the elements.</typeparam>
     /// <inheritdoc cref="AddMap{TKey, TValue}"/>

@@ -82,7 +82,7 @@ internal static class Rooms
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Groups", "Mosaik",
         ],
-        ["Mosaik.Orleans"] = ["Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Groups", "Mosaik"],
+        ["Mosaik.Orleans"] = ["Mosaik.Waiting", "Mosaik.Collections", "Mosaik.Postcard", "Mosaik.Primitives", "Mosaik.Networking", "Mosaik.Discovery", "Mosaik.Groups", "Mosaik"],
         ["Mosaik.Testing"] =
         [
             "Mosaik.Waiting", "Mosaik.Postcard", "Mosaik.Quic", "Mosaik.Primitives", "Mosaik.Networking",
@@ -110,7 +110,7 @@ internal static class Rooms
     /// </summary>
     public static readonly string[] Shelves =
     [
-        "Mosaik/Collections/Errors", "Mosaik/Collections/Snapshots",
+        "Mosaik/Collections/Errors", "Mosaik/Collections/Snapshots", "Mosaik/Collections/Tables",
         "Mosaik/Groups/Calls", "Mosaik/Groups/Errors", "Mosaik/Groups/Storage",
         "Mosaik.Waiting/Standby",
         "Mosaik/Primitives/Addresses", "Mosaik/Primitives/Datums", "Mosaik/Primitives/Identifiers",

@@ -1,6 +1,7 @@
 // One of several equal replicas, with a client of its own. A test starts and kills them; it talks to them by lines.
 //
 //   Mosaik.EndToEnd.Member NETWORK REPLICAS KEY [PEER]
+//   Mosaik.EndToEnd.Member table NAME CHECKPOINT [PEER...]     (see TableMember)
 //
 // MEMBER_DATA in the environment names its data directory.
 // stdin:   stop = the client ends; all = read everything; end of input = leave.
@@ -16,6 +17,12 @@ using Mosaik.Discovery;
 using Mosaik.EndToEnd.Member;
 using Mosaik.Groups;
 using Mosaik.Primitives;
+
+if (args is ["table", var tableMember, var checkpoint, .. var tablePeers])
+{
+    await TableMember.RunAsync(tableMember, checkpoint, tablePeers);
+    return;
+}
 
 var terminated = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 using var signal = PosixSignalRegistration.Create(PosixSignal.SIGTERM, context =>

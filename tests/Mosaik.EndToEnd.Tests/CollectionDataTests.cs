@@ -53,6 +53,34 @@ public sealed class CollectionDataTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_table_keeps_its_order_and_expiration_times_through_export_import_and_backup()
+    {
+        var (source, target) = (Node.Collections.Table<Place, int[]>("source", Quorum), Node.Collections.Table<Place, int[]>("target", Quorum));
+        await source.SetAsync(new("x", 10), [1], RowLifetime.Until(new DateTimeOffset(2100, 1, 1, 0, 0, 0, TimeSpan.Zero)));
+        await source.SetAsync(new("y", 1), [2], RowLifetime.ThisProcess);
+        await SucceedAsync("table", "set", "source", """{"Site":"x","Shelf":-2}""", "[3]");
+        const string Rows = """{"key":{"Site":"x","Shelf":-2},"value":[3]}""" + "\n"
+            + """{"key":{"Site":"x","Shelf":10},"value":[1],"expiresAt":"2100-01-01T00:00:00.000Z"}""" + "\n";
+        await SucceedAsync("table", "export", "source", PathOf("rows"));
+        await SucceedAsync("table", "import", "target", PathOf("rows"));
+        Assert.Equal(Rows, await File.ReadAllTextAsync(PathOf("rows")));
+        Assert.Equal(2100, (await target.GetAsync(new("x", 10)))?.ExpiresAt?.Year);
+
+        await SucceedAsync("table", "set", "target", """{"Site":"z","Shelf":0}""", "[]", "--ttl", "1h");
+        Assert.NotNull((await target.GetAsync(new("z", 0)))?.ExpiresAt);
+        Assert.Equal(Rows, (await SucceedAsync("table", "export", "target", "-", "--prefix", "x")).Output);
+        Assert.Equal("[1]\n", await PrintAsync("table", "get", "target", """{"Site":"x","Shelf":10}"""));
+        var (browser, state) = Assert.NotNull(Node.Collections.Browse("target"));
+        Assert.Equal("[3]", Assert.Single(browser.Read(state, 0, "-2").Rows).Cells[1]);
+
+        Assert.Equal(0, (await ToolCall.RunAsync("group", "backup", "source", PathOf("backup"), "--data", PathOf("data"))).ExitCode);
+        Assert.Equal(0, (await ToolCall.RunAsync("group", "restore", PathOf("backup"), "--data", PathOf("restored"))).ExitCode);
+        Assert.Equal(Rows, (await ToolCall.RunAsync("group", "export", "source", "-", "--data", PathOf("restored"))).Output);
+        await using var restored = await StartAsync("restored");
+        Assert.Equal(3, (await restored.Collections.Table<Place, int[]>("source", Quorum).GetAsync(new("x", -2)))?.Value[0]);
+    }
+
+    [Fact]
     public async Task Numbers_keep_their_form_when_their_type_is_found()
     {
         await Node.Collections.Map<int, double>("prices", Quorum).SetAsync(-1, 2.5);

@@ -10,7 +10,7 @@ internal sealed partial class GroupProcess : IAsyncDisposable
     private readonly Process _process;
     private readonly Task _output;
 
-    private GroupProcess(string key, string[] arguments, string? data, Action<GroupProcess, string, string> onLine)
+    public GroupProcess(string key, string[] arguments, string? data, Action<GroupProcess, string, string> onLine)
     {
         var command = ToolProcess.CommandOf("Mosaik.EndToEnd.Member");
         var start = new ProcessStartInfo(command[0], command[1..]) { RedirectStandardInput = true, RedirectStandardOutput = true };

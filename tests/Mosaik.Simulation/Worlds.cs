@@ -13,6 +13,7 @@ using Mosaik.Simulation.Keeping;
 using Mosaik.Simulation.Quic;
 using Mosaik.Simulation.Raft;
 using Mosaik.Simulation.Streams;
+using Mosaik.Simulation.Tables;
 
 namespace Mosaik.Simulation;
 
@@ -21,7 +22,7 @@ internal static class Worlds
 {
     /// <summary>The worlds, in the order in which they are listed.</summary>
     public static IReadOnlyList<IWorld> All { get; } =
-        [new QuicWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
+        [new QuicWorldKind(), new TableWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
         new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
             new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind()];

@@ -23,6 +23,8 @@ internal static class Endpoints
         app.MapGet("/setting", static (IConfiguration settings) => settings["Color"] ?? "");
         app.MapGet("/setting/{color}", static async (string color, Map<string, string> settings) => await settings.SetAsync("Color", color));
         app.MapGet("/grain", static (IGrainFactory grains) => grains.GetGrain<IHomeGrain>(0).WhereAsync());
+        app.MapGet("/alarm", static () => AlarmGrain.Announced);
+        app.MapGet("/alarm/{text}", static (string text, IGrainFactory grains) => grains.GetGrain<IAlarmGrain>(0).SetAsync(text));
         app.MapGet("/silos", static (IClusterMembershipService cluster) => cluster.CurrentSnapshot.Members.Values.Count(static m => m.Status != SiloStatus.Dead));
         MapSessions(app);
         MapCaches(app);

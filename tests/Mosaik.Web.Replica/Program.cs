@@ -44,9 +44,11 @@ services.AddHttpClient("shop", static http => http.BaseAddress = new("http://sho
 services.AddReverseProxy().AddServiceDiscoveryDestinationResolver().LoadFromMemory(
     [new() { RouteId = "all", ClusterId = "shop", Match = new() { Path = "/proxied" }, Transforms = [new Dictionary<string, string> { ["PathSet"] = "/name" }] }],
     [new() { ClusterId = "shop", LoadBalancingPolicy = "RoundRobin", Destinations = new Dictionary<string, DestinationConfig> { ["all"] = new() { Address = "http://shop" } } }]);
-settings.AddInMemoryCollection([new("Orleans:Clustering:ProviderType", "Mosaik"), new("Orleans:Clustering:Timeout", $"{BusyMachine.Patience}")]);
+foreach (var provider in (string[])["Clustering", "GrainStorage:Default", "Reminders"])
+    settings.AddInMemoryCollection([new($"Orleans:{provider}:ProviderType", "Mosaik"), new($"Orleans:{provider}:Timeout", $"{BusyMachine.Patience}")]);
 builder.UseOrleans(silo => silo
     .ConfigureEndpoints(IPAddress.Loopback, settings.GetValue<int>("SiloPort"), gatewayPort: 0)
+    .Configure<ReminderOptions>(static o => o.MinimumReminderPeriod = AlarmGrain.Period)
     .Configure<ClusterMembershipOptions>(o => o.ProbeTimeout = silence / o.NumMissedProbesLimit));
 
 await using var app = builder.Build();

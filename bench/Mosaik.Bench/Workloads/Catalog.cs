@@ -7,6 +7,7 @@ using Mosaik.Bench.Workloads.Fresh;
 using Mosaik.Bench.Workloads.Groups;
 using Mosaik.Bench.Workloads.Micro;
 using Mosaik.Bench.Workloads.Streams;
+using Mosaik.Bench.Workloads.Tables;
 using Mosaik.Bench.Workloads.Transport;
 using Mosaik.Bench.Workloads.Web;
 
@@ -22,7 +23,7 @@ internal static class Catalog
     public static IReadOnlyList<Workload> All { get; } =
     [
         X1(), Q1(), Q2(), Q3(), Q4(), Q5(), .. FreshWorkloads.All, .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
-        .. DiskWorkloads.All, .. WebWorkloads.All,
+        .. DiskWorkloads.All, .. TableWorkloads.All, .. WebWorkloads.All,
     ];
 
     /// <summary>What <c>micro</c> runs, by the names it takes.</summary>
@@ -153,7 +154,7 @@ internal static class Catalog
         "ssl-sinks" => new SslSinks(),
         "ssl-sources" => new SslSources(),
         _ => FreshWorkloads.CreateRole(name) ?? StreamWorkloads.CreateRole(name) ?? GroupWorkloads.CreateRole(name)
-            ?? CollectionWorkloads.CreateRole(name) ?? PeerList.CreateRole(name) ?? DiskWorkloads.CreateRole(name)
+            ?? CollectionWorkloads.CreateRole(name) ?? PeerList.CreateRole(name) ?? DiskWorkloads.CreateRole(name) ?? TableWorkloads.CreateRole(name)
             ?? throw new ArgumentOutOfRangeException(nameof(name), name, "unknown role"),
     };
 

@@ -55,6 +55,13 @@ internal static class CollectionCommands
             + "Without this option, the command needs an existing member.",
     };
 
+    private static readonly Option<string> Prefix = new("--prefix")
+    {
+        Description = "Selects the string keys that start with this text, or the tuple and record keys whose first member is this text. Default: all keys.",
+    };
+
+    private static readonly Option<TimeSpan?> Ttl = NodeOptions.Duration("--ttl", "The time to live of the row. Default: the row never expires.");
+
     private static readonly Argument<string> Name = new("NAME") { Description = "The name of the collection." };
 
     private static readonly Verb Dump = new("dump", "Prints the contents of the collection.", []);
@@ -72,6 +79,10 @@ internal static class CollectionCommands
     {
         yield return Create("map", "Reads or changes a replicated map.", [Key, Value],
             new("get", "Prints the value of a key.", ["KEY"]),
+            new("set", "Sets the value of a key.", ["KEY", "VALUE"]) { Writes = true },
+            new("remove", "Removes a key.", ["KEY"]) { Writes = true }, Dump, Watch);
+        yield return Create("table", "Reads or changes a replicated table.", [Key, Value],
+            new("get", "Prints the value of a key, or the whole row with --json.", ["KEY"]),
             new("set", "Sets the value of a key.", ["KEY", "VALUE"]) { Writes = true },
             new("remove", "Removes a key.", ["KEY"]) { Writes = true }, Dump, Watch);
         yield return Create("set", "Reads or changes a replicated set.", [Value],
@@ -112,6 +123,8 @@ internal static class CollectionCommands
             command.Arguments.Add(file);
         foreach (var option in (Option[])[NodeOptions.Network, .. own, HowSafe, Wait, Member])
             command.Options.Add(option);
+        if (kind == "table" && verb.Name is "set" or "dump" or "export")
+            command.Options.Add(verb.Writes ? Ttl : Prefix);
         Secret.AddTo(command);
         NodeOptions.AddTo(command);
         command.Validators.Add(result =>
@@ -161,7 +174,9 @@ internal static class CollectionCommands
                 $"the {title} has no leader, or its data did not arrive within {DurationText.Of(wait)}; run 'mosaik status' to see why, or increase --wait");
         }
 
-        shape.Describe(await collection.Reader.GetPeerLayoutAsync().ConfigureAwait(false));
+        var layout = await collection.Reader.GetPeerLayoutAsync().ConfigureAwait(false);
+        shape.Describe(layout);
+        collection.Describe(layout);
         var (visit, words) = (new CollectionVisit(node, title, collection), Array.ConvertAll(arguments, a => parsed.GetRequiredValue(a)));
         if (import is not null)
         {
@@ -173,7 +188,7 @@ internal static class CollectionCommands
         else if (verb == Watch)
             await visit.WatchAsync(cancellation).ConfigureAwait(false);
         else if (verb == Export)
-            ItemExport.Write(parsed, collection.Rows, collection.Reader.State.Items.Count, cancellation);
+            ItemExport.Write(parsed, collection.ExportedRows, collection.Reader.State.Items.Count, cancellation);
         else if (verb == Dump)
             visit.Dump();
         else
@@ -188,6 +203,10 @@ internal static class CollectionCommands
         var (parsed, known) = (node.Parsed, CollectionShape.KindOf(kind));
         var arguments = Array.ConvertAll(CollectionShape.RolesOf(known), static role => role.ToUpperInvariant());
         var assumed = new CollectionShape(known, Array.ConvertAll(arguments, a => TypeOf(parsed.CommandResult, a)!)); // a wrong name is a usage error
+        if (kind == "table" && parsed.GetResult(Value) is not { Implicit: false })
+            assumed.Types[^1] = new RawType(DatumFormat.Json().WireName!); // only postcard has no name
+        if (kind == "table" && parsed.GetValue(Member) && parsed.GetValue(HowSafe)?.Digest is null)
+            throw new UsageException("a table needs a quorum; with --member, pass --safety majority:N, where N is the number of replicas");
         if (parsed.GetValue(Member))
             return (assumed, parsed.GetValue(HowSafe) ?? Safety.Available);
         var isGiven = Array.ConvertAll(arguments, a => parsed.GetResult(OptionOf(a).Option) is { Implicit: false });
@@ -222,13 +241,17 @@ internal static class CollectionCommands
             Safety = safety,
             Secret = SecretOf(parsed),
             TypeNames = shape.WireNames,
-            Format = JsonForm.IsFormat(shape.WireNames[^1]) ? RawBytes.Format : null,
+            Format = JsonForm.IsFormat(shape.WireNames[^1]) ? RawBytes.Format : DatumFormat.Postcard,
             MaxCommandBytes = RaftWire.MaxCommand,
             // A visitor that leads could begin a second, empty one.
             Preference = isMember ? LeadershipPreference.Normal : LeadershipPreference.Observer,
         };
         return new CollectionOpener(
-            node.Network.Collections, parsed.GetRequiredValue(Name), options, parsed.GetValue(Capacity) ?? ulong.MaxValue, verb.Writes || isMember).Open(shape);
+            node.Network.Collections, parsed.GetRequiredValue(Name), options, parsed.GetValue(Capacity) ?? ulong.MaxValue, verb.Writes || isMember)
+        {
+            Prefix = parsed.GetValue(Prefix),
+            Lifetime = parsed.GetValue(Ttl) ?? RowLifetime.Unlimited,
+        }.Open(shape);
     }
 
     private static UniqueId? SecretOf(ParseResult parsed) => Secret.ValueOf(parsed) is { } secret ? UniqueId.From(secret) : default(UniqueId?);

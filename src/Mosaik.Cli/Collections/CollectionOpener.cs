@@ -1,4 +1,5 @@
 using Mosaik.Collections;
+using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Cli.Collections;
 
@@ -11,18 +12,31 @@ namespace Mosaik.Cli.Collections;
 internal sealed record CollectionOpener(
     NetworkCollections Collections, string Name, CollectionOptions Options, ulong Capacity, bool IsWriter)
 {
+    /// <summary>The prefix of the keys that are read from a table; null for all keys.</summary>
+    public string? Prefix { get; init; }
+
+    /// <summary>The lifetime of a row that is set in a table.</summary>
+    public RowLifetime Lifetime { get; init; }
+
     /// <summary>Opens it.</summary>
     public TextCollection Open(CollectionShape shape) => shape.Types switch
     {
-        [var key, var value] => key.Then(new MapKey(this, value)),
+        [var key, var value] => key.Then(new MapKey(this, value, shape.Kind == CollectionKind.Table)),
         [var priority, var key, var value] => priority.Then(new QueuePriority(this, key, value)),
         var types => types[0].Then(new Element(this, shape.Kind.Name)),
     };
 
-    private sealed record MapKey(CollectionOpener Opener, TextType Value) : ITypeStep
+    private sealed record MapKey(CollectionOpener Opener, TextType Value, bool IsTable) : ITypeStep
     {
         public TextCollection Take<T>(TextType<T> type)
-            where T : notnull => Value.Then(new MapValue<T>(Opener, type));
+            where T : notnull => Value.Then(IsTable ? new TableValue<T>(Opener, type) : new MapValue<T>(Opener, type));
+    }
+
+    private sealed record TableValue<TKey>(CollectionOpener Opener, TextType<TKey> Key) : ITypeStep
+        where TKey : notnull
+    {
+        public TextCollection Take<T>(TextType<T> type)
+            where T : notnull => new TextTableRows<TKey, T>(Opener.Collections.Table<TKey, T>(Opener.Name, Opener.Options), Key, type, Opener);
     }
 
     private sealed record MapValue<TKey>(CollectionOpener Opener, TextType<TKey> Key) : ITypeStep

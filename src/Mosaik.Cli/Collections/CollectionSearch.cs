@@ -88,7 +88,7 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
     {
         var (kind, capacity) = (shape.Kind, shape.Kind == CollectionKind.PriorityQueue ? Capacity : default(ulong?));
         return GroupIdentity.IdOf(
-            Key, new GroupOptions().Consensus, kind.SignatureOf(StoreId.From(name), shape.WireNames, capacity),
+            Key, new GroupOptions().Consensus, kind.GroupSignatureOf(kind.SignatureOf(StoreId.From(name), shape.WireNames, capacity)),
             kind.SyncSignatureOf(shape.WireNames, capacity, new CollectionOptions().Sync), [], Safety.Available);
     }
 }

@@ -12,7 +12,7 @@ internal sealed record CollectionShape(CollectionKind Kind, TextType[] Types)
     private static readonly CollectionKind[] Kinds =
     [
         CollectionKind.Map, CollectionKind.Set, CollectionKind.Vec, CollectionKind.Register, CollectionKind.Cell, CollectionKind.Once,
-        CollectionKind.PriorityQueue,
+        CollectionKind.PriorityQueue, CollectionKind.Table,
     ];
 
     /// <summary>The roles of the types in a layout.</summary>
@@ -29,7 +29,7 @@ internal sealed record CollectionShape(CollectionKind Kind, TextType[] Types)
 
     /// <summary>The roles of a kind's types in a layout.</summary>
     public static string[] RolesOf(CollectionKind kind) =>
-        kind == CollectionKind.Map ? ["key", "value"]
+        kind == CollectionKind.Map || kind == CollectionKind.Table ? ["key", "value"]
         : kind == CollectionKind.PriorityQueue ? ["priority", "key", "value"]
         : kind == CollectionKind.Set ? ["element"]
         : ["value"];

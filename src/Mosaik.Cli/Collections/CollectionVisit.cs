@@ -19,7 +19,7 @@ internal sealed class CollectionVisit(Node node, string title, TextCollection co
         if (collection.Find(key) is not { } row)
             throw new ToolException(key.Length > 0 ? $"the {title} does "
                 + $"not contain '{key}'" : $"the {title} has no value");
-        var value = row.Parts[^1].Text;
+        var value = (Array.Find(row.Parts, static part => part.Name is "value" or $"value{RawType.Base64Suffix}") ?? row.Parts[^1]).Text;
         Console.WriteLine(node.Json ? TextOf(row) : Console.IsOutputRedirected ? value : ForeignText.Of(value));
         return ExitCode.Success;
     }
@@ -29,8 +29,8 @@ internal sealed class CollectionVisit(Node node, string title, TextCollection co
     {
         await foreach (var change in collection.WatchAsync(cancellation).ConfigureAwait(false))
         {
-            var sign = change.Kind switch { "added" => '+', "changed" => '*', _ => '-' };
-            Console.WriteLine(node.Json ? TextOf(change.Row, change.Kind) : $"{sign} {TextOf(change.Row)}");
+            var sign = change.Kind switch { "added" or "set" => "+ ", "changed" => "* ", "expired" => "x ", "reset" => "reset", _ => "- " };
+            Console.WriteLine(node.Json ? TextOf(change.Row, change.Kind) : sign + TextOf(change.Row));
         }
     }
 

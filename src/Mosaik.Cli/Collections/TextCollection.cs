@@ -1,4 +1,7 @@
+using System.Globalization;
 using Mosaik.Collections;
+using Mosaik.Collections.Protocol.Tables;
+using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Cli.Collections;
 
@@ -10,6 +13,15 @@ internal abstract class TextCollection(CollectionReader reader)
 
     /// <summary>All there is.</summary>
     public abstract IEnumerable<TextRow> Rows { get; }
+
+    /// <summary>The items of an export.</summary>
+    public virtual IEnumerable<TextRow> ExportedRows => Rows;
+
+    /// <summary>Receives the layout of the members' types, once the collection is online.</summary>
+    public virtual void Describe(Layout? layout)
+    {
+        // Only a table needs more than the JSON forms of its types.
+    }
 
     /// <summary>What a key, or a position, has; null = nothing.</summary>
     public abstract TextRow? Find(string key);
@@ -33,12 +45,22 @@ internal sealed record TextRow(params TextPart[] Parts);
 /// <param name="Json">Its value in an export.</param>
 internal sealed record TextPart(string Name, string Text, string Json)
 {
+    /// <summary>The name of the field with the expiration time of a row.</summary>
+    public const string Expiry = "expiresAt";
+
     /// <summary>Whether <c>--json</c> prints <see cref="Json"/>. Scripts depend on getting the text of a number or boolean as a string.</summary>
     public bool IsStructured { get; init; }
+
+    /// <summary>The field that says when a row of a table expires, if it does.</summary>
+    public static TextPart[] ExpiryOf(TableItem row)
+    {
+        var time = DateTimeOffset.FromUnixTimeMilliseconds(row.ExpiresAt).ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+        return row.Owner != 0 ? [new("ephemeral", "ephemeral", "true") { IsStructured = true }] : row.ExpiresAt != 0 ? [new(Expiry, time, $"\"{time}\"")] : [];
+    }
 }
 
 /// <summary>What has become of an item.</summary>
-/// <param name="Kind">added, changed or removed.</param>
+/// <param name="Kind">added, changed or removed; for a table: reset, set, removed or expired.</param>
 /// <param name="Row">The item, as it is or last was.</param>
 internal sealed record TextChange(string Kind, TextRow Row)
 {

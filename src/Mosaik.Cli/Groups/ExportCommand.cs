@@ -4,8 +4,10 @@ using Mosaik.Cli.Folders;
 using Mosaik.Cli.Values;
 using Mosaik.Collections.Json;
 using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Tables;
 using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 
@@ -34,9 +36,15 @@ internal static class ExportCommand
         var shape = CollectionShape.Parse(GroupFile.DescriptionOf(group.About.Label), static name => new RawType(name))
             ?? throw new ToolException($"group {id:S} is a state machine, not a collection; use 'mosaik group backup'");
         shape.Describe(group.About.Layout is { } layout ? LayoutRecord.Parse(layout) : null);
-        var items = Replay(group, new Replica(RulesOf(shape), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero), cancellation);
+        var items = shape.Kind == CollectionKind.Table
+            ? RowsOf(group, cancellation)
+            : ItemsOf(group, new Replica(RulesOf(shape), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero), cancellation);
         var fields = shape.Kind == CollectionKind.Vec ? ["element"] : shape.Roles;
-        var rows = items.Select(item => new TextRow([.. shape.Types.Cast<RawType>().Select((type, i) => type.Show(fields[i], new(item.Part(i).ToArray())))]));
+        var rows = items.Select(item => new TextRow(
+        [
+            .. shape.Types.Cast<RawType>().Select((type, i) => type.Show(fields[i], new(item.Part(i).ToArray()))),
+            .. item is TableItem row ? TextPart.ExpiryOf(row) : [],
+        ]));
         ItemExport.Write(parsed, rows, items.Count, cancellation);
     }
 
@@ -52,15 +60,38 @@ internal static class ExportCommand
             : throw new ToolException("the directory of a queue does not record its capacity and order; use 'mosaik queue export' with a running member");
     }
 
+    private static List<StoredItem> ItemsOf(StoredGroup group, Replica replica, CancellationToken cancellation)
+    {
+        Replay(group, (pieces, cursor) => new ItemSnapshotStore(replica).Restore(pieces, cursor), command => replica.Core.Apply(command.ToArray()), cancellation);
+        return [.. replica.Core.FreezeItems()];
+    }
+
+    private static List<StoredItem> RowsOf(StoredGroup group, CancellationToken cancellation)
+    {
+        // The group's time precedes the snapshot and each command.
+        var table = new TableCore(TableLimits.Default);
+        Replay(group, (pieces, _) => table.Load(new(pieces.Skip(1))), Apply, cancellation);
+        List<StoredItem> rows = [.. table.Freeze().Items];
+        return rows.FindAll(static row => row is TableItem { Owner: 0 });
+
+        void Apply(ReadOnlySpan<byte> command)
+        {
+            if (!AgreedClock.TryRead(ref command, out var time))
+                throw new InvalidDataException("A command lacks its time.");
+            table.Apply(command, term: 0, time);
+        }
+    }
+
     // All entries count, as in a backup: the committed index on the disk may be behind the writes that were acknowledged.
-    private static List<StoredItem> Replay(StoredGroup group, Replica replica, CancellationToken cancellation)
+    private static void Replay(
+        StoredGroup group, Action<IReadOnlyList<ReadOnlyMemory<byte>>, LogCursor> restore, Action<ReadOnlySpan<byte>> apply, CancellationToken cancellation)
     {
         try
         {
             var index = new LogIndex(1);
             if (group.Restored.State is { Header.IsEntries: false } state)
             {
-                new ItemSnapshotStore(replica).Restore(state.Header.ConfigIndex.IsZero ? state.Pieces : [.. state.Pieces.Skip(1)], state.Header.Cursor);
+                restore(state.Header.ConfigIndex.IsZero ? state.Pieces : [.. state.Pieces.Skip(1)], state.Header.Cursor);
                 index = state.Header.Cursor.Index.Next;
             }
 
@@ -69,15 +100,12 @@ internal static class ExportCommand
                 cancellation.ThrowIfCancellationRequested();
                 var entry = group.Log.TryGet(index, out var found) ? found.Bytes : throw new InvalidDataException($"Entry {index} is missing.");
                 if (!group.HasRoster || entry.Span is [(byte)EntryKind.Command, ..])
-                    replica.Core.Apply(entry[(group.HasRoster ? 1 : 0)..].ToArray());
+                    apply(entry.Span[(group.HasRoster ? 1 : 0)..]);
             }
         }
         catch (InvalidDataException error)
         {
             throw new ToolException($"the data of group {group.Id:S} cannot be replayed: {error.Message}");
         }
-
-        var items = replica.Core.FreezeItems();
-        return [.. items.Range(0, items.Count)];
     }
 }

@@ -1,8 +1,5 @@
-using System.Globalization;
 using Microsoft.Extensions.Configuration;
-using Mosaik.Networking;
 using Mosaik.Orleans.Driver;
-using Mosaik.Primitives;
 using Orleans;
 using Orleans.Hosting;
 using Orleans.Providers;
@@ -25,28 +22,9 @@ internal sealed class ClusteringProviderBuilder : IProviderBuilder<ISiloBuilder>
 
     private static void Read(IConfigurationSection section, MosaikClusteringOptions options)
     {
-        foreach (var setting in section.GetChildren())
-        {
-            switch (setting.Key.ToUpperInvariant())
-            {
-                case "PROVIDERTYPE" or "SERVICEKEY" or "CONNECTIONNAME": // Aspire writes the last two for every provider
-                    break;
-                case "NODEKEY":
-                    options.NodeKey = string.IsNullOrEmpty(setting.Value) ? null : setting.Value;
-                    break;
-                case "AFFECTSREADINESS":
-                    options.AffectsReadiness = bool.TryParse(setting.Value, out var affects) ? affects : throw Invalid(setting, "must be true or false");
-                    break;
-                case "TIMEOUT":
-                    options.Timeout = TimeSpan.TryParseExact(setting.Value, @"hh\:mm\:ss", CultureInfo.InvariantCulture, out var timeout)
-                        ? timeout
-                        : throw Invalid(setting, "must be a duration such as 00:00:10");
-                    break;
-                default:
-                    throw Invalid(setting, "is not a setting of Mosaik clustering. The settings are Timeout, AffectsReadiness and NodeKey");
-            }
-        }
+        var settings = new ProviderSettings(section, "clustering", "Timeout", "AffectsReadiness", "NodeKey");
+        options.Timeout = settings.Duration("Timeout") ?? options.Timeout;
+        options.AffectsReadiness = settings.Switch("AffectsReadiness") ?? options.AffectsReadiness;
+        options.NodeKey = settings.Text("NodeKey") ?? options.NodeKey;
     }
-
-    private static MosaikConfigurationException Invalid(IConfigurationSection setting, string problem) => new(SettingText.Visible(setting.Path), problem);
 }

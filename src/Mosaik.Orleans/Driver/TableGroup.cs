@@ -66,11 +66,7 @@ internal sealed class TableGroup : IAsyncDisposable
     public static TableGroup Of(IServiceProvider services, GroupRole role)
     {
         var options = services.GetRequiredService<IOptions<MosaikClusteringOptions>>().Value;
-        var network = (options.NodeKey is { } key ? services.GetKeyedService<Network>(key) : services.GetService<Network>())
-            ?? throw new InvalidOperationException(options.NodeKey is null
-                ? "UseMosaikClustering() requires a Mosaik node. Call builder.Services.AddMosaik(\"network name\")."
-                : "MosaikClusteringOptions.NodeKey does not match a registered node. "
-                    + $"Call builder.Services.AddKeyedMosaik(\"{options.NodeKey}\").");
+        var network = SiloTables.NodeOf(services, options.NodeKey, "UseMosaikClustering", nameof(MosaikClusteringOptions));
         return new TableGroup(network, services.GetRequiredService<IOptions<ClusterOptions>>().Value, options, role);
     }
 

@@ -103,9 +103,9 @@ public sealed record CollectionOptions
     public TimeSpan? ElectionTimeout { get; init; }
 
     /// <summary>
-    /// The serialization format of values. If null (the default), <see cref="NetworkOptions.Format"/> applies. Keys,
-    /// priorities and the elements of a set always use postcard. The format's name is part of the collection's
-    /// identity, so existing data cannot be opened with another format.
+    /// The serialization format of values. If null (the default), <see cref="NetworkOptions.Format"/> applies, except that
+    /// a table uses JSON in place of postcard. Keys, priorities and the elements of a set always use postcard. The format's
+    /// name is part of the collection's identity, so existing data cannot be opened with another format.
     /// </summary>
     [AffectsGroupId]
     public DatumFormat? Format { get; init; }
@@ -142,6 +142,15 @@ public sealed record CollectionOptions
     /// The default is false: a node that starts in that situation fails the collection's calls and is not ready. Those writes stay in the source.
     /// </summary>
     public bool IgnoreLateWrites { get; init; }
+
+    /// <summary>
+    /// How long a voter that is shutting down, and has no standby, stays for members that would otherwise lose their quorum. If null (the
+    /// default), it leaves without waiting for them.
+    /// </summary>
+    public TimeSpan? QuorumHoldTime { get; init; }
+
+    /// <summary>For tests and the simulation: the bounds of a table.</summary>
+    internal Protocol.Tables.TableLimits TableLimits { get; init; } = Protocol.Tables.TableLimits.Default;
 
     /// <summary>The options that a host's settings give the source of the <see cref="Migration"/>.</summary>
     internal CollectionOptions? SourceSettings { get; init; }

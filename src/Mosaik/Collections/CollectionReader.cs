@@ -189,7 +189,7 @@ public abstract partial class CollectionReader : IAsyncDisposable
     }
 
     [SuppressMessage("Maintainability", "CA1513", Justification = "that would name the types with their assemblies, and not the collection")]
-    private void ThrowIfDisposed()
+    private protected void ThrowIfDisposed()
     {
         if (Volatile.Read(ref _disposed) != 0)
             throw new ObjectDisposedException($"{GetType().Name.Split('`')[0]} {StoreId:S}");

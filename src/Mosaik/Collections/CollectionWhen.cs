@@ -43,7 +43,8 @@ public sealed class CollectionWhen
     /// </summary>
     /// <param name="revision">The revision that a write returned, on any node.</param>
     /// <returns>The condition.</returns>
-    public CollectionCondition Reaches(Revision revision) => On(s => s.Committed.Index.Value >= revision.Value && !_instance.IsMigrating);
+    public CollectionCondition Reaches(Revision revision) =>
+        On(s => (_instance.TableDriver is null ? s.Committed.Index.Value : _instance.State.Revision) >= revision.Value && !_instance.IsMigrating);
 
     /// <summary>
     /// Returns a condition that is met while this node's tickets satisfy the collection's validators. It is always met

@@ -57,6 +57,8 @@ public sealed partial class NetworkCollections
     /// <summary>Where the number of types does not tell the kind the machine's signature does, which follows from it.</summary>
     private string KindOf(CollectionInstance instance)
     {
+        if (instance.TableDriver is not null)
+            return nameof(Table);
         if (instance.Types.Length != 1)
             return instance.Types.Length == 2 ? nameof(Map) : nameof(PriorityQueue);
         var names = NamesOf(instance.Types, instance.Values);

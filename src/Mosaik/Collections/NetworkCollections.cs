@@ -1,9 +1,11 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Driver.Migrating;
+using Mosaik.Collections.Driver.Tables;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Collections.Protocol.Migrating;
+using Mosaik.Collections.Protocol.Tables;
 using Mosaik.Collections.Protocol.Values;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
@@ -53,6 +55,8 @@ public sealed partial class NetworkCollections
     internal async ValueTask ReleaseAsync(CollectionHandle handle)
     {
         var instance = handle.Instance;
+        if (instance is { Handles: 1, TableDriver: { } table })
+            await table.ReleaseRowsAsync().ConfigureAwait(false);
         ValueTask leaving;
         lock (_lock)
         {
@@ -69,13 +73,27 @@ public sealed partial class NetworkCollections
         }
 
         await leaving.ConfigureAwait(false);
+        await (instance.TableDriver?.Completion ?? Task.CompletedTask).ConfigureAwait(false);
         await instance.Merger.WhenEndedAsync().ConfigureAwait(false);
         if (instance.Migrator is { } migrator)
             await migrator.DisposeAsync().ConfigureAwait(false);
     }
 
+    /// <summary>Returns a function that applies a command to an empty collection, and counts its items.</summary>
+    private static Func<byte[], int> ScratchOf(Func<CollectionCore>? rules)
+    {
+        var (core, table) = (rules?.Invoke(), rules is null ? new TableCore(TableLimits.Default) : null);
+        return command =>
+        {
+            core?.Apply(command);
+            table?.Apply(command, term: 0, time: 0);
+            return core?.Count ?? table?.Count ?? 0;
+        };
+    }
+
+    // The rules are null for a table, which has its own state machine.
     private CollectionHandle Open(
-        CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore> rules,
+        CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? rules,
         Type[] types, ValueCodec? values, (string, LayoutUse, PostcardConverter)[] keys, MigrationPlan plan, ulong? capacity = null)
     {
         if (options is not { NamesSafety.Value: true })
@@ -94,6 +112,8 @@ public sealed partial class NetworkCollections
             Safety = options.Safety!, // checked with the other options of the group
             Role = isMajority ? wish is null ? GroupRole.Learner : GroupRole.Voter : null,
             Tickets = options.Tickets,
+            AgreesOnTime = kind.AgreesOnTime,
+            QuorumHoldTime = options.QuorumHoldTime,
             MaxCommandBytes = RaftWire.MaxCommand, // each handle has a limit of its own
             IsPlain = options.IsPlain,
             IsStored = options.IsStored,
@@ -107,9 +127,10 @@ public sealed partial class NetworkCollections
             Collection = (store.Name, IsTold: options.Secret is null),
         };
         group.Validate();
-        var id = GroupIdentity.IdOf(key, group.Consensus, signature, sync, group.Tickets, group.Safety);
+        var id = GroupIdentity.IdOf(key, group.Consensus, kind.GroupSignatureOf(signature), sync, group.Tickets, group.Safety);
         var unused = options.Migration is not { } declared ? null : OpenMigration(
-            declared, store, GroupIdentity.IdOf(key, group.Consensus, signature, sync, group.Tickets, Safety.Available), options, plan, wish is not null);
+            declared, store, GroupIdentity.IdOf(key, group.Consensus, kind.GroupSignatureOf(signature), sync, group.Tickets, Safety.Available),
+            options, plan, wish is not null);
         try
         {
             lock (_lock)
@@ -134,11 +155,15 @@ public sealed partial class NetworkCollections
                 instance.Merger = new Merger(instance, _context, _logger);
                 instance.Barrier = new ReadBarrier(instance, _context);
                 instance.Count(wish, 1);
-                instance.Group = _groups.Join(key, MachineOf(instance, rules, signature, sync, capacity), group with { Layouts = LayoutsOf(keys, values) });
+                IStateMachine<byte[], Unit, Unit, bool> machine = rules is null
+                    ? new TableMachine(signature, instance.TableDriver = new TableDriver(instance, _context, _logger))
+                    : MachineOf(instance, rules, signature, sync, capacity);
+                instance.Group = _groups.Join(key, machine, group with { Layouts = LayoutsOf(keys, values) });
                 instance.Notice = new OfflineNotice(instance, _logger, _context);
                 instance.Merger.Start();
+                instance.TableDriver?.Start();
                 if (unused is not null && options.Migration is { } migration)
-                    (instance.Migrator, unused) = (new Migrator(instance, unused, new MigrationCopier(instance, migration, plan, rules), _context, _logger), null);
+                    (instance.Migrator, unused) = (new Migrator(instance, unused, new MigrationCopier(instance, migration, plan, () => ScratchOf(rules)), _context, _logger), null);
                 _open[id] = instance;
                 CollectionsLog.Opened(_logger, kind.Name, store, string.Join(", ", names), id);
             }

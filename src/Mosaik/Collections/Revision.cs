@@ -5,7 +5,7 @@ namespace Mosaik.Collections;
 
 /// <summary>
 /// The version of a collection's state: the log index of the last entry that the state includes, or 0 before the first
-/// entry. Revisions of different collections cannot be compared.
+/// entry. A table counts its changes instead of log entries. Revisions of different collections cannot be compared.
 /// </summary>
 /// <remarks>
 /// The revision increases with every batch of writes. It can decrease only when this node's history is replaced by that

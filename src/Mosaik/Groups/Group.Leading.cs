@@ -29,6 +29,8 @@ public partial class Group<TCommand, TQuery, TResult>
     internal ValueTask<LogRange> ExecuteAsLeaderAsync(ReadOnlyMemory<byte>[] encoded, Term term, CancellationToken cancellationToken)
     {
         ThrowIfDisposed();
+        if (Options.AgreesOnTime)
+            encoded = Array.ConvertAll(encoded, static command => new ReadOnlyMemory<byte>([.. new byte[Protocol.AgreedClock.Length], .. command.Span]));
         var call = Submit(new CommandCall(encoded, encoded.Sum(static command => (long)command.Length), SubmitMode.Execute, Scheduler) { LeaderTerm = term });
         return Traced(call, ObserveAsync([], call, cancellationToken));
     }

@@ -26,6 +26,7 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
         await _service.StartAsync();
         await _service.AskAsync(0, "/visit/as/ann");
         await UseAllAsync("started");
+        await _service.AskAsync(0, "/alarm/first");
 
         await ChatAsync(cut: TimeSpan.FromSeconds(12));
         await UseAllAsync("after the cut");
@@ -42,12 +43,14 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
         }
 
         await UseAllAsync("after the rolling restart");
+        await _service.AskAsync(1, "/alarm/second");
 
-        // Keys, settings, fencing tokens and the table of silos are on the disks; sessions are not.
+        // Keys, settings, fencing tokens, the table of silos, grain state and reminders are on the disks; sessions are not.
         Array.ForEach(_service.Running, _service.Kill);
         await _service.StartAsync();
         _visits = 0;
         await UseAllAsync("after the death of all");
+        await BusyMachine.UntilAsync(async () => (await _service.AskAllAsync("/alarm")).Contains("first,second"), "the reminder activates its grain");
         await Task.WhenAll(_service.Running.Select(_service.StopAsync));
     }
 

@@ -51,7 +51,7 @@ public sealed class CatalogueTests : IDisposable
         [
             node.Collections.Map<int, int>("c"), node.Collections.Set<int>("c"), node.Collections.Vec<int>("c"),
             node.Collections.Register<int>("c"), node.Collections.Cell<int>("c"), node.Collections.Once<int>("c"),
-            node.Collections.PriorityQueue<int, int, int>("c"),
+            node.Collections.PriorityQueue<int, int, int>("c"), node.Collections.Table<int, int>("t", new() { Safety = Mosaik.Groups.Safety.Majority(1) }),
         ];
         node.Collections.Cache<int, int>("c").Set(1, 1);
         await _world.Nodes.DiscoverAsync(node, other);

@@ -1,4 +1,5 @@
 using Mosaik.Collections.Driver.Migrating;
+using Mosaik.Collections.Driver.Tables;
 using Mosaik.Collections.Json;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Values;
@@ -39,6 +40,9 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
 
     /// <summary>Holds calls back until the collection's migration is complete; null if it has none.</summary>
     public MigrationGate? Gate { get; init; }
+
+    /// <summary>The driver of a table; null for any other kind.</summary>
+    public TableDriver? TableDriver { get; set; }
 
     /// <summary>Runs the migration; null if there is none.</summary>
     public Migrator? Migrator { get; set; }

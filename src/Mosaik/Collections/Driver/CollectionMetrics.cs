@@ -16,6 +16,8 @@ internal sealed class CollectionMetrics : ISyncWatch
     private readonly GuardedCounter _bytes;
     private readonly GuardedCounter _merged;
     private readonly GuardedCounter _contested;
+    private readonly GuardedCounter? _expired;
+    private readonly GuardedCounter? _conflicts;
     private readonly GuardedHistogram _duration;
     private readonly ILogger _logger;
     private TagList _labels;
@@ -38,6 +40,13 @@ internal sealed class CollectionMetrics : ISyncWatch
         _duration = meter.CreateHistogram(
             "mosaik.collections.sync.duration", "s", "Time to fetch a snapshot.", tags: null, GuardedHistogram.Seconds);
         GuardedCounter.Begin(_labels, _served, _sessions, _bytes, _merged, _contested);
+        if (kind != Protocol.CollectionKind.Table.Name)
+            return;
+        GuardedCounter expired = meter.CreateCounter<long>("mosaik.collections.table.expired", null, "Rows that expired on this replica.");
+        GuardedCounter conflicts = meter.CreateCounter<long>(
+            "mosaik.collections.table.conflicts", null, "Attempts of this node's transactions that were rejected because of a conflict.");
+        GuardedCounter.Begin(_labels, expired, conflicts);
+        (_expired, _conflicts) = (expired, conflicts);
     }
 
     /// <summary>The node may have joined the collection under another id.</summary>
@@ -49,6 +58,12 @@ internal sealed class CollectionMetrics : ISyncWatch
 
     /// <summary>A state was published.</summary>
     public void Size(int items) => _size.Record(items, _labels);
+
+    /// <summary>Rows of a table have expired.</summary>
+    public void Expired(long rows) => _expired?.Add(rows, _labels);
+
+    /// <summary>An attempt of a transaction was rejected.</summary>
+    public void Conflicted() => _conflicts?.Add(1, _labels);
 
     /// <summary>A merge has ended.</summary>
     public void Merged(int merged, int contested)

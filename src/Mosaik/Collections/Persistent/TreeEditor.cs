@@ -25,8 +25,11 @@ internal sealed partial class TreeEditor<T>
     /// <summary>How many items there are.</summary>
     public int Count => _root.Count + _uncounted;
 
+    /// <summary>The tree as it is now, for reads before the next change.</summary>
+    public Tree<T> Current => new(Counted());
+
     /// <summary>The item at a position.</summary>
-    public T this[int index] => new Tree<T>(Counted())[index];
+    public T this[int index] => Current[index];
 
     /// <summary>The tree as it is now, which later changes leave alone.</summary>
     public Tree<T> Freeze()

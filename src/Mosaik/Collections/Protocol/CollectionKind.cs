@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Globalization;
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol;
@@ -34,6 +35,18 @@ internal sealed record CollectionKind(string Name, string Prefix, string Machine
     /// <summary>Entries with priorities.</summary>
     public static CollectionKind PriorityQueue { get; } = Of("depq", "depq::DepqStateMachine");
 
+    /// <summary>Ordered rows with revisions and lifetimes. Rust has no such kind.</summary>
+    public static CollectionKind Table { get; } = new("table", "mosaik.net/collections/table/1", "") { AgreesOnTime = true };
+
+    /// <summary>How the members of a table catch up.</summary>
+    public static SnapshotSync TableSync { get; } = new(typeof(Unit)) { MachineName = "mosaik::collections::Table" };
+
+    /// <summary>Whether its commands carry the leader's time.</summary>
+    public bool AgreesOnTime { get; private init; }
+
+    /// <summary>The signature in the group's id, given that of the machine.</summary>
+    public UniqueId GroupSignatureOf(UniqueId machine) => AgreesOnTime ? machine.Derive(AgreedClock.Signature) : machine;
+
     /// <summary>The identity of the machine.</summary>
     /// <param name="store">The collection's name.</param>
     /// <param name="types">The wire names of its types.</param>
@@ -54,6 +67,8 @@ internal sealed record CollectionKind(string Name, string Prefix, string Machine
     /// <param name="options">Its settings.</param>
     public UniqueId SyncSignatureOf(IEnumerable<string> types, ulong? capacity, SnapshotSyncOptions options)
     {
+        if (this == Table)
+            return TableSync.Signature;
         var arguments = string.Join(", ", types);
         if (capacity is { } most)
             arguments += most == ulong.MaxValue ? ", u64::MAX" : string.Create(CultureInfo.InvariantCulture, $", {most}");

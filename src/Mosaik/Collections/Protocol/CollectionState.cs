@@ -3,7 +3,7 @@ using Mosaik.Collections.Persistent;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>What a collection is at one place in its log. Immutable: readers keep it as long as they like.</summary>
-internal sealed class CollectionState(ulong revision, Tree<StoredItem> items, Tree<StoredItem> byPriority)
+internal class CollectionState(ulong revision, Tree<StoredItem> items, Tree<StoredItem> byPriority)
 {
     private object? _view;
 
@@ -25,7 +25,7 @@ internal sealed class CollectionState(ulong revision, Tree<StoredItem> items, Tr
     /// Whether nothing was written in between: entries of the log that change nothing, such as requests of snapshots, leave the tree
     /// as it is.
     /// </summary>
-    public bool HasItemsOf(CollectionState other) => ReferenceEquals(items.Root, other.Items.Root);
+    public virtual bool HasItemsOf(CollectionState other) => ReferenceEquals(items.Root, other.Items.Root);
 
     /// <summary>The state with its types, made once.</summary>
     public TView View<TView, TCodec>(TCodec values, Func<CollectionState, TCodec, TView> make)

@@ -6,7 +6,7 @@ using Mosaik.Postcard;
 namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>Converts the source and, on the target's leader, writes the result (docs/protocol/migrations.md#copying).</summary>
-internal sealed class MigrationCopier(CollectionInstance target, CollectionMigration migration, MigrationPlan plan, Func<CollectionCore> rules)
+internal sealed class MigrationCopier(CollectionInstance target, CollectionMigration migration, MigrationPlan plan, Func<Func<byte[], int>> scratch)
 {
     private const int BatchItems = 4096;
     private const int BatchBytes = 1 << 20;
@@ -17,7 +17,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     {
         try
         {
-            return plan.Prepare(migration.Convert(source), rules(), target.Options.MaxCommandBytes);
+            return plan.Prepare(migration.Convert(source), scratch(), target.Options.MaxCommandBytes);
         }
         catch (Exception error) when (error is not (OutOfMemoryException or CollectionOfflineException))
         {

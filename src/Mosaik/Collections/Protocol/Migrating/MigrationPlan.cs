@@ -34,18 +34,17 @@ internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byt
     /// The commands that fill an empty collection. Each adds exactly one item, so the size of a partly filled collection says where to resume.
     /// </summary>
     /// <param name="items">The converted items.</param>
-    /// <param name="scratch">An empty collection of the target's kind.</param>
+    /// <param name="scratch">Applies a command to a new collection of the target's kind, and returns its number of items.</param>
     /// <param name="maxBytes">The limit of one command.</param>
     /// <exception cref="InvalidOperationException">An item would be lost.</exception>
-    public List<byte[]> Prepare(object items, CollectionCore scratch, int maxBytes)
+    public List<byte[]> Prepare(object items, Func<byte[], int> scratch, int maxBytes)
     {
         List<byte[]> commands = [];
         foreach (var command in Encode(items))
         {
             if (command.Length > maxBytes)
                 throw new InvalidOperationException(FormattableString.Invariant($"Item {commands.Count + 1} has {command.Length} bytes, more than MaxCommandBytes."));
-            scratch.Apply(command);
-            if (scratch.Count > commands.Count)
+            if (scratch(command) > commands.Count)
             {
                 commands.Add(command);
             }

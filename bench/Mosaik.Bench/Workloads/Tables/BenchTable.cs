@@ -1,0 +1,38 @@
+using System.Net;
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Contracts.Consensus;
+using Mosaik.Bench.Workloads.Groups;
+using Mosaik.Collections;
+using Mosaik.Groups;
+
+namespace Mosaik.Bench.Workloads.Tables;
+
+/// <summary>A member of a table on disk, with JSON values. The last member has the callers and is a follower, so that writes cross the network as etcd's do.</summary>
+internal sealed record BenchTable(DiskFolder Folder, Network Network, Table<string, string> Table, bool HasCallers) : IAsyncDisposable
+{
+    public static string Value { get; } = new('v', 64);
+
+    public static async Task<BenchTable> OpenAsync(IPEndPoint own, IPEndPoint[] all)
+    {
+        var (folder, hasCallers) = (new DiskFolder(), own.Equals(all[^1]));
+        var network = await BenchGroup.StartNodeAsync(own, folder.Path);
+        var table = network.Collections.Table<string, string>("bench", new CollectionOptions { Safety = Safety.Majority(all.Length) });
+        await BenchGroup.IntroduceAsync(network, all.Where(other => !other.Equals(own)));
+        await table.Shared.Group.When.RosterComplete();
+        if (hasCallers)
+            await table.Shared.Group.StepDownAsync();
+        return new BenchTable(folder, network, table, hasCallers);
+    }
+
+    public async Task FillAsync(int rows, Func<RowLifetime> lifetime)
+    {
+        foreach (var chunk in Enumerable.Range(0, rows).Chunk(2000))
+            await Table.TransactAsync(transaction => Array.ForEach(chunk, row => transaction.Set(TableKeys.At(row), Value, lifetime())));
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await Network.DisposeAsync();
+        Folder.Dispose();
+    }
+}

@@ -1,0 +1,78 @@
+using System.Diagnostics;
+using System.Net;
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Contracts.Consensus;
+using Mosaik.Collections;
+
+namespace Mosaik.Bench.Workloads.Tables;
+
+/// <summary>Our side of T3. The first burst warms up the JIT compiler, and is reported as well.</summary>
+internal sealed class ExpirySide : IWorkloadSide
+{
+    private NodeProcess[] _nodes = [];
+
+    public string Name => "mosaik";
+
+    public bool IsEncrypted => true;
+
+    public async ValueTask StartAsync(RunPlan plan)
+    {
+        var addresses = ClusterSide.FreeAddresses(3);
+        _nodes = Array.ConvertAll(addresses, static _ => NodeProcess.Launch("table-expiry", core: null));
+        await Task.WhenAll(_nodes.Select((node, i) => node.StartAsync(new NodeStart(addresses[i], string.Join(' ', addresses), 1, 0))));
+    }
+
+    public async ValueTask<Sample> RunAsync(RunPlan plan)
+    {
+        var (cold, warm) = (await _nodes[^1].MeasureAsync(new NodeMeasure(0, 1, 0)), await _nodes[^1].MeasureAsync(new NodeMeasure(0, 1, 0)));
+        return new Sample(warm.Seconds * 1000, "ms", IsHigherBetter: false, warm.Operations, warm.Seconds)
+        {
+            Figures = new Dictionary<string, double>(warm.Figures!, StringComparer.Ordinal) // the member reports figures
+            {
+                ["coldLagMs"] = cold.Seconds * 1000,
+                ["coldSlowestWriteMs"] = cold.Figures!["slowestWriteMs"], // likewise
+            },
+        };
+    }
+
+    public async ValueTask StopAsync() => await Task.WhenAll(_nodes.Select(static node => node.DisposeAsync().AsTask()));
+}
+
+/// <summary>A member in T3. It lets rows expire in a random order within one second, and times a write every few milliseconds until they are gone.</summary>
+internal sealed class ExpiryMember : INodeRole
+{
+    private const int Rows = 100_000;
+
+    private BenchTable? _member;
+
+    public async Task<NodeReady> StartAsync(NodeStart start)
+    {
+        _member = await BenchTable.OpenAsync(IPEndPoint.Parse(start.Address), [.. start.Key.Split(' ').Select(IPEndPoint.Parse)]);
+        return new NodeReady(start.Address, "");
+    }
+
+    public async Task<NodeMeasured> MeasureAsync(NodeMeasure measure)
+    {
+        var member = _member ?? throw new InvalidOperationException("The table has not been opened.");
+        var (first, meter, writes) = (DateTimeOffset.UtcNow.AddSeconds(6), new ResourceMeter(), new List<double>());
+        await member.FillAsync(Rows, () => RowLifetime.Until(first.AddMilliseconds(Random.Shared.Next(1001))));
+        if (DateTimeOffset.UtcNow > first)
+            throw new TimeoutException("Rows expired before all of them were written.");
+        while (member.Table.StartingWith("row/").Count > 0)
+        {
+            var start = Stopwatch.GetTimestamp();
+            await member.Table.SetAsync("other", BenchTable.Value);
+            if (DateTimeOffset.UtcNow > first)
+                writes.Add(Stopwatch.GetElapsedTime(start).TotalMilliseconds);
+            await Task.Delay(2);
+        }
+
+        writes.Sort();
+        return new NodeMeasured(Rows, (DateTimeOffset.UtcNow - first.AddSeconds(1)).TotalSeconds, meter.Stop(), null)
+        {
+            Figures = new Dictionary<string, double>(StringComparer.Ordinal) { ["medianWriteMs"] = writes[writes.Count / 2], ["slowestWriteMs"] = writes[^1] },
+        };
+    }
+
+    public ValueTask DisposeAsync() => _member?.DisposeAsync() ?? ValueTask.CompletedTask;
+}

@@ -1,0 +1,41 @@
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Contracts.Consensus;
+using Mosaik.Bench.Peers.Consensus;
+using Mosaik.Bench.Peers.Messaging;
+using Mosaik.Bench.Workloads.Groups;
+
+namespace Mosaik.Bench.Workloads.Tables;
+
+/// <summary>T1 to T3: a table with three members on a real disk.</summary>
+internal static class TableWorkloads
+{
+    private const string Etcd = "etcd-disk";
+
+    public static IReadOnlyList<Workload> All { get; } =
+    [
+        BesideEtcd("T1", "table, transactions of two conditions and two writes", "inflight=128", target: 4),
+        BesideEtcd("T2", "table, a range of 100 among a million rows", "inflight=1,read", target: 50),
+        new("T3", "table, the lag of 100,000 rows that expire within one second", "time", ["rows=100000"], 2, [Placement.Free])
+        {
+            Ours = static _ => new ExpirySide(),
+            Peers = static _ => [static () => new FixedLimit("expiry-limit", 1000, "ms")],
+            Targets = static (_, _) => new Target(1, null),
+        },
+    ];
+
+    public static INodeRole? CreateRole(string name) => name switch
+    {
+        "table-member" => new TableMember(),
+        "table-expiry" => new ExpiryMember(),
+        "etcd-table" => new EtcdTableRole(),
+        _ => null,
+    };
+
+    private static Workload BesideEtcd(string id, string title, string only, int target) => new(id, title, "rate", [only], 2, [Placement.Free])
+    {
+        Ours = static variant => new ClusterSide("mosaik", "table-member", variant, 3, "1/s", Catalog.CreateRole) { IsEncrypted = true, HasLongWarmUp = true },
+        Peers = static variant =>
+            [() => new ClusterSide(Etcd, "etcd-table", variant, 1, "1/s", Catalog.CreateRole) { Missing = Brokers.WhyMissing(Etcd), HasLongWarmUp = true }],
+        Targets = (_, _) => new Target(target, null),
+    };
+}

@@ -1,0 +1,64 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Mosaik.Collections;
+using Orleans;
+using Orleans.Runtime;
+using Orleans.Serialization.Serializers;
+using Orleans.Storage;
+
+namespace Mosaik.Orleans.Driver;
+
+/// <summary>Stores grain state in a table. The ETag is the revision of the row.</summary>
+internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>, IAsyncDisposable
+{
+    private readonly Table<(string Type, string Key, string State), byte[]> _table;
+    private readonly IGrainStorageSerializer _serializer;
+    private readonly IActivatorProvider _activators;
+
+    public GrainStorage(IServiceProvider services, string name)
+    {
+        var options = services.GetRequiredService<IOptionsMonitor<MosaikStorageOptions>>().Get(name);
+        _serializer = options.GrainStorageSerializer
+            ?? services.GetKeyedService<IGrainStorageSerializer>(name) ?? services.GetRequiredService<IGrainStorageSerializer>();
+        _activators = services.GetRequiredService<IActivatorProvider>();
+        _table = SiloTables.Open<(string, string, string), byte[]>(services, $"state/{name}", options, "AddMosaikGrainStorage");
+    }
+
+    public void Participate(ISiloLifecycle lifecycle)
+    {
+        // Orleans creates participants when the silo starts. Every silo therefore joins the table's quorum before a grain needs it.
+    }
+
+    // These methods resume on the grain's scheduler, because they change its state.
+    public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
+    {
+        var row = await _table.GetAsync(KeyOf(stateName, grainId)).ForOrleansAsync().ConfigureAwait(true);
+        grainState.State = row is not null && _serializer.Deserialize<T>(new BinaryData(row.Value)) is { } state ? state : _activators.GetActivator<T>().Create();
+        (grainState.ETag, grainState.RecordExists) = (row?.Revision.ToString(), row is not null);
+    }
+
+    public async Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
+    {
+        var (eTag, bytes) = (grainState.ETag, _serializer.Serialize(grainState.State).ToArray());
+        var revision = await _table.CompareAndSetAsync(KeyOf(stateName, grainId), SiloTables.RevisionOf(eTag), bytes).ForOrleansAsync().ConfigureAwait(true)
+            ?? throw Conflict(stateName, grainId, eTag);
+        (grainState.ETag, grainState.RecordExists) = (revision.ToString(), true);
+    }
+
+    public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
+    {
+        var eTag = grainState.ETag;
+        if (!await _table.CompareAndRemoveAsync(KeyOf(stateName, grainId), SiloTables.RevisionOf(eTag)).ForOrleansAsync().ConfigureAwait(true))
+            throw Conflict(stateName, grainId, eTag);
+        (grainState.State, grainState.ETag, grainState.RecordExists) = (_activators.GetActivator<T>().Create(), null, false);
+    }
+
+    public ValueTask DisposeAsync() => _table.DisposeAsync();
+
+    private static (string, string, string) KeyOf(string stateName, GrainId grain) =>
+        (SiloTables.TextOf(grain.Type.AsSpan()), SiloTables.TextOf(grain.Key.AsSpan()), stateName);
+
+    private InconsistentStateException Conflict(string stateName, GrainId grain, string? eTag) => new(
+        $"The state \"{stateName}\" of the grain {grain} has changed since this activation read it. Nothing was written. Read the state again.",
+        _table.Find(KeyOf(stateName, grain))?.Revision.ToString(), eTag);
+}

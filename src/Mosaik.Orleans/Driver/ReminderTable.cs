@@ -1,0 +1,66 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Mosaik.Collections;
+using Orleans;
+using Orleans.Runtime;
+using Key = (long Hash, string Type, string Grain, string Name);
+using Schedule = (long StartTicks, long PeriodTicks);
+
+namespace Mosaik.Orleans.Driver;
+
+/// <summary>Stores reminders in the order of their grains' hashes, so that a silo's part of the ring is a range of keys.</summary>
+internal sealed class ReminderTable(IServiceProvider services) : IReminderTable, IAsyncDisposable
+{
+    private readonly Table<Key, Schedule> _table = SiloTables.Open<Key, Schedule>(
+        services, "reminders", services.GetRequiredService<IOptions<MosaikTableOptions>>().Value, "UseMosaikReminders");
+
+    public async Task<ReminderTableData> ReadRows(GrainId grainId)
+    {
+        var (hash, type, grain, _) = KeyOf(grainId, "");
+        return new((await CurrentAsync().ConfigureAwait(false)).StartingWith((hash, type, grain)).Select(EntryOf));
+    }
+
+    /// <summary>Reads the hashes after <paramref name="begin"/> up to and including <paramref name="end"/>, on a ring.</summary>
+    public async Task<ReminderTableData> ReadRows(uint begin, uint end)
+    {
+        var all = await CurrentAsync().ConfigureAwait(false);
+        return new((begin < end ? Between(begin, end) : Between(begin, uint.MaxValue).Concat(Between(-1, end))).Select(EntryOf));
+
+        IEnumerable<TableRow<Key, Schedule>> Between(long after, long last) => all.Range((after + 1, "", "", ""), (last + 1, "", "", ""));
+    }
+
+    public async Task<ReminderEntry?> ReadRow(GrainId grainId, string reminderName) =>
+        await _table.GetAsync(KeyOf(grainId, reminderName)).ForOrleansAsync().ConfigureAwait(false) is { } row ? EntryOf(row) : null;
+
+    public async Task<string?> UpsertRow(ReminderEntry entry)
+    {
+        var start = entry.StartAt.Kind == DateTimeKind.Local ? entry.StartAt.ToUniversalTime() : entry.StartAt;
+        return (await _table.SetAsync(KeyOf(entry.GrainId, entry.ReminderName), (start.Ticks, entry.Period.Ticks)).ForOrleansAsync().ConfigureAwait(false)).ToString();
+    }
+
+    public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag) => !string.IsNullOrEmpty(eTag)
+        && await _table.CompareAndRemoveAsync(KeyOf(grainId, reminderName), SiloTables.RevisionOf(eTag)).ForOrleansAsync().ConfigureAwait(false);
+
+    public async Task TestOnlyClearTable() =>
+        await Task.WhenAll((await CurrentAsync().ConfigureAwait(false)).Select(row => _table.RemoveAsync(row.Key).ForOrleansAsync())).ConfigureAwait(false);
+
+    public ValueTask DisposeAsync() => _table.DisposeAsync();
+
+    private static Key KeyOf(GrainId grain, string name) =>
+        (grain.GetUniformHashCode(), SiloTables.TextOf(grain.Type.AsSpan()), SiloTables.TextOf(grain.Key.AsSpan()), name);
+
+    private static ReminderEntry EntryOf(TableRow<Key, Schedule> row) => new()
+    {
+        GrainId = new GrainId(new GrainType(SiloTables.IdOf(row.Key.Type)), SiloTables.IdOf(row.Key.Grain)),
+        ReminderName = row.Key.Name,
+        StartAt = new DateTime(row.Value.StartTicks, DateTimeKind.Utc),
+        Period = new TimeSpan(row.Value.PeriodTicks),
+        ETag = row.Revision.ToString(),
+    };
+
+    private async Task<TableSnapshot<Key, Schedule>> CurrentAsync()
+    {
+        await _table.CatchUpAsync().ForOrleansAsync().ConfigureAwait(false);
+        return _table.Snapshot();
+    }
+}

@@ -1,0 +1,27 @@
+using Mosaik.Groups;
+
+namespace Mosaik.Orleans;
+
+/// <summary>Options for the table that stores grain state or reminders.</summary>
+public class MosaikTableOptions
+{
+    /// <summary>The quorum that stores the table, which must be the same on all silos. Null (the default) uses a majority of <c>Mosaik:Replicas</c>.</summary>
+    public Safety? Safety { get; set; }
+
+    /// <summary>How long a read or write waits for a quorum before it throws an <c>OrleansException</c>. The default is 10 s.</summary>
+    public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// Whether the table is persisted. The default is true, which requires <c>Mosaik:DataDirectory</c>. If false, the data is lost when all silos stop.
+    /// </summary>
+    public bool IsStored { get; set; } = true;
+
+    /// <summary>Whether the silos may create an empty table. The default is true. Set it to false once they hold data.</summary>
+    public bool AllowBootstrap { get; set; } = true;
+
+    /// <summary>Whether the table affects the readiness and liveness of the node. The default is true.</summary>
+    public bool AffectsReadiness { get; set; } = true;
+
+    /// <summary>The service key of a node registered with <c>AddKeyedMosaik</c>. Null (the default) uses the node of <c>AddMosaik</c>.</summary>
+    public string? NodeKey { get; set; }
+}
