@@ -24,6 +24,7 @@ internal sealed class MergeRacesWorldKind : IWorld
         ("a stale merge command is repaired even if its log is rolled back first", static () => MergeStaleCommand() == 0),
         ("a key that was changed back supersedes its first change in a later merge", static () => MergeUndoneChangeTwice() == 0),
         ("a merge that continues on both sides of a new partition appends once", static () => MergeOnBothSides() == 1),
+        ("a pending change is dropped when another member announces that it was undone", static () => MergeUndoneChangeOfLaggingMember() == 0),
     ];
 
     public string Name => "collections/merge-races";
@@ -79,6 +80,19 @@ internal sealed class MergeRacesWorldKind : IWorld
         second.Commit(second.Merged(new(MergeFixture.LocalTerm, 1), Put));
         second.Start([.. first.Commands]);
         return second.Finish();
+    }
+
+    private static int MergeUndoneChangeOfLaggingMember()
+    {
+        var ahead = Register();
+        ahead.Commit(Put, Clear);
+        ahead.Start([Put, Clear]);
+        ahead.Finish();
+        var lagging = Register();
+        lagging.Commit(Put, Clear);
+        lagging.Start([Put]);
+        lagging.Commit(ahead.Commands.Skip(2));
+        return lagging.Finish();
     }
 
     private static int MergeOnBothSides()

@@ -73,8 +73,9 @@ internal sealed class KeyState
     /// <summary>The writes from the term of a given write on, or all writes if that term is not listed.</summary>
     public IEnumerable<EntryId> SeenSince(EntryId write) => Seen.Skip(Array.FindIndex(Seen, seen => seen.Term == write.Term));
 
-    /// <summary>Whether a version includes the current value, and a write that this log has not seen.</summary>
-    public bool IsOlderThan(EntryId[] writes) => SeenSince(Origin).All(write => write.IsIn(writes)) && !writes[^1].IsIn(Seen);
+    /// <summary>Whether an announced version has a new write, and its sender has seen and replaced the current value.</summary>
+    public bool IsOlderThan(EntryId[] writes) => !writes.All(write => write.IsIn(Seen)) && writes[^1] != Origin
+        && (new EntryId(Origin.Term, Origin.Index + 1).IsIn(writes) || SeenSince(Origin).All(write => write.IsIn(writes)));
 
     public void See(EntryId[] writes)
     {
