@@ -56,6 +56,9 @@ internal abstract class NodeWorld : IDisposable
 
     public bool IsLogging => _options.Log is not null;
 
+    /// <summary>Announcements are rare, because their signatures are expensive.</summary>
+    protected virtual TimeSpan AnnounceInterval => TimeSpan.FromSeconds(120);
+
     public static LinkConditions Links(TimeSpan maxLatency, double loss) => new()
     {
         MinLatency = TimeSpan.FromMilliseconds(1),
@@ -167,7 +170,7 @@ internal abstract class NodeWorld : IDisposable
         {
             Discovery = new DiscoveryOptions
             {
-                AnnounceInterval = TimeSpan.FromSeconds(120),
+                AnnounceInterval = AnnounceInterval,
                 AnnounceJitter = 0,
                 RttProbe = RttProbe.Never,
                 Tags = [.. tags],

@@ -162,7 +162,15 @@ internal sealed class CoreProcess : IJobProcess
         After(wait, static () => { });
     }
 
-    private void Send(JobCommand command) => WhenConnected(() =>
+    private void Send(JobCommand command)
+    {
+        // An expiration that is retried after a failover may arrive after its holder has renewed the lease.
+        if (command.Expirations is not [] && _world.Ledger.HadFaults && _world.Random.OneIn(2))
+            Interrupt(_world.Random.Milliseconds(100, 3000), isStall: false);
+        WhenConnected(() => Commit(command));
+    }
+
+    private void Commit(JobCommand command)
     {
         _world.Loop.Record(_index, "sends", command.Number.Number);
         _awaited = _world.Append(command);
@@ -170,7 +178,7 @@ internal sealed class CoreProcess : IJobProcess
             return;
         _world.Loop.Faults.Count(FaultKind.Duplicate);
         _world.After(_world.Random.Milliseconds(0, _world.Random.Pick(10, 5000)), () => _world.Append(command));
-    });
+    }
 
     private void Start(LocalAttempt attempt)
     {

@@ -1,4 +1,5 @@
 using System.Net;
+using Mosaik.Discovery;
 using Mosaik.Groups;
 using Mosaik.Jobs;
 using Mosaik.Quic;
@@ -30,6 +31,9 @@ internal sealed class NodesWorld : NodeWorld
 
     /// <summary>While this is true the poison job waits, because a pod cannot restart while its disk is full or being deleted.</summary>
     public bool IsDiskAtRisk { get; private set; }
+
+    /// <summary>A node that restarts after its clock was set back rejoins only with a later announcement, so it needs the real interval.</summary>
+    protected override TimeSpan AnnounceInterval => Ledger.HadClockJump ? new DiscoveryOptions().AnnounceInterval : base.AnnounceInterval;
 
     public override void OnEvent(string node, int id) => _lastEvent = id;
 
