@@ -1,6 +1,7 @@
 using System.Net.Security;
 using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Peers.Consensus;
+using Mosaik.Bench.Peers.Jobs;
 using Mosaik.Bench.Peers.Messaging;
 
 namespace Mosaik.Bench.Peers;
@@ -30,6 +31,8 @@ public static class PeerList
         "ssl-source" => new SslSource(),
         "ssl-echo-server" => new SslEchoServer(),
         "ssl-echo-clients" => new SslEchoClients(),
+        "rabbitmq-client" => new RabbitClient(),
+        "jetstream-client" => new JetStreamClient(),
         "nats-consumers" => new NatsConsumers(),
         "nats-producers" => new NatsProducers(),
         "redis-consumers" => new RedisConsumers(),

@@ -11,6 +11,12 @@ public static class Brokers
     public const int RedisPort = 7001;
     public const int NatsPort = 7002;
 
+    /// <summary>The RabbitMQ servers of <c>bench/queue-peers.sh</c>.</summary>
+    public static IReadOnlyList<int> RabbitPorts { get; } = [7131, 7132, 7133];
+
+    /// <summary>The JetStream servers of <c>bench/queue-peers.sh</c>.</summary>
+    public static IReadOnlyList<int> JetStreamPorts { get; } = [7151, 7152, 7153];
+
     /// <summary>Where the three members of etcd take clients.</summary>
     public static IReadOnlyList<int> EtcdPorts { get; } = [7101, 7102, 7103];
 
@@ -27,6 +33,8 @@ public static class Brokers
     public static string? WhyMissing(string peer) => peer switch
     {
         "nats" => IsOpen(NatsPort) ? null : "nats-server is not running (bench/peers.sh start nats)",
+        "rabbitmq" => RabbitPorts.All(IsOpen) ? null : "RabbitMQ is not running (bench/queue-peers.sh)",
+        "jetstream" => JetStreamPorts.All(IsOpen) ? null : "JetStream is not running (bench/queue-peers.sh)",
         "redis" => IsOpen(RedisPort) ? null : "redis-server is not running (bench/peers.sh start redis)",
         "etcd" => EtcdPorts.All(IsOpen) ? null : "etcd is not running (bench/peers.sh start etcd)",
         "etcd-disk" => EtcdDiskPorts.All(IsOpen) ? null : "etcd is not running on the disk (bench/peers.sh start etcd-disk)",

@@ -5,6 +5,7 @@ using Mosaik.Bench.Workloads.Collections;
 using Mosaik.Bench.Workloads.Disks;
 using Mosaik.Bench.Workloads.Fresh;
 using Mosaik.Bench.Workloads.Groups;
+using Mosaik.Bench.Workloads.Jobs;
 using Mosaik.Bench.Workloads.Micro;
 using Mosaik.Bench.Workloads.Streams;
 using Mosaik.Bench.Workloads.Tables;
@@ -24,6 +25,7 @@ internal static class Catalog
     [
         X1(), Q1(), Q2(), Q3(), Q4(), Q5(), .. FreshWorkloads.All, .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
         .. DiskWorkloads.All, .. TableWorkloads.All, .. WebWorkloads.All,
+        .. JobWorkloads.All,
     ];
 
     /// <summary>What <c>micro</c> runs, by the names it takes.</summary>
@@ -139,6 +141,7 @@ internal static class Catalog
 
     public static INodeRole CreateRole(string name) => name switch
     {
+        QueueMember.Role => new QueueMember(),
         "quic-sink" => new QuicSink(),
         "quic-source" => new QuicSource(),
         "quic-sink-among-strangers" => new SinkAmongStrangers(),
