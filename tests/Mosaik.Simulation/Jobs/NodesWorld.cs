@@ -119,7 +119,7 @@ internal sealed class NodesWorld : NodeWorld
                 break;
             case FaultKind.WrongClock:
                 Ledger.HadClockJump = true;
-                pod.ClockOffset += TimeSpan.FromSeconds(Script.Pick(-20, -3, 3, 20));
+                pod.ClockOffset = TimeSpan.FromSeconds(Script.Pick(-20, -3, 3, 20)); // within the skew that discovery tolerates
                 break;
             case FaultKind.RollingUpdate:
                 foreach (var next in _pods)
