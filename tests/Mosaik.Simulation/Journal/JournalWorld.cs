@@ -187,7 +187,7 @@ internal sealed class JournalWorld
                 state.Write(piece);
             state.Complete();
             files.Checkpoint(
-                state, cursor, LogIndex.Zero, rest, new Term(memory.Term), memory.Vote, new LogIndex((ulong)memory.Committed));
+                state, cursor, LogIndex.Zero, rest, new Term(memory.Term), memory.Vote, new LogIndex((ulong)memory.Committed)).ForEach(files.Disk.Delete);
         });
     }
 

@@ -120,6 +120,6 @@ public sealed class JournalTests : IDisposable
         using var state = new SnapshotWriter(new SystemDisk(_folder));
         state.Write(System.Text.Encoding.UTF8.GetBytes($"state {upTo}"));
         state.Complete();
-        files.Checkpoint(state, cursor, LogIndex.Zero, rest, Term.One, null, new LogIndex((ulong)last));
+        files.Checkpoint(state, cursor, LogIndex.Zero, rest, Term.One, null, new LogIndex((ulong)last)).ForEach(files.Disk.Delete);
     }
 }

@@ -44,7 +44,7 @@ internal sealed partial class JournalCore
         }
 
         // A checkpoint in flight still uses the name of the temporary file.
-        if (_saver is null && !_isWriting && (_pending.NeedsSnapshot ? MustSnapshot : IsCompactionDue(now)))
+        if (_saver is null && !_isWriting && !_isDeleting && (_pending.NeedsSnapshot ? MustSnapshot : IsCompactionDue(now)))
             _saver = BeginSnapshot();
         if (_isClosing && !_pending.NeedsSnapshot)
             _saver?.Abandon();

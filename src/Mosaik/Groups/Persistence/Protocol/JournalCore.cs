@@ -29,7 +29,7 @@ internal sealed partial class JournalCore
     private JournalUsage _usage;
     private TimeSpan _lastBatchAt;
     private ulong _preallocatedAfter;
-    private bool _isWriting, _isPreallocating, _isClosing;
+    private bool _isWriting, _isPreallocating, _isDeleting, _isClosing;
 
     // Whether the last batch is empty. It proves that the batch before it was complete, so that corruption there is not mistaken for a torn write.
     private bool _isSealed;
@@ -62,7 +62,7 @@ internal sealed partial class JournalCore
     public bool MustSync => _isSynchronous && !_requested.HasSameVote(_durable);
 
     /// <summary>Whether everything is on the disk and no job is running.</summary>
-    public bool IsIdle => !_isWriting && !_isPreallocating && _saver is null && !MustSnapshot && NextDeadline == TimeSpan.MaxValue;
+    public bool IsIdle => !_isWriting && !_isDeleting && !_isPreallocating && _saver is null && !MustSnapshot && NextDeadline == TimeSpan.MaxValue;
 
     /// <summary>When <see cref="Plan"/> will start a batch, unless a job completes first.</summary>
     public TimeSpan NextDeadline => _isWriting || (_isPreallocating && NeedsSegment) ? TimeSpan.MaxValue : BatchDueAt;
@@ -126,6 +126,8 @@ internal sealed partial class JournalCore
         _isPreallocating &= job is not JournalJob.Preallocate;
         if (job is JournalJob.Snapshot)
             _saver?.OnCompleted(error);
+        if (job is JournalJob.DeleteObsolete)
+            (_isDeleting, _snapshotError) = (false, error); // the next checkpoint finds the remaining files again
         if (job is not JournalJob.Batch batch)
             return null;
         if (error is not null)
@@ -135,6 +137,12 @@ internal sealed partial class JournalCore
         _durable = batch.HardState;
         _usage = usage;
         _pending.EndBatch();
+        if (job is JournalJob.Checkpoint)
+        {
+            _isDeleting = true;
+            Jobs.Enqueue(new JournalJob.DeleteObsolete());
+        }
+
         return _pending.Durable;
     }
 
@@ -146,7 +154,7 @@ internal sealed partial class JournalCore
     {
         AbandonSnapshot();
         Jobs.Clear();
-        _isWriting = _isPreallocating = _isSealed = false;
+        _isWriting = _isPreallocating = _isDeleting = _isSealed = false;
         _preallocatedAfter = 0;
         _snapshotRetryAt = TimeSpan.Zero;
         _pending.Resume(journal.Log.Available, _log);

@@ -1,32 +1,30 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// Log compaction: deletes the snapshots and segments that are no longer needed.
+// Log compaction: finds the snapshots and segments that are no longer needed.
 internal sealed partial class JournalFiles
 {
     // One more than necessary, so that a corrupted snapshot does not lose data.
     private const int RetainedSnapshots = 2;
 
-    private void Trim()
+    private IEnumerable<string> FindObsolete()
     {
         var states = NamesOf(SnapshotExtension).ToList();
         if (states.Count < RetainedSnapshots)
-            return;
+            yield break;
         var firstNeeded = states[RetainedSnapshots - 1].Number;
         foreach (var (name, number) in states)
         {
             if (number < firstNeeded)
-                _disk.Delete(name);
+                yield return name;
         }
 
-        // Delete the oldest segments first, so that no gap arises. This includes deleted segments that have reappeared after a power failure.
+        // The oldest segments go first, so that no gap arises. This includes deleted segments that have reappeared after a power failure.
         var segments = ReadHeaders();
         var first = segments.FindIndex(segment => segment.Header.FirstBatch >= firstNeeded);
         foreach (var (name, number) in NamesOf(SegmentExtension).Reverse())
         {
             if (number < segments[first].Header.Number)
-                _disk.Delete(name);
+                yield return name;
         }
-
-        _disk.FlushNames();
     }
 }

@@ -151,7 +151,7 @@ internal sealed partial class JournalFiles : IDisposable
             NextSegmentBytes ??= _sizes.After(_length);
     }
 
-    /// <summary>Publishes a snapshot, starts a new segment after it, and deletes the files that precede the previous snapshot.</summary>
+    /// <summary>Publishes a snapshot, and starts a new segment after it.</summary>
     /// <param name="state">The snapshot, which is complete except for its header.</param>
     /// <param name="cursor">The last entry that the snapshot includes.</param>
     /// <param name="configIndex">In Majority, the index of the configuration entry that is the snapshot's first piece.</param>
@@ -163,7 +163,8 @@ internal sealed partial class JournalFiles : IDisposable
     /// <param name="vote">The candidate that the member voted for in that term.</param>
     /// <param name="committed">An index that is known to be committed.</param>
     /// <param name="isEntries">Whether the snapshot consists of log entries.</param>
-    public void Checkpoint(
+    /// <returns>The files that precede the previous snapshot, in the order in which to delete them. Batches may be written meanwhile.</returns>
+    public List<string> Checkpoint(
         SnapshotWriter state, LogCursor cursor, LogIndex configIndex, JournalBatch rest, Term term, GroupMember? vote, LogIndex committed,
         bool isEntries = false)
     {
@@ -176,7 +177,7 @@ internal sealed partial class JournalFiles : IDisposable
         _disk.FlushNames();
         (_length, Size) = (0, 0);
         Write(rest, term, vote, committed);
-        Trim();
+        return [.. FindObsolete()];
     }
 
     /// <inheritdoc/>

@@ -3,7 +3,8 @@ using Mosaik.Groups.Protocol.Raft.Durability;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>Disk I/O that <see cref="JournalCore"/> requests and <see cref="JournalWriter"/> performs.</summary>
-/// <remarks>At most three jobs run at once: one <see cref="Batch"/>, one <see cref="Preallocate"/> and one <see cref="Snapshot"/>.</remarks>
+/// <remarks>At most three jobs run at once: one <see cref="Batch"/>, one <see cref="Preallocate"/>, and one <see cref="Snapshot"/> or
+/// <see cref="DeleteObsolete"/>.</remarks>
 internal abstract record JournalJob
 {
     /// <summary>A job that appends to the current segment and fsyncs it.</summary>
@@ -25,6 +26,9 @@ internal abstract record JournalJob
 
     /// <summary>Fills the next segment with zeros, so that later fsyncs do not change the length of a file.</summary>
     public sealed record Preallocate(long Bytes) : JournalJob;
+
+    /// <summary>Deletes the files that the last checkpoint has made obsolete, which takes too long for a batch to wait for it.</summary>
+    public sealed record DeleteObsolete : JournalJob;
 
     /// <summary>A job on the temporary file of a snapshot.</summary>
     public abstract record Snapshot : JournalJob;

@@ -8,6 +8,7 @@ internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
 {
     private readonly JournalFiles _files = opened.Files;
     private SnapshotWriter? _snapshot;
+    private List<string> _obsolete = [];
 
     /// <inheritdoc cref="JournalFiles.Incarnation"/>
     public Incarnation Incarnation => _files.Incarnation;
@@ -42,6 +43,9 @@ internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
                 CloseSnapshot();
                 _files.Disk.Delete(SnapshotWriter.Name);
                 break;
+            case JournalJob.DeleteObsolete:
+                _obsolete.ForEach(_files.Disk.Delete);
+                break;
             default:
                 throw new UnreachableException();
         }
@@ -63,7 +67,7 @@ internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
         if (!job.Changes.IsEmpty)
             Write(job);
         var (state, configIndex) = (job.HardState, job.Point.VoterSet?.Index ?? LogIndex.Zero);
-        _files.Checkpoint(snapshot, job.Point.Cursor, configIndex, job.Suffix, state.Term, state.Vote, state.Committed, job.IsEntries);
+        _obsolete = _files.Checkpoint(snapshot, job.Point.Cursor, configIndex, job.Suffix, state.Term, state.Vote, state.Committed, job.IsEntries);
         EndBatch(snapshot.Length);
     }
 

@@ -19,9 +19,13 @@ internal sealed class SnapshotWriter : IDisposable
     // Below the threshold of the large object heap, so that saving a small snapshot does not cause a full garbage collection.
     private const int BufferLength = 64 * 1024;
 
+    // One fsync of a whole large snapshot would occupy the disk, and delay the fsyncs of the log for as long.
+    private const int MaxUnflushedBytes = 8 << 20;
+
     private readonly IDiskFile _file;
     private readonly byte[] _buffer = new byte[BufferLength];
     private long _at = JournalBlock.Size;
+    private long _flushedAt;
     private int _used;
     private ulong _pieces;
 
@@ -45,6 +49,10 @@ internal sealed class SnapshotWriter : IDisposable
         WriteHead((uint)piece.Length, XxHash3.HashToUInt64(piece));
         Add(piece);
         _pieces++;
+        if (_at - _flushedAt < MaxUnflushedBytes)
+            return;
+        _file.Flush();
+        _flushedAt = _at;
     }
 
     /// <summary>Writes the end marker and fsyncs the file. Only the header is missing afterwards.</summary>
