@@ -35,12 +35,16 @@ internal sealed class AckPolicy
     /// <summary>Our max_ack_delay, the protocol's default, hence not sent as a parameter.</summary>
     public static readonly TimeSpan MaxAckDelay = TimeSpan.FromMilliseconds(25);
 
+    /// <summary>After this much silence, no second packet is likely to follow, and delaying the ACK would only cost a timer wake-up.</summary>
+    public static readonly TimeSpan IdleAfter = TimeSpan.FromMilliseconds(200);
+
     private readonly bool _delaysAcks;
     private int _unacknowledgedEliciting;
     private long _unacknowledgedBytes;
     private bool _immediate;
     private ulong? _largest;
     private TimeSpan _largestReceivedAt;
+    private TimeSpan? _elicitedAt;
 
     /// <summary>A policy for one space; only the application space delays its ACKs.</summary>
     public AckPolicy(PacketSpaceId space) => _delaysAcks = space == PacketSpaceId.Application;
@@ -70,8 +74,9 @@ internal sealed class AckPolicy
 
         _unacknowledgedEliciting++;
         _unacknowledgedBytes += size;
-        if (!_delaysAcks || !inOrder || congestionExperienced)
+        if (!_delaysAcks || !inOrder || congestionExperienced || now - _elicitedAt >= IdleAfter)
             _immediate = true;
+        _elicitedAt = now;
         Deadline ??= now + MaxAckDelay;
     }
 

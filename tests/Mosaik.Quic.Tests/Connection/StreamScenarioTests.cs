@@ -232,7 +232,7 @@ public sealed class StreamScenarioTests
     }
 
     [Fact]
-    public void Acknowledgement_is_delayed_for_one_packet_and_immediate_for_two()
+    public void Acknowledgement_is_delayed_for_one_packet_and_immediate_for_two_or_after_silence()
     {
         (var world, _, var server, var client, _) = Scenarios.Connected();
         world.RunFor(1);
@@ -241,8 +241,13 @@ public sealed class StreamScenarioTests
         client.Write(id, [1]);
         var start = world.Now;
         world.RunUntil(() => server.Sent > before, 1);
+        Assert.Equal(TimeSpan.FromMilliseconds(5), world.Now - start);
+        world.RunFor(0.1);
+        (before, start) = (server.Sent, world.Now);
+        client.Write(id, [2]);
+        world.RunUntil(() => server.Sent > before, 1);
         Assert.Equal(TimeSpan.FromMilliseconds(30), world.Now - start);      // 5 ms on the way, 25 ms of delay
-        world.RunFor(1);
+        world.RunFor(0.1);
         before = server.Sent;
         client.Write(id, Scenarios.Bytes(2000));
         start = world.Now;

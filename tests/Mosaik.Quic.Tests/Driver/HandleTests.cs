@@ -77,7 +77,7 @@ public sealed class HandleTests
                 questions.Add(question);
                 answering.Add(AnswerAsync(answer));
             }
-            await world.Delay(TimeSpan.FromSeconds(1));
+            await world.Delay(TimeSpan.FromMilliseconds(100)); // after a longer silence, an ACK would leave before the answers
 
             // The first write after a lull leaves alone; those that follow share a packet.
             await other.WriteAsync(Hello);
