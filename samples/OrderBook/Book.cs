@@ -10,7 +10,7 @@ namespace OrderBook;
 /// <remarks>
 /// Traders number their orders, so commands are idempotent: a client that does not know the outcome
 /// of a command can retry it. The wire name, the signature and the encoding of commands are those of the order book example
-/// in Rust.
+/// in Rust. Rust nodes do not support snapshots, so this log grows without bound. The StockService sample shows the usual, bounded way.
 /// </remarks>
 [WireName("orderbook_example::matching::OrderBook")]
 public sealed class Book(TradingPair pair) : IStateMachine<BookCommand, BookQuery, BookAnswer>, IResettable

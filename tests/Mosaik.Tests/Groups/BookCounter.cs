@@ -14,7 +14,7 @@ internal abstract partial record CounterCommand
     internal sealed record Decrement(uint By) : CounterCommand;
 }
 
-internal sealed class BookCounter : IStateMachine<CounterCommand, Unit, long>, IResettable
+internal sealed class BookCounter : IStateMachine<CounterCommand, Unit, long>, ISnapshotable
 {
     private long _value;
 
@@ -30,6 +30,10 @@ internal sealed class BookCounter : IStateMachine<CounterCommand, Unit, long>, I
 
     public long Query(Unit query) => _value;
 
-    // Needed when committed entries are rolled back; the alternative is Join(key, () => new BookCounter()).
-    public void Reset() => _value = 0;
+    // Snapshots bound the log. Without them, every member keeps every command in memory.
+    public IStateSync StateSync => new SnapshotSync(typeof(BookCounter));
+
+    public IEnumerable<ReadOnlyMemory<byte>> Save() => [BitConverter.GetBytes(_value)];
+
+    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => _value = BitConverter.ToInt64(pieces[0].Span);
 }

@@ -12,7 +12,7 @@ public sealed class BookCounterTests
         world.Run(async () =>
         {
             var node = await world.StartAsync();
-            await using var counter = node.Groups.Join(GroupWorld.Key, new BookCounter());
+            await using var counter = node.Groups.Join(GroupWorld.Key, () => new BookCounter());
             await counter.When.Online();
             await counter.ExecuteAsync(new Book.CounterCommand.Increment(3));
             await counter.ExecuteAsync(new Book.CounterCommand.Decrement(1));
