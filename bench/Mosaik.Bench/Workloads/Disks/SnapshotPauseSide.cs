@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Net;
+using System.Runtime;
 using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Workloads.Collections;
 using Mosaik.Collections;
@@ -16,11 +17,17 @@ internal sealed class SnapshotPauseSide(int entries) : IWorkloadSide
     // The files of older snapshots are deleted after the new one is complete.
     private const int WritesAfterwards = 200;
 
+    private readonly GCLatencyMode _previousMode = GCSettings.LatencyMode;
+
     public string Name => "mosaik";
 
     public bool IsEncrypted => false;
 
-    public ValueTask StartAsync(RunPlan plan) => ValueTask.CompletedTask;
+    public ValueTask StartAsync(RunPlan plan)
+    {
+        GCSettings.LatencyMode = GCLatencyMode.SustainedLowLatency; // as docs/speed.md recommends for large states
+        return ValueTask.CompletedTask;
+    }
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
@@ -42,6 +49,7 @@ internal sealed class SnapshotPauseSide(int entries) : IWorkloadSide
             Figures = new Dictionary<string, double>(StringComparer.Ordinal)
             {
                 ["gcMsOfLongest"] = during.GcPause,
+                ["lastBlockingGcMs"] = GC.GetGCMemoryInfo(GCKind.FullBlocking).PauseDurations[0].TotalMilliseconds,
                 ["longestMsBefore"] = before.Longest,
                 ["gcMsOfLongestBefore"] = before.GcPause,
             },
@@ -62,5 +70,9 @@ internal sealed class SnapshotPauseSide(int entries) : IWorkloadSide
         }
     }
 
-    public ValueTask StopAsync() => ValueTask.CompletedTask;
+    public ValueTask StopAsync()
+    {
+        GCSettings.LatencyMode = _previousMode;
+        return ValueTask.CompletedTask;
+    }
 }
