@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Primitives;
 
@@ -25,6 +26,17 @@ public sealed class CommandEncoderTests
         var envelope = isRepeatable ? 1 : 0;
         Assert.Equal(commands, encoded.Select(c => c[envelope..].ToArray()));
         Assert.Equal(commands.Sum(c => (long)c.Length + envelope), bytes);
+    }
+
+    [Fact]
+    public void A_leader_appends_encoded_commands_without_a_copy_and_others_with_one()
+    {
+        var (encoded, _) = CommandEncoder.Encode<byte[]>(Codec, [[7, 8], []], new GroupOptions(), null);
+        List<ReadOnlyMemory<byte>> entries = [];
+        ConfigEntry.AddCommands([.. encoded, new byte[] { 99, 9 }.AsMemory(1)], entries);
+        const byte Kind = (byte)EntryKind.Command;
+        Assert.Equal([[Kind, 7, 8], [Kind], [Kind, 9]], entries.Select(static entry => entry.ToArray()));
+        Assert.True(entries[0].Span.Overlaps(encoded[0].Span));
     }
 
     [Fact]

@@ -1,5 +1,6 @@
 using System.Buffers;
 using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Primitives;
 
@@ -33,6 +34,7 @@ internal static class CommandEncoder
         var (first, total) = (0, 0L);
         for (var i = 0; i < commands.Length; i++)
         {
+            writer.Write([(byte)EntryKind.Command]); // not part of the command, but a leader can then append it without a copy
             var start = writer.WrittenCount;
             if (options.AgreesOnTime)
                 writer.Write(NoTime);
@@ -42,9 +44,9 @@ internal static class CommandEncoder
             Encode(codec, commands[i], writer);
             RequireFits(writer.WrittenCount - command, options.MaxCommandBytes);
             encoded[i] = writer.WrittenMemory[start..]; // only its length is used until the block is full
+            total += encoded[i].Length;
             if (i < commands.Length - 1 && writer.WrittenCount < BlockBytes)
                 continue;
-            total += writer.WrittenCount;
             MoveToBlock(encoded.AsSpan(first..(i + 1)), writer);
             first = i + 1;
         }
@@ -81,8 +83,8 @@ internal static class CommandEncoder
         ReadOnlyMemory<byte> block = writer.WrittenSpan.ToArray();
         foreach (ref var command in commands)
         {
-            command = block[..command.Length];
-            block = block[command.Length..];
+            command = block.Slice(1, command.Length);
+            block = block[(1 + command.Length)..];
         }
 
         writer.ResetWrittenCount();

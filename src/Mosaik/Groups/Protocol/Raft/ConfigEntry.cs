@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Protocol.Raft;
@@ -36,6 +37,15 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     {
         while (!commands.IsEmpty)
         {
+            // The buffers of commands never change, so a kind byte that already precedes a command can be used in place.
+            if (MemoryMarshal.TryGetArray(commands[0], out var bytes) && bytes is { Array: { } array, Offset: > 0 and var at }
+                && array[at - 1] == (byte)EntryKind.Command)
+            {
+                entries.Add(array.AsMemory(at - 1, 1 + bytes.Count));
+                commands = commands[1..];
+                continue;
+            }
+
             var count = 1;
             var size = 1 + commands[0].Length;
             while (count < commands.Length && size + commands[count].Length < CommandBlockBytes)

@@ -33,7 +33,7 @@ internal sealed partial class RaftCore
     /// Proposes commands that stay together and in order. The call produces exactly one <see cref="CommandCompletion"/>, now or later.
     /// </summary>
     /// <param name="token">Identifies the call in its completion and in <see cref="IRaftMachine.Answer"/>.</param>
-    /// <param name="commands">At least one encoded command, without kind bytes. In Available, they are kept without copying.</param>
+    /// <param name="commands">At least one encoded command, without kind bytes. The log may keep their buffers, which must never change.</param>
     /// <param name="mode">What the call waits for.</param>
     /// <param name="now">The current time.</param>
     /// <param name="effects">Receives the effects.</param>
