@@ -52,6 +52,7 @@ public sealed class EtcdFailoverSide(IReadOnlyList<int> ports) : FailoverSide("e
             }
 
             server.Kill();
+            await server.WaitForExitAsync(); // peers.sh does not start a server whose process still exists
             return Stopwatch.GetElapsedTime(killedAt, await first.Task);
         }
         finally
