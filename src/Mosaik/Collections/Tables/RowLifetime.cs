@@ -1,9 +1,11 @@
+using System.Runtime.InteropServices;
 using Mosaik.Collections.Protocol.Tables;
 using Mosaik.Groups.Protocol;
 
 namespace Mosaik.Collections;
 
 /// <summary>Specifies when a row of a table expires. A <see cref="TimeSpan"/> converts to a time to live (TTL).</summary>
+[StructLayout(LayoutKind.Auto)]
 public readonly record struct RowLifetime
 {
     private RowLifetime(LifetimeKind kind, long milliseconds = 0) => (Kind, Milliseconds) = (kind, Math.Clamp(milliseconds, 0, AgreedClock.Latest));

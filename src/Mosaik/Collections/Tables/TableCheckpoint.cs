@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
+using System.Runtime.InteropServices;
 
 namespace Mosaik.Collections;
 
@@ -7,6 +8,7 @@ namespace Mosaik.Collections;
 /// A position in the change feed of a table, which is valid on every member and across restarts. Store it as its <see cref="Token"/>, or
 /// serialize it as JSON. The default value starts the feed with a reset.
 /// </summary>
+[StructLayout(LayoutKind.Auto)]
 public readonly record struct TableCheckpoint
 {
     internal TableCheckpoint(ulong epoch, ulong observed, ulong delivered) => (Epoch, Observed, Delivered) = (epoch, observed, delivered);

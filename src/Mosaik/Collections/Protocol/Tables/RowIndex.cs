@@ -37,10 +37,18 @@ internal sealed class RowIndex(Func<TableItem, ulong?> rankOf)
         return (TableItem?)old;
     }
 
-    public void Remove(TableItem row)
+    /// <summary>Removes and returns the row that has the position of the given one.</summary>
+    public TableItem? Remove(TableItem row)
     {
-        if (rankOf(row) is { } rank && Tree.TryFind(new RowProbe(rank, row.SortKey), out var path, out _))
-            Tree.Remove(path);
+        if (rankOf(row) is not { } rank || Count == 0)
+            return null;
+
+        // A sweep always removes the first row, which needs no search.
+        var (path, old) = (default(TreePath), (StoredItem?)Tree[0]);
+        if (old != row && !Tree.TryFind(new RowProbe(rank, row.SortKey), out path, out old))
+            return null;
+        Tree.Remove(path);
+        return (TableItem?)old;
     }
 }
 

@@ -12,7 +12,7 @@ internal sealed partial class TableCore(TableLimits limits)
     private readonly RowIndex _rows = RowIndex.ByKey();
     private readonly RowIndex _byExpiry = new(static row => row.ExpiresAt == 0 ? null : (ulong)row.ExpiresAt);
     private readonly RowIndex _byOwner = new(OwnerOf);
-    private readonly RowIndex _tombstones = RowIndex.ByKey();
+    private readonly Dictionary<byte[], TableItem> _tombstones = new(KeyBytes.Comparer);
     private readonly RowIndex _tombstonesByAge = new(static row => row.Revision);
     private readonly RowIndex _suspended = new(OwnerOf);
     private readonly SortedDictionary<ulong, ulong> _leases = [];
@@ -138,7 +138,7 @@ internal sealed partial class TableCore(TableLimits limits)
         if (write.Kind == WriteKind.Remove)
         {
             // A suspended row that is removed must not return with its process.
-            old ??= _tombstones.Find(write.SortKey) is { Owner: not 0 } suspended ? suspended : null;
+            old ??= _tombstones.GetValueOrDefault(write.SortKey) is { Owner: not 0 } suspended ? suspended : null;
             return old is null ? null : TombstoneOf(old, TableChangeKind.Removed);
         }
 
@@ -174,14 +174,14 @@ internal sealed partial class TableCore(TableLimits limits)
     private void Store(SavedRow saved)
     {
         var (row, isLive) = (new TableItem(saved), saved.Kind == TableChangeKind.Set);
-        var old = isLive ? _rows.Put(row) : _rows.Find(row.SortKey);
+        var old = isLive ? _rows.Put(row) : _rows.Remove(row);
         if (old is not null)
         {
             _byExpiry.Remove(old);
             _byOwner.Remove(old);
             ExpiredRows += saved.Kind == TableChangeKind.Expired ? 1 : 0;
         }
-        else if (_tombstones.Find(row.SortKey) is { } tombstone)
+        else if (_tombstones.TryGetValue(row.SortKey, out var tombstone))
         {
             Forget(tombstone);
         }
@@ -193,8 +193,7 @@ internal sealed partial class TableCore(TableLimits limits)
         }
         else
         {
-            _rows.Remove(row);
-            _tombstones.Put(row);
+            _tombstones[row.SortKey] = row;
             _tombstonesByAge.Put(row);
             _suspended.Put(row);
             _tombstoneBytes += row.Size;
@@ -206,7 +205,7 @@ internal sealed partial class TableCore(TableLimits limits)
 
     private void Forget(TableItem tombstone)
     {
-        _tombstones.Remove(tombstone);
+        _tombstones.Remove(tombstone.SortKey);
         _tombstonesByAge.Remove(tombstone);
         _suspended.Remove(tombstone);
         _tombstoneBytes -= tombstone.Size;

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.InteropServices;
 using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol.Tables;
@@ -68,6 +69,7 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
 /// <param name="Id">Distinguishes the epoch from those of other histories of the table.</param>
 /// <param name="Term">The leader's term.</param>
 /// <param name="After">The last revision before the epoch.</param>
+[StructLayout(LayoutKind.Auto)]
 internal readonly record struct Epoch(ulong Id, ulong Term, ulong After)
 {
     public static Epoch First => new(1, 0, 0);
