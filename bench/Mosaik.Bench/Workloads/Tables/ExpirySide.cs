@@ -58,19 +58,29 @@ internal sealed class ExpiryMember : INodeRole
         await member.FillAsync(Rows, () => RowLifetime.Until(first.AddMilliseconds(Random.Shared.Next(1001))));
         if (DateTimeOffset.UtcNow > first)
             throw new TimeoutException("Rows expired before all of them were written.");
+        var longestPause = 0.0;
         while (member.Table.StartingWith("row/").Count > 0)
         {
-            var start = Stopwatch.GetTimestamp();
+            var (start, paused) = (Stopwatch.GetTimestamp(), GC.GetTotalPauseDuration());
             await member.Table.SetAsync("other", BenchTable.Value);
             if (DateTimeOffset.UtcNow > first)
+            {
                 writes.Add(Stopwatch.GetElapsedTime(start).TotalMilliseconds);
+                longestPause = Math.Max(longestPause, (GC.GetTotalPauseDuration() - paused).TotalMilliseconds);
+            }
+
             await Task.Delay(2);
         }
 
         writes.Sort();
         return new NodeMeasured(Rows, (DateTimeOffset.UtcNow - first.AddSeconds(1)).TotalSeconds, meter.Stop(), null)
         {
-            Figures = new Dictionary<string, double>(StringComparer.Ordinal) { ["medianWriteMs"] = writes[writes.Count / 2], ["slowestWriteMs"] = writes[^1] },
+            Figures = new Dictionary<string, double>(StringComparer.Ordinal)
+            {
+                ["medianWriteMs"] = writes[writes.Count / 2],
+                ["slowestWriteMs"] = writes[^1],
+                ["longestGcPauseMs"] = longestPause,
+            },
         };
     }
 
