@@ -26,7 +26,8 @@ internal sealed partial class Judge
             if (group.Workers == 0)
             {
                 yield return new Problem(
-                    group.OldestAge >= WorkerAbsence ? Level.Impaired : Level.Well, $"{subject} has no worker.", group.Waiting > 0 ? backlog : "",
+                    group.OldestAge >= WorkerAbsence ? Level.Impaired : Level.Well, $"{subject} has no worker.",
+                    group.Waiting > 0 ? backlog : "No running node processes its jobs.",
                     "Its jobs are kept until the queue is full.", "Start its service, or run 'mosaik jobs remove-group' if the service is retired.");
             }
             else if (group.OldestAge >= BacklogAge && group.EnqueuedPerSecond > group.CompletedPerSecond)
@@ -40,8 +41,8 @@ internal sealed partial class Judge
             if (group.DeadLetters > 0)
             {
                 yield return new Problem(
-                    Level.Well, $"{subject} has dead letters.", $"{Words.Count(group.DeadLetters, "job")} failed permanently.", "",
-                    "Inspect them with 'mosaik jobs dead', then requeue or remove them.");
+                    Level.Well, $"{subject} has dead letters.", $"{Words.Count(group.DeadLetters, "job")} failed permanently.",
+                    "Dead letters do not run again, and count against MaxBytes.", "Inspect them with 'mosaik jobs dead', then requeue or remove them.");
             }
         }
     }
