@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text.Json;
 using System.Threading.Channels;
-using Mosaik.Jobs;
 using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Tests.Jobs;
