@@ -2,7 +2,6 @@ using System.Text.Json;
 using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Networking;
-using Mosaik.Primitives;
 using Mosaik.Testing;
 
 namespace Mosaik.Tests.Collections.Tables;
