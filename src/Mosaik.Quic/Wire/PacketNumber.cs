@@ -36,6 +36,15 @@ internal static class PacketNumber
         }
     }
 
+    /// <summary>Reads <paramref name="length"/> (1 to 4) bytes as a truncated number.</summary>
+    public static uint Read(ReadOnlySpan<byte> source, int length)
+    {
+        uint value = 0;
+        for (var i = 0; i < length; i++)
+            value = (value << 8) | source[i];
+        return value;
+    }
+
     /// <summary>
     /// The full number: the one closest to the number after <paramref name="largestReceived"/> (null: none received)
     /// whose lowest <paramref name="length"/> bytes are <paramref name="truncated"/> (RFC 9000 A.3).

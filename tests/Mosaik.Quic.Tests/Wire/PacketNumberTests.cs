@@ -51,7 +51,7 @@ public sealed class PacketNumberTests
                 ulong? largest = number == 0 ? null : low + (ulong)((number - 1 - low) * part);
                 var bytes = new byte[length];
                 PacketNumber.Write(bytes, number, length);
-                return PacketNumber.Decode((uint)new System.Numerics.BigInteger(bytes[..length], isUnsigned: true, isBigEndian: true), length, largest) == number;
+                return PacketNumber.Decode(PacketNumber.Read(bytes, length), length, largest) == number;
             });
 
     [Fact]
