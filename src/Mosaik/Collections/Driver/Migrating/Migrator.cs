@@ -22,6 +22,9 @@ internal sealed class Migrator : IAsyncDisposable
     /// <summary>After this time, a peer that lists the source but has made no bond counts as stopped.</summary>
     private static readonly TimeSpan BondingTime = TimeSpan.FromSeconds(10);
 
+    /// <summary>How long a peer's announcement of the record may lag behind its bond in the target.</summary>
+    private static readonly TimeSpan AnnouncingTime = TimeSpan.FromSeconds(3);
+
     private readonly CollectionInstance _target;
     private readonly MigrationCopier _copier;
     private readonly MigrationReadiness _readiness;
@@ -35,6 +38,7 @@ internal sealed class Migrator : IAsyncDisposable
     private (CollectionState Source, MigrationRecord Record, bool HasChanged)? _compared;
     private (CollectionState Source, bool HasFailed)? _tried;
     private TimeSpan _nextRehearsal;
+    private Dictionary<PeerId, TimeSpan> _newWriterSince = [];
 
     public Migrator(CollectionInstance target, MigrationParts parts, MigrationCopier copier, GroupsContext context, ILogger logger)
     {
@@ -130,6 +134,7 @@ internal sealed class Migrator : IAsyncDisposable
 
         var old = parts.FindStrangers(parts.Source.Shared, _context, includesUnbonded: _context.Now - _startedAt < BondingTime);
         var ahead = parts.FindStrangers(_target, _context, includesUnbonded: false);
+        _newWriterSince = ahead.ToDictionary(static peer => peer, peer => _newWriterSince.GetValueOrDefault(peer, _context.Now));
         var step = new MigrationRule
         {
             Record = record,
@@ -142,6 +147,7 @@ internal sealed class Migrator : IAsyncDisposable
             IsTargetEmpty = _target.State.Items.Count == 0,
             HasOldWriters = old.Count > 0,
             HasNewWriters = ahead.Count > 0,
+            AreNewWritersRecent = _newWriterSince.Values.All(since => _context.Now - since < AnnouncingTime),
         }.Next();
         await TakeAsync(step, parts, [.. old.Union(ahead)]).ConfigureAwait(false);
     }

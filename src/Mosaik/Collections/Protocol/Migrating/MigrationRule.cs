@@ -55,13 +55,18 @@ internal sealed record MigrationRule
     /// <summary>Whether a replica without the declaration can write to the target.</summary>
     public bool HasNewWriters { get; init; }
 
+    /// <summary>Whether those replicas have only just appeared. A replica that starts or stops can briefly have the target without the record.</summary>
+    public bool AreNewWritersRecent { get; init; }
+
+    private bool IsTargetInUse => HasNewWriters && !AreNewWritersRecent;
+
     public MigrationStep Next()
     {
         if (Record is { IsComplete: true })
             return AfterCopy(Record);
 
         // A rollback from the release that has removed the declaration: the record has no quorum, and the target is in use.
-        if (!IsRecordOnline && HasNewWriters && IsTargetOnline && !IsTargetEmpty)
+        if (!IsRecordOnline && IsTargetInUse && IsTargetOnline && !IsTargetEmpty)
             return MigrationStep.Open;
         return !IsSourceOnline ? MigrationStep.AwaitSource
             : HasOldWriters || HasNewWriters ? MigrationStep.AwaitRollout
@@ -79,6 +84,6 @@ internal sealed record MigrationRule
         // A leader that lacks the items leads a new group: the directories of the first one were deleted.
         if (TargetRevision < record.TargetRevision)
             return LeadsTarget && IsTargetOnline && IsSourceOnline && !HasOldWriters ? MigrationStep.Copy : MigrationStep.AwaitTarget;
-        return HasLateWrites is false || HasNewWriters ? MigrationStep.Open : MigrationStep.AwaitSource;
+        return HasLateWrites is false || IsTargetInUse ? MigrationStep.Open : MigrationStep.AwaitSource;
     }
 }
