@@ -97,6 +97,8 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
             return false;
         if (ActiveMerge is not KeyedMerge merge)
             return true;
+        if (merge.IsOvertaken(command.Span))
+            return false;
         if (_submittedIn != host.Term)
             merge.OnLeaderLost();
         _submittedIn = host.Term;

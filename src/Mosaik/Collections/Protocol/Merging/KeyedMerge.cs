@@ -26,6 +26,9 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
     // Values that the application has overwritten during the merge.
     private readonly HashSet<UInt128> _overwritten = [];
 
+    // The first command of the last batch, until that batch is submitted.
+    private byte[]? _queuedMarker;
+
     public override bool HasWork => _pending.Count + _inFlight.Count > 0;
 
     /// <summary>Hashes of the values that the local log wrote and overwrote. A member that left that log earlier may propose them.</summary>
@@ -50,6 +53,18 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
         }
 
         return batch.IsEmpty ? [] : [Announce(batch.Versions), .. batch.Commands];
+    }
+
+    /// <summary>
+    /// Whether a command starts a batch that an application's write to one of its keys has overtaken in the call queue. Such a batch would
+    /// undo that write, so it must be rebuilt.
+    /// </summary>
+    public bool IsOvertaken(ReadOnlySpan<byte> command)
+    {
+        if (_queuedMarker is null || !command.SequenceEqual(_queuedMarker))
+            return false;
+        _queuedMarker = null;
+        return _inFlight.Exists(key => _sentAhead.Contains(IdOf(key)));
     }
 
     /// <summary>Forgets which prerequisites were sent, because they may have been lost.</summary>
@@ -227,7 +242,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
                 _inFlight.Add(key);
         }
 
-        return HasWork ? [Announce(batch.Versions), .. batch.Commands] : [];
+        return HasWork ? [_queuedMarker = Announce(batch.Versions), .. batch.Commands] : [];
     }
 
     /// <summary>Adds the pending change of a key to a batch. Returns false if there is none.</summary>
