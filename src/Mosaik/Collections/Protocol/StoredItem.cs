@@ -11,10 +11,8 @@ internal abstract class StoredItem
 {
     private const int LongLength = 0x80;
 
-    private object? _key;
-
     /// <summary>The first part's value, if somebody has decoded and kept it.</summary>
-    public object? Key { get => _key; set => _key = value; }
+    public object? Key { get; set; }
 
     /// <summary>The last part's value, likewise.</summary>
     public object? Value { get; set; }
@@ -31,9 +29,6 @@ internal abstract class StoredItem
     /// <summary>Whether two have the same bytes, or both are nothing.</summary>
     public static bool AreSame(StoredItem? one, StoredItem? other) =>
         ReferenceEquals(one, other) || (one is not null && other is not null && one.Bytes.SequenceEqual(other.Bytes));
-
-    /// <summary>Loads the item into the processor's cache.</summary>
-    public void Preload() => _ = Volatile.Read(ref _key);
 
     /// <summary>A part without its length.</summary>
     public ReadOnlySpan<byte> Part(int index)

@@ -48,11 +48,11 @@ internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
             count = items.CopyTo(start, cut);
 
         // The items are scattered over the heap. In a loop this short, the processor overlaps their cache misses.
+        bytes = 0;
         foreach (var item in cut.AsSpan(0, count))
-            item.Preload();
-        var taken = 0;
-        for (bytes = 0; taken < count && (taken == 0 || bytes + cut[taken].Bytes.Length <= maxBytes); taken++)
-            bytes += cut[taken].Bytes.Length;
-        return new(cut, 0, taken);
+            bytes += item.Bytes.Length;
+        while (count > 1 && bytes > maxBytes)
+            bytes -= cut[--count].Bytes.Length;
+        return new(cut, 0, count);
     }
 }
