@@ -1,5 +1,4 @@
 using System.Net;
-using Mosaik.Quic.Congestion;
 using Mosaik.Quic.Paths;
 using Mosaik.Quic.Recovery;
 using Mosaik.Quic.Tests.Congestion;

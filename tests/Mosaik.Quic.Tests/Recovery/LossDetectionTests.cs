@@ -1,4 +1,3 @@
-using Mosaik.Quic.Congestion;
 using Mosaik.Quic.Recovery;
 using Mosaik.Quic.Tests.Congestion;
 using Mosaik.Quic.Wire;

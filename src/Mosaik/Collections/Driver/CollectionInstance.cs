@@ -9,7 +9,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>An open collection: what all its handles on this node share.</summary>
+/// <summary>
+/// Holds the group and the latest state that all handles of a collection share on this node. It counts the handles, and rejects reads
+/// while the state is unavailable.
+/// </summary>
 internal sealed class CollectionInstance(StoreId store, CollectionOptions options, Type[] types)
 {
     // How many writers are open that may lead, by the factors of their preferences.

@@ -4,7 +4,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>Writes a command: a variant and its fields, every value with its length in front.</summary>
+/// <summary>Serializes a collection command: a tag, then its fields. The application's keys and values are length-prefixed.</summary>
 internal ref struct CommandWriter : IDisposable
 {
     private const int StackBuffer = 256;

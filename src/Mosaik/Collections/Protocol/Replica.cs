@@ -6,7 +6,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>A collection on one member: committed commands go in, states come out.</summary>
+/// <summary>
+/// Applies committed commands to one member's copy of a collection, and publishes an immutable state after each batch. It also takes and
+/// installs the snapshots for catch-up.
+/// </summary>
 /// <param name="core">The rules.</param>
 /// <param name="self">This node.</param>
 /// <param name="clock">

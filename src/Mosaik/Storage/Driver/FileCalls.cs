@@ -2,7 +2,10 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.Storage.Driver;
 
-/// <summary>What operating systems do differently with files that have to last. Every error is an <see cref="IOException"/>.</summary>
+/// <summary>
+/// The platform-specific file operations of durable storage: create, fsync, rename, delete and lock. They throw <see cref="IOException"/>
+/// or <see cref="UnauthorizedAccessException"/>.
+/// </summary>
 internal abstract class FileCalls
 {
     /// <summary>Makes a folder, and those above it, for its owner alone.</summary>

@@ -4,7 +4,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.Storage.Driver;
 
-/// <summary>What Linux and macOS have in common.</summary>
+/// <summary>File operations for Linux and macOS. Native calls ensure that fsync errors are reported and that locks cannot be disabled.</summary>
 /// <remarks>
 /// The base class library cannot be asked to flush: <see cref="RandomAccess.FlushToDisk"/> and <see cref="FileStream.Flush(bool)"/> return as
 /// usual when fsync fails with an error of the disk (.NET 10.0). After such an error the kernel may take the pages for written, and the

@@ -4,8 +4,8 @@ using Mosaik.Networking.Frames;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// What waits to be written on one bond, and how much of it may (docs/protocol/groups.md#limits-of-a-bond).
-/// Thread-safe.
+/// The bounded, thread-safe send queue of one bond (docs/protocol/groups.md#limits-of-a-bond). Above its soft limit, it drops log entries
+/// if the peer can catch up later. At its hard limits, it rejects all frames.
 /// </summary>
 /// <param name="isExtended">Whether the peer can repair a gap: entries may be skipped.</param>
 internal sealed class BondQueue(bool isExtended = true)

@@ -4,7 +4,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Telling;
 
-/// <summary>Publishes what a group is on this node: its status, who leads, and what was taken back.</summary>
+/// <summary>Publishes a group's status, rollbacks and metrics, and cancels the leadership token when this node steps down.</summary>
 internal sealed class StatusPublisher
 {
     private readonly GroupContext _context;

@@ -8,8 +8,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// The body of one batch: the changes of the log and of the hard state since the previous batch, in order. The group's loop collects the records, and
-/// a disk thread serializes them.
+/// The body of one write-ahead log batch: appended entries, truncations and changed metadata. The term, vote and commit index are in the
+/// <see cref="BatchHeader"/>. The group's loop collects the records, and a disk thread serializes them.
 /// </summary>
 internal sealed class JournalBatch
 {
