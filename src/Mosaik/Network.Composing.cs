@@ -201,7 +201,7 @@ public sealed partial class Network
         var subsystem = new GroupsSubsystem(Local, context);
         _groups = subsystem.Groups;
         _collections = new NetworkCollections(_groups, Streams, LoggerOf("Collections"));
-        subsystem.BeforeLeaving.Add(_collections.ReleaseRowsAsync);
+        _groups.BeforeLeaving = _collections.ReleaseRowsAsync;
         _jobs = new NetworkJobs(_groups, LoggerOf("Jobs"));
         AddMonitor();
         return subsystem;

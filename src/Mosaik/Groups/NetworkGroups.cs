@@ -186,7 +186,14 @@ public sealed class NetworkGroups
     }
 
     /// <summary>Hands this node's votes over before the node stops, for a host that allows more time than the node's shutdown timeout.</summary>
-    internal Task HandOverVotesAsync(TimeSpan patience) => Task.WhenAll(Drivers.Select(driver => driver.HandOverVoteAsync(patience)));
+    internal async Task HandOverVotesAsync(TimeSpan patience)
+    {
+        await BeforeLeaving().ConfigureAwait(false);
+        await Task.WhenAll(Drivers.Select(driver => driver.HandOverVoteAsync(patience))).ConfigureAwait(false);
+    }
+
+    /// <summary>The last writes of a graceful shutdown. They are idempotent, and precede the vote handover, which rejects new calls.</summary>
+    internal Func<Task> BeforeLeaving { get; set; } = static () => Task.CompletedTask;
 
     /// <summary>Leaves all groups, and waits for those that are being left. May be called again.</summary>
     internal async ValueTask StopAsync(bool isGraceful)

@@ -44,9 +44,6 @@ internal sealed class GroupsSubsystem : ISubsystem
     /// <summary>The public face.</summary>
     public NetworkGroups Groups { get; }
 
-    /// <summary>The last writes of a graceful shutdown, which run while the groups still accept calls.</summary>
-    public List<Func<Task>> BeforeLeaving { get; } = [];
-
     /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {
@@ -67,7 +64,7 @@ internal sealed class GroupsSubsystem : ISubsystem
     /// <inheritdoc/>
     public async ValueTask LeaveAsync(CancellationToken cancellationToken)
     {
-        await Task.WhenAll(BeforeLeaving.Select(static write => write())).ConfigureAwait(false);
+        await Groups.BeforeLeaving().ConfigureAwait(false);
         if (_context.Traces is { } traces)
             await traces.LeaveAsync(cancellationToken).ConfigureAwait(false);
         await Groups.StopAsync(isGraceful: true).ConfigureAwait(false);

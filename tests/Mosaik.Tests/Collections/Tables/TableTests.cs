@@ -66,6 +66,16 @@ public sealed class TableTests : IDisposable
     });
 
     [Fact]
+    public void Ephemeral_rows_are_removed_before_a_host_hands_its_votes_over() => _world.Run(async () =>
+    {
+        var tables = await OpenAsync<string, int>(3);
+        await tables[0].SetAsync("a", 0, RowLifetime.ThisProcess);
+        await _nodes[0].Groups.HandOverVotesAsync(TimeSpan.FromSeconds(1));
+        await _nodes[0].DisposeAsync();
+        Assert.Null(await tables[1].GetAsync("a"));
+    });
+
+    [Fact]
     public void Ephemeral_rows_follow_their_process_through_a_partition() => _world.Run(async () =>
     {
         var tables = await OpenAsync<string, int>(3);
