@@ -224,6 +224,8 @@ internal static class CollectionCommands
         {
             if (node.Settings.BootstrapPeers.Count > 0 && node.Network.Discovery.Catalog.PeersCount == 0)
                 throw await PeerInquiry.NobodyFoundAsync(node, wait, cancellation).ConfigureAwait(false);
+            if (search.Mismatch?.StartsWith("work-queue", StringComparison.Ordinal) == true)
+                throw new ToolException($"the members do not have the {title}, but a work queue of that name; use 'mosaik jobs'");
             throw new ToolException(search.Mismatch is { } other
                 ? $"the members do not have the {title}, but a {other}; check the command and its options (--key, --value, --safety, --capacity). "
                     + "Collections with tickets, custom Sync options or a priority comparer are not supported"

@@ -40,6 +40,10 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
     public async Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
         var (eTag, bytes) = (grainState.ETag, _serializer.Serialize(grainState.State).ToArray());
+
+        // The default serializer writes types that it refuses to read. A grain's first write must fail, rather than its next activation.
+        if (eTag is null)
+            _ = _serializer.Deserialize<T>(new BinaryData(bytes));
         var revision = await _table.CompareAndSetAsync(KeyOf(stateName, grainId), SiloTables.RevisionOf(eTag), bytes).ForOrleansAsync().ConfigureAwait(true)
             ?? throw Conflict(stateName, grainId, eTag);
         (grainState.ETag, grainState.RecordExists) = (revision.ToString(), true);

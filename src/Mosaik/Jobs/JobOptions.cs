@@ -22,7 +22,7 @@ public sealed record JobOptions
 
     internal static TimeSpan CheckDelay(TimeSpan delay, string name) => delay.TotalMilliseconds is >= 0 and <= JobLimits.DelayMs
         ? delay
-        : throw new ArgumentOutOfRangeException(name, delay, "The delay must be between zero and 3,650 days.");
+        : throw new ArgumentOutOfRangeException(name, delay, "The delay must be between zero and 3,650 days. Use zero for a time that has passed.");
 
     private static string? CheckText(string? text, string name) => text is null || JobText.Fits(text, JobLimits.TextLength)
         ? text

@@ -32,8 +32,9 @@ internal sealed partial class JobDriver : IAsyncDisposable
         (Context, Identity, Options, Logger) = (groups.Context, identity, options, logger);
         Telemetry = new JobTelemetry(Context, Name);
         var admission = new Admission(options.MaxBytes, (long)options.DeduplicationWindow.TotalMilliseconds, [.. options.ConsumerGroups]);
-        _session = new JobSessionCore(
-            Context.Random.NextUInt64(), new SessionSettings(JobText.Shorten(Context.LocalName, JobLimits.NameLength), options.Lease, options.WriteTimeout, admission));
+        var id = $" ({Context.LocalId:S})"; // replicas on one host have the same name
+        var node = JobText.Shorten(Context.LocalName, JobLimits.NameLength - id.Length) + id;
+        _session = new JobSessionCore(Context.Random.NextUInt64(), new SessionSettings(node, options.Lease, options.WriteTimeout, admission));
         _signal = new Signal(Context.Scheduler, Context.TimeProvider);
         Group = groups.Join(identity.Key, new WorkQueue(this), group);
         _loop = Context.Scheduler.Start(RunAsync);
@@ -204,7 +205,7 @@ internal sealed partial class JobDriver : IAsyncDisposable
     private void LogExpiration(ulong session)
     {
         var (node, jobs) = Read(table => (table.FindHolder(session)?.Presence.Node, table.FindHolder(session)?.Running.Values.ToArray() ?? []));
-        if (node is not null)
+        if (node is not null && jobs.Length > 0)
             JobsLog.LeaseExpired(Logger, Name, SettingText.Visible(node), jobs.Length, jobs.Count(static held => held.Job.History?.Crashes + 1 >= held.MaxCrashes));
     }
 

@@ -31,7 +31,7 @@ internal static partial class JobsLog
 
     [LoggerMessage(5506, LogLevel.Warning,
         "Work queue {Queue}: node {Node} has not renewed its lease, so it has crashed or is unreachable. "
-        + "Its {Jobs} jobs run again, except for {DeadLetters} that have reached MaxCrashes and become dead letters.")]
+        + "Its jobs ({Jobs}) run again, except for those that have reached MaxCrashes and become dead letters ({DeadLetters}).")]
     public static partial void LeaseExpired(ILogger logger, string queue, string node, int jobs, int deadLetters);
 
     [LoggerMessage(5507, LogLevel.Warning,
