@@ -51,7 +51,8 @@ internal sealed class EventSubscription(
     public async IAsyncEnumerator<DiscoveryEvent> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
         if (Interlocked.Exchange(ref _enumerated, true))
-            throw new InvalidOperationException("An event subscription can be enumerated only once. Create a new subscription.");        using var both = CancellationTokenSource.CreateLinkedTokenSource(_cancellationToken, cancellationToken);
+            throw new InvalidOperationException("An event subscription can be enumerated only once. Create a new subscription.");
+        using var both = CancellationTokenSource.CreateLinkedTokenSource(_cancellationToken, cancellationToken);
         try
         {
             for (var isOpen = true; isOpen;)
