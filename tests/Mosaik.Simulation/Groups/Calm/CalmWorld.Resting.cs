@@ -4,6 +4,7 @@ namespace Mosaik.Simulation.Groups.Calm;
 internal sealed partial class CalmWorld
 {
     private static readonly TimeSpan ElectionTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan PreVoteTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan Heartbeat = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Nothing but a pulse per connection and direction is sent, however many maps there are.</summary>
@@ -75,10 +76,11 @@ internal sealed partial class CalmWorld
             _nodes.Remove(leader);
         }
 
-        await DelayAsync(ElectionTimeout - Heartbeat - Ways(1));
+        // With pre-vote, an election may start after the shorter default timeout.
+        await DelayAsync(PreVoteTimeout - Heartbeat - Ways(1));
         if (others.Any(n => !n.IsOnline(0)))
             Fail("rest", $"{leader} is missed after {Now - begun}. {Describe()}");
-        await DelayAsync(Heartbeat + Heartbeat + Ways(3));
+        await DelayAsync(ElectionTimeout - PreVoteTimeout + Heartbeat + Heartbeat + Ways(3));
         if (others.All(n => n.LeaderOf(0) == leader.Network.Local.Id))
             Fail("rest", $"nobody misses {leader} after {Now - begun}. {Describe()}");
 

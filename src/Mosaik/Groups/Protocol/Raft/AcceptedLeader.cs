@@ -32,6 +32,9 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// <summary>The running catch-up; null if the log matches the leader's or has not been compared yet.</summary>
     public CatchUp? CatchUp { get; set; }
 
+    /// <summary>The time up to which the last coalesced heartbeat counts as contact with the leader.</summary>
+    public TimeSpan? CoveredUntil { get; set; }
+
     /// <summary>The response to send at the end of the step.</summary>
     public Answer? Pending { get; private set; }
 

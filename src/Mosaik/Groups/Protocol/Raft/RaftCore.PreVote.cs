@@ -54,7 +54,10 @@ internal sealed partial class RaftCore
             BecomeFollower(_term);
         EndQuiescence();
         _preVote = (NewTally(), _step.Now);
-        _timer.Restart();
+
+        // A coalesced heartbeat has delayed the first timeout, so the round is shorter. Otherwise a silent leader would be dropped too late.
+        var wasDelayed = _following is { } leader && leader.HeardAt == leader.CoveredUntil;
+        _timer.RestartAt(wasDelayed ? _step.Now - (_settings.HeartbeatInterval / 2) : _step.Now);
         _step.Broadcast(RaftFrames.PreVote(RaftMessageKind.PreVote, new PreVote(_term, _log.Last)));
         CountPreVote(_settings.Member);
     }

@@ -28,6 +28,7 @@ internal sealed partial class RaftCore
         }
         else if (_following is { QuiescentAsVoter: not null } leader && leader.Member.PeerId == peer && heardAt > leader.HeardAt)
         {
+            leader.CoveredUntil = heardAt;
             leader.HeardAt = heardAt;
             _timer.RestartAt(heardAt);
         }
