@@ -1,18 +1,16 @@
 namespace Mosaik.Waiting;
 
-/// <summary>
-/// What a thread does in one go: the continuation it was woken for, and then the one that this has made ready and asked
-/// to have run behind it.
-/// </summary>
+/// <summary>Runs a chain of continuations on one thread: each may name one successor, which runs when it has returned.</summary>
 /// <remarks>
-/// Handing something to the pool wakes another thread, which takes longer than most continuations run. Whoever is about
-/// to return anyway spares that. One place per thread: a second continuation is posted, and so is everything that is
-/// made ready by the last one, which may be user code of any length. A thread that is not of the pool takes part by
-/// collecting: it takes the first continuation that its own work makes ready, and runs it when it has nothing else to
-/// do.
+/// Waking another thread takes longer than most continuations run. Only code that is about to await names a successor, and any further
+/// continuation is queued to the pool. A receive thread starts a chain by collecting the first continuation that its datagrams
+/// complete.
 /// </remarks>
 internal static class PoolTurn
 {
+    /// <summary>Keeps loops that wake each other from occupying a thread.</summary>
+    private const int MaxSuccessors = 3;
+
     [ThreadStatic]
     private static bool IsOpen;
 
@@ -22,23 +20,22 @@ internal static class PoolTurn
     [ThreadStatic]
     private static IPoolWork? Next;
 
-    /// <summary>Runs a continuation, and what it leaves behind.</summary>
+    /// <summary>Runs a continuation and its successors.</summary>
     public static void Run(IPoolWork work)
     {
-        IsOpen = !StandbyThread.IsCurrent; // the next continuation may be the application's
+        var left = StandbyThread.IsCurrent ? 0 : MaxSuccessors; // a successor may be the application's
         try
         {
-            work.Run();
+            for (var next = work; next is not null; (next, Next) = (Next, null))
+            {
+                IsOpen = left-- > 0;
+                next.Run();
+            }
         }
         finally
         {
             IsOpen = false;
         }
-
-        if (Next is not { } next)
-            return;
-        Next = null;
-        next.Run();
     }
 
     /// <summary>Has it run by this thread, behind what runs now. False if it has to be posted.</summary>

@@ -43,11 +43,25 @@ public sealed class Signal
             _waiter.Succeed(true);
     }
 
-    /// <summary>The same for one who gathers work: he goes on behind all that waits for a thread, and so finds what those have added.</summary>
+    /// <summary>Sets the signal, and queues the waiter after all other work, so that it can batch what that work adds.</summary>
     internal void SetBehind()
     {
         if (TryEndWait())
             _waiter.SucceedBehind(true);
+    }
+
+    /// <summary>Sets the signal for a caller that is about to await. The waiter then continues on this thread (<see cref="PoolTurn"/>).</summary>
+    internal void SetNext()
+    {
+        if (TryEndWait())
+            _waiter.SucceedNext(true);
+    }
+
+    /// <summary>Sets the signal and runs the waiter inside this call. The caller must hold no lock, and the waiter must not block.</summary>
+    internal void SetInline()
+    {
+        if (TryEndWait())
+            _waiter.SucceedInline(true);
     }
 
     /// <summary>Waits until the signal is set.</summary>

@@ -97,6 +97,17 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
             Post(preferLocal: false);
     }
 
+    /// <summary>Ends the wait and runs the awaiter inside this call, unless it belongs to a custom scheduler.</summary>
+    internal void SucceedInline(T result)
+    {
+        if (!HasAwaiter(result))
+            return;
+        if (IsForPool)
+            Execute();
+        else
+            Post();
+    }
+
     /// <summary>Ends the wait with an exception.</summary>
     internal void Fail(Exception error)
     {

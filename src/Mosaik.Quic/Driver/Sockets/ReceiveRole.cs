@@ -156,6 +156,7 @@ internal sealed class ReceiveRole : IDisposable
                 Interlocked.MemoryBarrier();
                 if (!_isClosed && Volatile.Read(ref _runs) == seen)
                     Monitor.Wait(_lock);
+                seen = Volatile.Read(ref _runs); // waking up counts as the first visit
             }
         }
     }

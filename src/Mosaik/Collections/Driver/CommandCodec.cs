@@ -1,11 +1,13 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
-using Mosaik.Primitives;
+using Mosaik.Groups.Driver;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>Commands are encoded by whoever calls and read by the rules of the collection: here they are bytes.</summary>
-internal sealed class CommandCodec : IDatumCodec<byte[]>
+/// <summary>
+/// A pass-through codec: collection handles encode their commands themselves, and the state machine parses them when it applies them.
+/// </summary>
+internal sealed class CommandCodec : IVerbatimCodec
 {
     public static CommandCodec Instance { get; } = new();
 

@@ -253,9 +253,7 @@ internal sealed partial class GroupDriver : IBondObserver
     private void CarryOut(RaftEffects batch)
     {
         // 1. Send the messages, because peers are waiting for them.
-        foreach (var frame in batch.Frames)
-            _bonds.Send(frame);
-        batch.Frames.Clear();
+        _bonds.Send(batch.Frames);
         foreach (var (bond, code) in batch.Closes)
             _bonds.Close(bond, code);
 

@@ -49,6 +49,9 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     /// <summary>Makes the loop run a step.</summary>
     public void Wake() => _wake.Set();
 
+    /// <summary>Makes the loop run a step on this thread, for a caller that is about to await.</summary>
+    public void WakeNext() => _wake.SetNext();
+
     /// <summary>For the loop: waits until it is woken, or until the timeout.</summary>
     public ValueTask<bool> WaitAsync(TimeSpan longest) => _wake.WaitAsync(longest);
 

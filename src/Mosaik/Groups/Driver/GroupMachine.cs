@@ -267,7 +267,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         try
         {
             // Decode the command here too, because an entry that cannot be decoded would stop the group on every member.
-            return TryUnwrap(ref command, out _) && Machine.IsWellFormed(command) && Commands.TryDecode(command, out _);
+            return TryUnwrap(ref command, out _) && Machine.IsWellFormed(command) && (Commands is IVerbatimCodec || Commands.TryDecode(command, out _));
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {

@@ -50,7 +50,7 @@ internal sealed partial class BondConnection
             }
             while (_link.Receiver.TryReceive(out payload));
             if (delivered)
-                _owner.OnMessage();
+                _context.Loop.WakeNext();
         }
     }
 

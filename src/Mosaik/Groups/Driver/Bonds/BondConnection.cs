@@ -26,6 +26,9 @@ internal sealed partial class BondConnection
 {
     private const int MaxBatchBytes = 64 * 1024;
 
+    /// <summary>Writing this much takes less time than waking another thread for it.</summary>
+    private const int MaxInlineBytes = 64 * 1024;
+
     /// <summary>A message that is longer is written in parts: that the transport takes them shows that it moves.</summary>
     private const int LongMessageBytes = 512 * 1024;
 
@@ -140,15 +143,29 @@ internal sealed partial class BondConnection
     /// <summary>Whether a long message has moved since the last time, in either direction.</summary>
     public bool TakeProgress() => _progress.Take();
 
-    /// <summary>Queues a frame; the caller keeps its own reference. What cannot be queued is skipped or ends the bond.</summary>
+    /// <summary>Queues a frame and wakes the writer.</summary>
     public void Send(SharedFrame frame, FrameKind kind)
+    {
+        Enqueue(frame, kind);
+        _work.Set();
+    }
+
+    /// <summary>Writes the queued frames, on this thread if they are short and the writer is idle. The caller must hold no lock.</summary>
+    public void Flush()
+    {
+        var bytes = _queue.Bytes;
+        if (bytes > MaxInlineBytes)
+            _work.Set();
+        else if (bytes > 0)
+            _work.SetInline();
+    }
+
+    /// <summary>Queues a frame for <see cref="Flush"/>; the caller keeps its reference. A full queue skips the frame or closes the bond.</summary>
+    public void Enqueue(SharedFrame frame, FrameKind kind)
     {
         _heartbeat.OnQueued();
         switch (_queue.Add(frame, kind))
         {
-            case BondQueue.Result.Queued:
-                _work.Set();
-                break;
             case BondQueue.Result.Skipped:
                 _context.Metrics.Bonds.Skipped();
                 if (_context.LogLimiter.TryPass(nameof(GroupsLog.SlowBond), out var suppressed))
@@ -164,7 +181,7 @@ internal sealed partial class BondConnection
     public void SendPulse(SharedFrame frame)
     {
         if (_queue.Add(frame, FrameKind.Message) == BondQueue.Result.Queued)
-            _work.Set();
+            Flush();
     }
 
     /// <summary>Takes over an entry of the peer, if it is newer than the one that is known.</summary>

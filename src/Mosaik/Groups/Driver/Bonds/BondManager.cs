@@ -118,16 +118,23 @@ internal sealed partial class BondManager : IBondOwner
     /// <summary>The bond with a peer.</summary>
     public bool TryGet(PeerId peer, [MaybeNullWhen(false)] out BondConnection bond) => _bonds.TryGet(peer, out bond);
 
-    /// <summary>Hands a frame to the bonds that it names, as far as they exist; gives the caller's reference up.</summary>
-    public void Send(in OutgoingFrame outgoing)
+    /// <summary>Sends the frames of a step with one write per bond. It releases the frames and clears the list.</summary>
+    public void Send(List<OutgoingFrame> frames)
     {
-        foreach (var bond in All)
+        foreach (var outgoing in frames)
         {
-            if (outgoing.IsFor(bond.Number) && !_context.IsSuspended) // what a suspended member promises may not be on its disk
-                bond.Send(outgoing.Frame, outgoing.Kind);
+            foreach (var bond in All)
+            {
+                if (outgoing.IsFor(bond.Number) && !_context.IsSuspended) // what a suspended member promises may not be on its disk
+                    bond.Enqueue(outgoing.Frame, outgoing.Kind);
+            }
+
+            outgoing.Frame.Release();
         }
 
-        outgoing.Frame.Release();
+        frames.Clear();
+        foreach (var bond in All)
+            bond.Flush();
     }
 
     /// <summary>Closes a bond, if it exists.</summary>

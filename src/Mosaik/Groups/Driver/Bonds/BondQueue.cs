@@ -50,6 +50,9 @@ internal sealed class BondQueue(bool isExtended = true)
         }
     }
 
+    /// <summary>The size of the queued frames.</summary>
+    public long Bytes => Volatile.Read(ref _bytes);
+
     /// <summary>Adds a frame and, if it is queued, a reference of its own to it.</summary>
     public Result Add(SharedFrame frame, FrameKind kind)
     {
