@@ -22,9 +22,9 @@ internal sealed class TreeBuilder<T>
     /// <summary>How many items there are.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Puts an item behind all others.</summary>
+    /// <summary>Appends an item, or with null a slot for an item that <see cref="Pack"/> supplies.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public void Add(ulong rank, T item)
+    public void Add(ulong rank, T? item)
     {
         if (_leaf.Length == TreeNode.Capacity)
         {
@@ -35,6 +35,9 @@ internal sealed class TreeBuilder<T>
         _leaf.Append(rank, item);
         Count++;
     }
+
+    /// <summary>Supplies the missing items of the last leaf, once it is full or the last item has been added.</summary>
+    public void Pack(IPackedItems items) => _leaf.Pack(items);
 
     /// <summary>The tree of all items. Nothing can be added afterwards.</summary>
     public Tree<T> Build()

@@ -20,11 +20,20 @@ internal class TreeNode(object? owner)
     /// <summary>A tree without items. It has no owner, hence is never changed.</summary>
     public static readonly TreeNode Empty = new(null);
 
+    // Readers on any thread unpack leaves. Each leaf is unpacked once, within microseconds, so all leaves share one lock.
+    private static readonly Lock UnpackLock = new();
+
     private NodeRanks _ranks;
     private NodeSlots _slots;
+    private volatile bool _isPacked;
 
-    /// <summary>Whose it is.</summary>
+    /// <summary>
+    /// The token of the editor that may change the node, or the <see cref="IPackedItems"/> of a leaf that has not been unpacked.
+    /// </summary>
     public object? Owner { get; private set; } = owner;
+
+    /// <summary>The serialized items of a leaf that has not been unpacked, or null.</summary>
+    public IPackedItems? Packed => _isPacked ? (IPackedItems?)Owner : null;
 
     /// <summary>Slots in use.</summary>
     public int Length { get; private set; }
@@ -36,10 +45,10 @@ internal class TreeNode(object? owner)
     public ReadOnlySpan<ulong> Ranks => ((ReadOnlySpan<ulong>)_ranks)[..Length];
 
     /// <summary>The slots in use.</summary>
-    public ReadOnlySpan<object?> Slots => ((ReadOnlySpan<object?>)_slots)[..Length];
+    public ReadOnlySpan<object?> Slots => ((ReadOnlySpan<object?>)Unpacked()._slots)[..Length];
 
     /// <summary>What is in a slot in use.</summary>
-    public object this[int at] => _slots[at]!; // every slot in use is filled
+    public object this[int at] => _slots[at] ?? Unpacked()._slots[at]!; // every slot in use is filled then
 
     /// <summary>An empty node of the same kind.</summary>
     public virtual TreeNode CreateEmpty(object owner) => new(owner);
@@ -49,7 +58,7 @@ internal class TreeNode(object? owner)
     {
         if (ReferenceEquals(Owner, owner))
             return this;
-        var copy = (TreeNode)MemberwiseClone();
+        var copy = (TreeNode)Unpacked().MemberwiseClone(); // both versions must share the same items
         copy.Owner = owner;
         return copy;
     }
@@ -61,12 +70,15 @@ internal class TreeNode(object? owner)
         _slots[at] = slot;
     }
 
-    /// <summary>Fills the next free slot of a leaf.</summary>
-    public void Append(ulong rank, object item)
+    /// <summary>Fills the next free slot of a leaf. The item is null if <see cref="Pack"/> will supply it.</summary>
+    public void Append(ulong rank, object? item)
     {
-        Set(Length, rank, item);
-        Length++;
+        _ranks[Length] = rank;
+        _slots[Length++] = item;
     }
+
+    /// <summary>Supplies the items of the empty slots, before the leaf is published.</summary>
+    public void Pack(IPackedItems items) => (Owner, _isPacked) = (items, true);
 
     /// <summary>Opens one slot and fills it.</summary>
     public void Insert(int at, ulong rank, object slot)
@@ -128,5 +140,21 @@ internal class TreeNode(object? owner)
     protected virtual void OnSet(int at)
     {
         // A leaf has no more to know about it.
+    }
+
+    private TreeNode Unpacked()
+    {
+        if (_isPacked)
+            Unpack();
+        return this;
+    }
+
+    private void Unpack()
+    {
+        lock (UnpackLock)
+        {
+            Packed?.Unpack(((Span<object?>)_slots)[..Length]);
+            (_isPacked, Owner) = (false, null);
+        }
     }
 }

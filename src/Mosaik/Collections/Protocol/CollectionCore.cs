@@ -23,6 +23,9 @@ internal abstract partial class CollectionCore
     /// <summary>How the keys are encoded that items are ordered by; null = each has its place.</summary>
     public virtual ValueForm? Keys => null;
 
+    /// <summary>The number of parts of an item whose rank is the hash of its first part, or 0 if items cannot be <see cref="PackedItems"/>.</summary>
+    public virtual int PackedParts => 0;
+
     /// <summary>Whether items are in the order of their keys.</summary>
     public bool IsKeyed => Keys is not null;
 

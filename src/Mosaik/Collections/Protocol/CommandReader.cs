@@ -100,6 +100,15 @@ internal ref struct CommandReader
         return _reader.TryReadTimestamp(out var at) && IsGood ? new SnapshotRequest(requester, at) : null;
     }
 
+    /// <summary>The bytes of the item that was just read, if it is small and they are canonical; otherwise an empty span.</summary>
+    /// <inheritdoc cref="Item" path="/param"/>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public readonly ReadOnlySpan<byte> SmallItemBytes(int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
+    {
+        var length = SizeOf(first) + (parts > 1 ? SizeOf(second) : 0);
+        return length <= SmallItem.MaxCopiedLength && IsInOnePiece(start, length) ? _bytes.Slice(start, length) : default;
+    }
+
     /// <summary>An item of one part or two, to be kept.</summary>
     /// <param name="start">Where its first part began.</param>
     /// <param name="parts">How many parts it has.</param>
@@ -147,11 +156,6 @@ internal ref struct CommandReader
 
     private readonly bool IsInOnePiece(int start, int length) => !_isRewritten && Position - start == length;
 
-    private static int SizeOf(ReadOnlySpan<byte> part)
-    {
-        var size = part.Length + 1;
-        for (var rest = part.Length >> 7; rest > 0; rest >>= 7)
-            size++;
-        return size;
-    }
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static int SizeOf(ReadOnlySpan<byte> part) => part.Length + 1 + (int.Log2(part.Length) / 7);
 }

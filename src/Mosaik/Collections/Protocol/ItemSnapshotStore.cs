@@ -22,13 +22,13 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
     /// <inheritdoc/>
     public void Restore(IReadOnlyList<ReadOnlyMemory<byte>> pieces, LogCursor cursor)
     {
-        var items = new OrderedItems(replica.Core.IsKeyed);
+        var items = new OrderedItems(replica.Core);
         foreach (var piece in pieces.Skip(1))
         {
             var reader = new CommandReader(piece.Span, isCheck: false);
             while (reader.Position < piece.Length)
             {
-                if (replica.Core.ReadItem(ref reader, out var rank) is not { } item || !items.TryAdd([(rank, item)]))
+                if (!items.TryRead(ref reader))
                     throw new InvalidDataException($"Item {items.Count} on the disk is not an item of this collection. Has the type of its keys changed?");
             }
         }
@@ -55,14 +55,10 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
             }
 
             _piece.ResetWrittenCount();
-            foreach (var item in items.Range(_next, items.Count - _next))
-            {
-                if (_piece.WrittenCount > 0 && _piece.WrittenCount + item.Bytes.Length > PieceBytes)
-                    break;
-                _piece.Write(item.Bytes);
-                _next++;
-            }
-
+            var range = ItemRange.Of(items, _next, items.Count - _next, PieceBytes);
+            foreach (var part in range.Parts)
+                _piece.Write(part.Bytes);
+            _next += range.Count;
             piece = _piece.WrittenMemory;
             return piece.IsEmpty ? SnapshotPiece.End : SnapshotPiece.Piece;
         }

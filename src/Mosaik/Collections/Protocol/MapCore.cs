@@ -32,6 +32,9 @@ internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : Keyed
     public override uint SnapshotVariant => (uint)Command.TakeSnapshot;
 
     /// <inheritdoc/>
+    public override int PackedParts => 2;
+
+    /// <inheritdoc/>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {

@@ -26,6 +26,9 @@ internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
     public override uint SnapshotVariant => (uint)Command.TakeSnapshot;
 
     /// <inheritdoc/>
+    public override int PackedParts => 1;
+
+    /// <inheritdoc/>
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {
         var start = reader.Position;

@@ -101,18 +101,15 @@ public sealed class RustOrderTests
             var response = vector.Hex("response");
             var chunk = Assert.IsType<SnapshotMessage.Chunk>(SnapshotMessage.Read(response.AsMemory(1), isExtended: false));
             var reader = new CommandReader(chunk.Items.ToArray(), isCheck: false);
-            FetchedItems fetched = core.IsKeyed ? new RustItems() : new OrderedItems(isKeyed: false);
+            FetchedItems fetched = core.IsKeyed ? new RustItems(core) : new OrderedItems(core);
             for (var i = 0; i < chunk.Count; i++)
-            {
-                var item = Assert.IsAssignableFrom<StoredItem>(core.ReadItem(ref reader, out var rank));
-                Assert.True(fetched.TryAdd([(rank, item)]));
-            }
+                Assert.True(fetched.TryRead(ref reader));
 
             var snapshot = new RetainedSnapshot(chunk.Anchor, fetched.Build()!.Value);
             if (core.Keys is { } keys)
                 Assert.True(snapshot.OrderForRust(new RustOrder(keys.InRust!), Batch));
-            var items = snapshot.Cut(0, chunk.Count, int.MaxValue, isForRust: true, out var bytes);
-            Assert.Equal(response, SnapshotMessage.ChunkFrame(chunk.Anchor, 0, items, bytes).Payload);
+            var items = snapshot.Cut(0, chunk.Count, int.MaxValue, isForRust: true);
+            Assert.Equal(response, SnapshotMessage.ChunkFrame(chunk.Anchor, 0, items).Payload);
         }
     }
 

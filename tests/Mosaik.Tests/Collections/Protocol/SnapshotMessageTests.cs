@@ -81,7 +81,9 @@ public sealed class SnapshotMessageTests
         var reader = new CommandReader(chunk.Items.ToArray(), isCheck: false);
         for (var i = 0; i < chunk.Count; i++)
             items.Add(Assert.IsAssignableFrom<StoredItem>(core.ReadItem(ref reader, out _)));
-        return SnapshotMessage.ChunkFrame(chunk.Anchor, (int)chunk.Offset, [.. items], items.Sum(i => (long)i.Bytes.Length));
+        var range = new ItemRange(long.MaxValue);
+        Assert.True(range.TryAdd([.. items]));
+        return SnapshotMessage.ChunkFrame(chunk.Anchor, (int)chunk.Offset, range);
     }
 
     private static LogCursor At(ulong term, ulong index) => new(new Term(term), new LogIndex(index));

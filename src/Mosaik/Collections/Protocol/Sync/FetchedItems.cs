@@ -1,56 +1,89 @@
 using System.Runtime.CompilerServices;
-using System.Runtime.InteropServices;
 using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-/// <summary>Builds the tree of a snapshot from its chunks, in order.</summary>
+/// <summary>Builds the tree of a snapshot from its items.</summary>
 internal abstract class FetchedItems
 {
     public abstract int Count { get; }
 
-    /// <summary>Appends items. Returns false if they are out of order.</summary>
-    public abstract bool TryAdd(ReadOnlySpan<(ulong Rank, StoredItem Item)> items);
+    /// <summary>Reads and appends one item. Returns false if it is malformed, which the reader then reports, or out of order.</summary>
+    public abstract bool TryRead(ref CommandReader reader);
 
     /// <summary>Returns the tree, or null if the items do not form a valid snapshot.</summary>
     public abstract Tree<StoredItem>? Build();
-
-    /// <summary>The order of keys.</summary>
-    protected static int Compare((ulong Rank, StoredItem Item) one, (ulong Rank, StoredItem Item) other) =>
-        one.Rank != other.Rank ? one.Rank.CompareTo(other.Rank) : StoredItem.CompareKeys(one.Item, other.Item);
 }
 
-/// <summary>Items in the order of the tree.</summary>
-/// <param name="isKeyed">Whether that is the order of their keys, which is checked.</param>
-internal sealed class OrderedItems(bool isKeyed) : FetchedItems
+/// <summary>Items in the order of the tree, which is verified for keys. Small items stay serialized, in one block per leaf.</summary>
+internal sealed class OrderedItems(CollectionCore core) : FetchedItems
 {
     private readonly TreeBuilder<StoredItem> _items = new();
-    private (ulong Rank, StoredItem? Item) _last;
+    private readonly ValueForm? _keys = core.Keys;
+    private readonly int _parts = core.PackedParts;
+    private readonly byte[] _block = new byte[TreeNode.Capacity * SmallItem.MaxCopiedLength];
+    private int _blockBytes, _blockCount;
+
+    // The previous item is an object, or else the end of the block.
+    private (ulong Rank, StoredItem? Item, int Start) _last;
 
     /// <inheritdoc/>
     public override int Count => _items.Count;
 
+    private ReadOnlySpan<byte> LastKey => (_last.Item ?? new ArrayItem(_block, _last.Start)).KeyBytes;
+
     /// <inheritdoc/>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public override bool TryAdd(ReadOnlySpan<(ulong Rank, StoredItem Item)> items)
+    public override bool TryRead(ref CommandReader reader)
     {
-        foreach (var item in items)
-        {
-            if (isKeyed && item.Rank <= _last.Rank && _last.Item is { } last && Compare((_last.Rank, last), item) >= 0)
-                return false;
-            _items.Add(item.Rank, item.Item);
-            _last = item;
-        }
-
+        if (_parts == 0)
+            return core.ReadItem(ref reader, out var rank) is { } item && TryAdd(rank, item);
+        var start = reader.Position;
+        var first = _keys is null ? reader.Value() : reader.Key(_keys);
+        var second = _parts > 1 ? reader.Value() : default;
+        if (!reader.IsGood)
+            return false;
+        var bytes = reader.SmallItemBytes(start, _parts, first, second);
+        if (!TryAddSlot(KeyProbe.RankOf(first), first, bytes.IsEmpty ? reader.Item(start, _parts, first, second) : null))
+            return false;
+        bytes.CopyTo(_block.AsSpan(_blockBytes));
+        _blockBytes += bytes.Length;
         return true;
     }
 
+    /// <summary>Appends an item. Returns false if it is out of order.</summary>
+    public bool TryAdd(ulong rank, StoredItem item) => TryAddSlot(rank, item.KeyBytes, item);
+
     /// <inheritdoc/>
-    public override Tree<StoredItem>? Build() => _items.Build();
+    public override Tree<StoredItem>? Build()
+    {
+        EndBlock();
+        return _items.Build();
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    private bool TryAddSlot(ulong rank, ReadOnlySpan<byte> key, StoredItem? item)
+    {
+        if (_keys is not null && rank <= _last.Rank && Count > 0 && (rank < _last.Rank || key.SequenceCompareTo(LastKey) <= 0))
+            return false;
+        if (Count % TreeNode.Capacity == 0)
+            EndBlock();
+        _items.Add(rank, item);
+        _last = (rank, item, _blockBytes);
+        _blockCount += item is null ? 1 : 0;
+        return true;
+    }
+
+    private void EndBlock()
+    {
+        if (_blockCount > 0)
+            _items.Pack(new PackedItems(_block[.._blockBytes], _blockCount, _parts));
+        (_blockBytes, _blockCount) = (0, 0);
+    }
 }
 
-/// <summary>Items with keys, in the order that a Rust member has them in.</summary>
-internal sealed class RustItems : FetchedItems
+/// <summary>Items with keys, in the order of a Rust member. They are sorted at the end.</summary>
+internal sealed class RustItems(CollectionCore core) : FetchedItems
 {
     private readonly List<(ulong Rank, StoredItem Item)> _items = [];
 
@@ -58,9 +91,11 @@ internal sealed class RustItems : FetchedItems
     public override int Count => _items.Count;
 
     /// <inheritdoc/>
-    public override bool TryAdd(ReadOnlySpan<(ulong Rank, StoredItem Item)> items)
+    public override bool TryRead(ref CommandReader reader)
     {
-        _items.AddRange(items);
+        if (core.ReadItem(ref reader, out var rank) is not { } item)
+            return false;
+        _items.Add((rank, item));
         return true;
     }
 
@@ -68,7 +103,10 @@ internal sealed class RustItems : FetchedItems
     public override Tree<StoredItem>? Build()
     {
         _items.Sort(Compare);
-        var ordered = new OrderedItems(isKeyed: true);
-        return ordered.TryAdd(CollectionsMarshal.AsSpan(_items)) ? ordered.Build() : null;
+        var ordered = new OrderedItems(core);
+        return _items.TrueForAll(next => ordered.TryAdd(next.Rank, next.Item)) ? ordered.Build() : null;
     }
+
+    private static int Compare((ulong Rank, StoredItem Item) one, (ulong Rank, StoredItem Item) other) =>
+        one.Rank != other.Rank ? one.Rank.CompareTo(other.Rank) : StoredItem.CompareKeys(one.Item, other.Item);
 }

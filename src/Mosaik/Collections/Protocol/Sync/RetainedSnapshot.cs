@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Mosaik.Collections.Persistent;
 using Mosaik.Groups;
 
@@ -38,21 +37,12 @@ internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
     }
 
     /// <summary>Returns up to <paramref name="count"/> items within a byte limit, but at least one.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveOptimization)] // as for those who call it
-    public ArraySegment<StoredItem> Cut(int start, int count, long maxBytes, bool isForRust, out long bytes)
+    public ItemRange Cut(int start, int count, long maxBytes, bool isForRust)
     {
-        var cut = new StoredItem[count];
-        if (isForRust && _forRust is { } sorted)
-            sorted.AsSpan(start, count).CopyTo(cut);
-        else
-            count = items.CopyTo(start, cut);
-
-        // The items are scattered over the heap. In a loop this short, the processor overlaps their cache misses.
-        bytes = 0;
-        foreach (var item in cut.AsSpan(0, count))
-            bytes += item.Bytes.Length;
-        while (count > 1 && bytes > maxBytes)
-            bytes -= cut[--count].Bytes.Length;
-        return new(cut, 0, count);
+        if (!isForRust || _forRust is null)
+            return ItemRange.Of(items, start, count, maxBytes);
+        var range = new ItemRange(maxBytes);
+        range.TryAdd(_forRust.AsSpan(start, count));
+        return range;
     }
 }

@@ -16,9 +16,9 @@ internal sealed partial class SnapshotCatchUp
 
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(30);
 
-    // The arrays are rented from the shared pool.
-    private readonly RangeFetcher<(ulong Rank, StoredItem Item)[]> _ranges;
-    private FetchedItems _items = new OrderedItems(isKeyed: false);
+    // A chunk that has to wait for an earlier one is copied into an array of the shared pool.
+    private readonly RangeFetcher<ArraySegment<byte>> _ranges;
+    private FetchedItems _items;
 
     // It survives a restart of the fetch, so that large items are not over-requested again.
     private long _largestAnswer;
@@ -27,7 +27,7 @@ internal sealed partial class SnapshotCatchUp
     {
         SnapshotBytes = 0;
         _ranges.Begin(0, (ulong)(_chosen?.Count ?? 0));
-        _items = _chosen is { IsOfRust: true } && _replica.Core.IsKeyed ? new RustItems() : new OrderedItems(_replica.Core.IsKeyed);
+        _items = _chosen is { IsOfRust: true } && _replica.Core.IsKeyed ? new RustItems(_replica.Core) : new OrderedItems(_replica.Core);
     }
 
     private void Fetch()
@@ -91,22 +91,23 @@ internal sealed partial class SnapshotCatchUp
         if (_chosen?.Anchor != chunk.Anchor || range is null || chunk.Count == 0 || (ulong)chunk.Count > range.End - range.Start)
             return true; // late, or not asked for
         var asked = (int)(range.End - range.Start);
-        var items = ArrayPool<(ulong Rank, StoredItem Item)>.Shared.Rent(chunk.Count);
-        if (!TryDecode(chunk, items))
-        {
-            Return(items);
-            return false;
-        }
-
-        range.Arrive(items, range.Start + (ulong)chunk.Count);
+        range.Arrive(range.Start == _ranges.Next ? default : Copy(chunk.Items.Span), range.Start + (ulong)chunk.Count);
         _ranges.SourceOf(sender.Peer).Succeed(asked, chunk.Count, chunk.Items.Length, Host.Now - range.AskedAt, Host.Now);
         _largestAnswer = Math.Max(_largestAnswer, chunk.Items.Length);
         SnapshotBytes += (ulong)chunk.Items.Length;
         _replica.Watch?.Received(chunk.Items.Length);
         while (_ranges.TryTake(out var next))
         {
-            var isValid = _items.TryAdd(next.Content.AsSpan(0, (int)(next.End - next.Start)));
-            Return(next.Content!); // it has arrived
+            var reader = new CommandReader(next == range ? chunk.Items.Span : next.Content, isCheck: false);
+            var isValid = TryRead(ref reader, (int)(next.End - next.Start));
+            if (next.Content.Array is { } rented)
+                ArrayPool<byte>.Shared.Return(rented);
+            if (!reader.IsGood && next.Source == sender.Peer)
+            {
+                BeginFetching(); // a part of the malformed chunk is in the tree
+                return false;
+            }
+
             if (!isValid)
             {
                 Distrust(next.Source);
@@ -120,21 +121,19 @@ internal sealed partial class SnapshotCatchUp
     }
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private bool TryDecode(SnapshotMessage.Chunk chunk, (ulong Rank, StoredItem Item)[] items)
+    private bool TryRead(ref CommandReader reader, int count)
     {
-        var reader = new CommandReader(chunk.Items.Span, isCheck: false);
-        for (var i = 0; i < chunk.Count; i++)
-        {
-            if (_replica.Core.ReadItem(ref reader, out var rank) is not { } item)
-                return false;
-            items[i] = (rank, item);
-        }
-
-        return true;
+        while (count > 0 && _items.TryRead(ref reader))
+            count--;
+        return count == 0;
     }
 
-    private static void Return((ulong Rank, StoredItem Item)[] items) =>
-        ArrayPool<(ulong Rank, StoredItem Item)>.Shared.Return(items, clearArray: true); // else it keeps them alive
+    private static ArraySegment<byte> Copy(ReadOnlySpan<byte> items)
+    {
+        var copy = new ArraySegment<byte>(ArrayPool<byte>.Shared.Rent(items.Length), 0, items.Length);
+        items.CopyTo(copy);
+        return copy;
+    }
 
     /// <summary>Restarts with a single source, preferably the leader, after conflicting chunks. A sole source is not asked again.</summary>
     private void Distrust(PeerId source)

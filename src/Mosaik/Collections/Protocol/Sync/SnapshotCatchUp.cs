@@ -44,6 +44,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     {
         (_replica, _options) = (replica, options);
         _ranges = new(new FetchLimits(options.FetchTimeout, MaxBackoff, options.OutstandingPerSource, options.FetchBatchSize));
+        _items = new OrderedItems(replica.Core);
         _askAt = _beganAt = host.Now;
         replica.Watch?.Began();
 

@@ -91,15 +91,15 @@ internal abstract record SnapshotMessage
     }
 
     /// <summary>Items, as they are stored.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveOptimization)] // as for those who call it
-    public static SharedFrame ChunkFrame(LogCursor anchor, int offset, ReadOnlySpan<StoredItem> items, long bytes)
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)] // see ItemRange.Of
+    public static SharedFrame ChunkFrame(LogCursor anchor, int offset, ItemRange items)
     {
-        var frame = SharedFrame.Rent(checked((int)(MaxSmall + bytes)));
+        var frame = SharedFrame.Rent(checked((int)(MaxSmall + items.Bytes)));
         var writer = Begin(frame, Kind.Chunk);
         anchor.Write(ref writer);
         writer.WriteCount(offset);
-        writer.WriteCount(items.Length);
-        foreach (var item in items)
+        writer.WriteCount(items.Count);
+        foreach (var item in items.Parts)
             writer.WriteRaw(item.Bytes);
         return RaftFrames.Seal(frame, ref writer);
     }

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
@@ -183,8 +182,6 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
     private void Renew(RetainedSnapshot snapshot) => snapshot.ExpiresAt = host.Now + options.SnapshotTtl;
 
-    // A node serves rarely, and then a million items before the runtime would get to optimizing this.
-    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private void Serve(BondView sender, SnapshotMessage.Fetch fetch)
     {
         var snapshot = _retained.Find(s => s.Anchor == fetch.Anchor);
@@ -201,7 +198,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         Renew(snapshot);
         var start = (int)fetch.Start; // below the count
         var items = snapshot.Cut(
-            start, (int)most, sender.IsExtended ? options.ChunkSoftLimitBytes : MaxRustAnswer, isForRust: !sender.IsExtended, out var bytes);
-        host.Send(sender.Peer, SnapshotMessage.ChunkFrame(fetch.Anchor, start, items, bytes));
+            start, (int)most, sender.IsExtended ? options.ChunkSoftLimitBytes : MaxRustAnswer, isForRust: !sender.IsExtended);
+        host.Send(sender.Peer, SnapshotMessage.ChunkFrame(fetch.Anchor, start, items));
     }
 }
