@@ -24,7 +24,7 @@ namespace Mosaik.Waiting;
 /// </remarks>
 /// <typeparam name="T">The type of an item.</typeparam>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Mailbox<T>
+public sealed partial class Mailbox<T>
 {
     private const int SmallestBuffer = 8;
     private const int MaxPooledWriters = 64;
@@ -88,13 +88,7 @@ public sealed class Mailbox<T>
     /// <summary>Posts an item if the mailbox has free capacity.</summary>
     /// <param name="item">The item.</param>
     /// <returns>False if the mailbox is full or completed, or if other writers are waiting.</returns>
-    public bool TryPost(T item)
-    {
-        if (!TryAccept(item, out var woken))
-            return false;
-        Wake(woken, item);
-        return true;
-    }
+    public bool TryPost(T item) => PostMany([item], isLast: false) == 1;
 
     /// <summary>
     /// Posts an item like <see cref="TryPost"/>, for a caller that is about to await. A waiting reader then continues
@@ -107,16 +101,7 @@ public sealed class Mailbox<T>
     /// </remarks>
     /// <param name="item">The item.</param>
     /// <returns>False if the mailbox is full or completed, or if other writers are waiting.</returns>
-    public bool TryPostLast(T item)
-    {
-        if (!TryAccept(item, out var woken))
-            return false;
-        if (woken == Reading.ForItem)
-            _item.SucceedNext(item);
-        else if (woken == Reading.ForReadiness)
-            _readiness.SucceedNext(true);
-        return true;
-    }
+    public bool TryPostLast(T item) => PostMany([item], isLast: true) == 1;
 
     /// <summary>
     /// Posts an item even if the mailbox is full. Use this for a writer that must not wait and limits its items by
@@ -308,19 +293,6 @@ public sealed class Mailbox<T>
         else if (reading == Reading.ForReadiness)
             _readiness.Fail(error!); // not null: the case before
         return true;
-    }
-
-    /// <summary>Takes an item in if there is room and nobody is in line for it.</summary>
-    private bool TryAccept(T item, out Reading woken)
-    {
-        woken = default;
-        lock (_lock)
-        {
-            if (_closed || _count >= Capacity || _writers.First is not null)
-                return false;
-            woken = Accept(item);
-            return true;
-        }
     }
 
     /// <summary>Stores an item, or finds out that the waiting reader gets it. Under the lock.</summary>

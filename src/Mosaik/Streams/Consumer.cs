@@ -91,13 +91,7 @@ public sealed class Consumer<T> : ChannelReader<T>, IAsyncEnumerable<T>, IAsyncD
     /// <summary>Reads as many of the available messages as fit into a buffer. Never waits.</summary>
     /// <param name="items">The buffer that receives the messages.</param>
     /// <returns>The number of messages read.</returns>
-    public int TryReceiveMany(Span<T> items)
-    {
-        var count = 0;
-        while (count < items.Length && _driver.TryTake(out var item))
-            items[count++] = item;
-        return count;
-    }
+    public int TryReceiveMany(Span<T> items) => _driver.TakeMany(items);
 
     /// <inheritdoc/>
     /// <exception cref="ChannelClosedException">The node has failed, and no messages remain.</exception>

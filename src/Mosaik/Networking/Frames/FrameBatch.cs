@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Runtime.InteropServices;
 
 namespace Mosaik.Networking.Frames;
 
@@ -12,6 +13,7 @@ namespace Mosaik.Networking.Frames;
 internal sealed class FrameBatch
 {
     private readonly List<(ReadOnlyMemory<byte> Bytes, SharedFrame? Frame)> _parts = [];
+    private readonly List<SharedFrame> _unused = [];
     private byte[]? _joined;
 
     /// <summary>How many frames there are.</summary>
@@ -44,9 +46,9 @@ internal sealed class FrameBatch
             return _parts[0].Bytes; // perhaps larger than any batch: it needs no copy
         _joined ??= ArrayPool<byte>.Shared.Rent(Length);
         var at = 0;
-        foreach (var (bytes, _) in _parts)
+        foreach (var (bytes, _) in CollectionsMarshal.AsSpan(_parts))
         {
-            bytes.CopyTo(_joined.AsMemory(at));
+            bytes.Span.CopyTo(_joined.AsSpan(at));
             at += bytes.Length;
         }
 
@@ -59,8 +61,17 @@ internal sealed class FrameBatch
         if (_joined is not null)
             ArrayPool<byte>.Shared.Return(_joined);
         _joined = null;
-        foreach (var (_, frame) in _parts)
-            frame?.Release();
+        foreach (var (_, frame) in CollectionsMarshal.AsSpan(_parts))
+        {
+            if (_unused is [var first, ..] && first.Pool != frame?.Pool)
+                frame?.Release();
+            else if (frame?.RemoveReference() == true)
+                _unused.Add(frame);
+        }
+
+        if (_unused.Count > 0)
+            _unused[0].Pool.Return(CollectionsMarshal.AsSpan(_unused));
+        _unused.Clear();
         _parts.Clear();
         Length = 0;
     }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Runtime.InteropServices;
 
 namespace Mosaik.Networking.Frames;
 
@@ -12,8 +13,14 @@ internal sealed class FramePool
     /// <summary>Frames kept unless said otherwise: about 5 MB.</summary>
     private const int DefaultMaxFrames = 8192;
 
+    /// <summary>How many frames a thread takes at once in <see cref="RentCached"/>.</summary>
+    private const int CachedFrames = 32;
+
+    [ThreadStatic]
+    private static ThreadCache? Cache;
+
     private readonly Lock _lock = new();
-    private readonly Stack<SharedFrame> _free = new();
+    private readonly List<SharedFrame> _free = [];
     private readonly ArrayPool<byte> _largeBuffers;
     private readonly int _maxFrames;
 
@@ -34,21 +41,58 @@ internal sealed class FramePool
     /// </summary>
     public SharedFrame Rent()
     {
-        SharedFrame? frame;
+        SharedFrame frame = null!; // stays null if the pool is empty
+        Take(new Span<SharedFrame>(ref frame));
+        return Open(frame);
+    }
+
+    /// <summary>Rents a frame from a cache of the calling thread, so that a busy producer takes the lock once per batch.</summary>
+    public SharedFrame RentCached()
+    {
+        var cache = Cache ??= new ThreadCache();
+        if (cache.Count == 0 || cache.Pool != this)
+            Refill(cache);
+        return Open(cache.Count > 0 ? cache.Frames[--cache.Count] : null);
+    }
+
+    /// <summary>Takes back frames that have no references.</summary>
+    public void Return(params ReadOnlySpan<SharedFrame> frames)
+    {
         lock (_lock)
-            _free.TryPop(out frame);
+            _free.AddRange(frames[..Math.Min(frames.Length, _maxFrames - _free.Count)]);
+    }
+
+    private SharedFrame Open(SharedFrame? frame)
+    {
         frame ??= new SharedFrame(this, _largeBuffers);
         frame.Open();
         return frame;
     }
 
-    /// <summary>Takes back a frame that nobody holds any more.</summary>
-    public void Return(SharedFrame frame)
+    private void Refill(ThreadCache cache)
+    {
+        if (cache.Count > 0)
+            cache.Pool?.Return(cache.Frames.AsSpan(0, cache.Count));
+        (cache.Pool, cache.Count) = (this, Take(cache.Frames));
+    }
+
+    private int Take(Span<SharedFrame> frames)
     {
         lock (_lock)
         {
-            if (_free.Count < _maxFrames)
-                _free.Push(frame);
+            var count = Math.Min(frames.Length, _free.Count);
+            CollectionsMarshal.AsSpan(_free)[^count..].CopyTo(frames);
+            CollectionsMarshal.SetCount(_free, _free.Count - count);
+            return count;
         }
+    }
+
+    private sealed class ThreadCache
+    {
+        public SharedFrame[] Frames { get; } = new SharedFrame[CachedFrames];
+
+        public FramePool? Pool { get; set; }
+
+        public int Count { get; set; }
     }
 }

@@ -21,7 +21,6 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
 
     private const int SmallBuffer = 512;
 
-    private readonly FramePool _pool;
     private readonly ArrayPool<byte> _largeBuffers;
     private readonly byte[] _small = new byte[SmallBuffer];
     private byte[] _buffer;
@@ -31,10 +30,13 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     /// <summary>A closed frame of a pool; its buffer grows with arrays of <paramref name="largeBuffers"/>.</summary>
     public SharedFrame(FramePool pool, ArrayPool<byte> largeBuffers)
     {
-        _pool = pool;
+        Pool = pool;
         _largeBuffers = largeBuffers;
         _buffer = _small;
     }
+
+    /// <summary>The pool to which the frame returns.</summary>
+    public FramePool Pool { get; }
 
     /// <summary>Header and payload, ready for the transport.</summary>
     public ReadOnlyMemory<byte> Bytes => _buffer.AsMemory(0, _length);
@@ -92,12 +94,22 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     /// <summary>Gives up one reference; the last one returns the frame to the pool.</summary>
     public void Release()
     {
+        if (RemoveReference())
+            Pool.Return(this);
+    }
+
+    /// <summary>Gives up one reference. Returns true for the last one, and the caller must then return the frame to its pool.</summary>
+    public bool RemoveReference()
+    {
         if (Interlocked.Decrement(ref _references) != 0)
-            return;
+            return false;
         if (_buffer != _small)
+        {
             _largeBuffers.Return(_buffer);
-        _buffer = _small;
-        _pool.Return(this);
+            _buffer = _small;
+        }
+
+        return true;
     }
 
     /// <inheritdoc/>

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using Mosaik.Diagnostics;
 using Mosaik.Discovery;
@@ -28,6 +29,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     private readonly Action<IConsumerWorker> _forget;
     private readonly Task _loop;
     private readonly StreamId? _alias;
+    private readonly TagList _labels;
     private volatile bool _online;
     private volatile bool _closed;
     private long _connectedSince = NotConnected;
@@ -49,7 +51,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         MaxDatumBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
         Queue = new Mailbox<Delivery<T>>(options.QueueSize, context.Scheduler);
         (Channels, _onlineSource) = context.NewConditions(Name);
-        Labels = context.Metrics.LabelsOf(streamId);
+        _labels = context.Metrics.LabelsOf(streamId);
         Rules = new PeerRules(context, Name, options.SubscribeIf, options.Tickets);
         _signal = new Signal(context.Scheduler, context.TimeProvider);
         _drained = new Completion(context.Scheduler);
@@ -96,7 +98,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     public StreamWhen When { get; }
 
     /// <summary>Metric labels, built once.</summary>
-    public TagList Labels { get; }
+    public ref readonly TagList Labels => ref _labels;
 
     /// <summary>What is asked of producers.</summary>
     public PeerRules Rules { get; }
@@ -147,26 +149,31 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
             return false;
         }
 
-        Volatile.Write(ref _datums, _datums + 1);
-        Volatile.Write(ref _bytes, _bytes + delivery.Bytes);
-        Context.Metrics.Received(Labels, delivery.Bytes);
-        if (Tracing.IsOn)
-            StreamTrace.Consume(Context.NetworkId, StreamId, typeof(T), delivery.Bytes);
-        datum = delivery.Datum;
-        if (delivery.IsAhead)
-            Interlocked.Add(ref _aheadBytes, -delivery.Cost);
-        if (_closed)
-            NoteDrained();
+        datum = OnTaken(delivery);
         return true;
+    }
+
+    /// <summary>Takes as many messages as are queued and fit, and returns their number.</summary>
+    public int TakeMany(Span<T> datums)
+    {
+        var buffer = default(InlineArray16<Delivery<T>>);
+        Span<Delivery<T>> batch = buffer;
+        var count = 0;
+        while (count < datums.Length && Queue.ReadMany(batch[..Math.Min(batch.Length, datums.Length - count)]) is > 0 and var read)
+        {
+            foreach (ref var delivery in batch[..read])
+                datums[count++] = OnTaken(delivery);
+        }
+
+        return count;
     }
 
     /// <summary>A subscription delivers a datum without waiting; false if it has to.</summary>
     /// <param name="delivery">The datum.</param>
-    /// <param name="isLast">Whether the subscription has little more to deliver and is about to wait.</param>
     /// <param name="readsAhead">Whether the producer drops those who do not read.</param>
-    public bool TryDeliver(Delivery<T> delivery, bool isLast, bool readsAhead)
+    public bool TryDeliver(Delivery<T> delivery, bool readsAhead)
     {
-        if (isLast ? Queue.TryPostLast(delivery) : Queue.TryPost(delivery))
+        if (Queue.TryPost(delivery))
             return true;
         if (!readsAhead || Options.QueueFullMode != QueueFullMode.Wait)
             return false;
@@ -268,6 +275,20 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         return CriteriaMatcher<T>.TryPrepare(criteria, out var matcher, out var problem) == CriteriaOutcome.Prepared
             ? matcher
             : throw new MosaikConfigurationException(nameof(ConsumerOptions<>.Criteria), problem);
+    }
+
+    private T OnTaken(in Delivery<T> delivery)
+    {
+        Volatile.Write(ref _datums, _datums + 1);
+        Volatile.Write(ref _bytes, _bytes + delivery.Bytes);
+        Context.Metrics.Received(Labels, delivery.Bytes);
+        if (Tracing.IsOn)
+            StreamTrace.Consume(Context.NetworkId, StreamId, typeof(T), delivery.Bytes);
+        if (delivery.IsAhead)
+            Interlocked.Add(ref _aheadBytes, -delivery.Cost);
+        if (_closed)
+            NoteDrained();
+        return delivery.Datum;
     }
 
     private void NoteDrained()

@@ -12,7 +12,7 @@ internal static class DatumFrames
     /// <exception cref="DatumEncodingException">The codec has failed.</exception>
     public static SharedFrame Encode<T>(this FramePool frames, T datum, IDatumCodec<T> codec, int maxBytes)
     {
-        var frame = frames.Rent();
+        var frame = frames.RentCached();
         frame.MaxPayload = maxBytes;
         var done = false;
         try

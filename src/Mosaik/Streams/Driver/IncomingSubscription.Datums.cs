@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.InteropServices;
 using Mosaik.Diagnostics;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
@@ -16,9 +17,13 @@ internal sealed partial class IncomingSubscription<T>
     /// </summary>
     private const int FewBytes = 4 * 1024;
 
+    /// <summary>The most messages that are queued with one lock. A batch also ends once it has <see cref="FewBytes"/>.</summary>
+    private const int MaxBatch = 64;
+
     /// <summary>How long a producer has to show that it is the process that it was.</summary>
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(1);
 
+    private readonly List<Delivery<T>> _batch = [];
     private readonly Signal _word; // there is something to say to the producer
     private int _isInDoubt;
     private int _owesEmptyFrame;
@@ -128,25 +133,62 @@ internal sealed partial class IncomingSubscription<T>
         while (true)
         {
             var payload = await receiver.ReceiveAsync(_stop.Token).ConfigureAwait(false);
+            try
+            {
+                DecodeBatch(receiver, channel, payload);
+                for (var i = _consumer.Queue.PostMany(CollectionsMarshal.AsSpan(_batch), receiver.Buffered <= FewBytes); i < _batch.Count; i++)
+                {
+                    if (_consumer.TryDeliver(_batch[i], _readsAhead))
+                        continue;
+                    receiver.ReleasePayload(); // the application may take its time
+                    Volatile.Write(ref _waits, _waits + 1);
+                    if (!await _consumer.DeliverAsync(_batch[i], _stop.Token).ConfigureAwait(false))
+                        return;
+                    Volatile.Write(ref _waits, _waits + 1);
+                    _consumer.OnRoomMade();
+                }
+            }
+            finally
+            {
+                _batch.Clear();
+            }
+        }
+    }
+
+    /// <summary>Decodes a message and the buffered ones after it, as far as the queue has room for them.</summary>
+    private void DecodeBatch(LinkReceiver receiver, ChannelInfo channel, ReadOnlyMemory<byte> payload)
+    {
+        var (limit, count, bytes) = (Math.Min(MaxBatch, _consumer.Queue.Room), 0, 0L);
+        try
+        {
             do
             {
                 _received++;
-                channel.Count(1, payload.Length);
-                _context.Metrics.Arrived(_consumer.Labels, payload.Length);
-                if (!TryDecode(receiver, payload.Span, out var datum) || _filter?.Matches(datum) == false)
-                    continue;
-                var delivery = new Delivery<T>(datum, payload.Length);
-                if (_consumer.TryDeliver(delivery, receiver.Buffered <= FewBytes, _readsAhead))
-                    continue;
-                receiver.ReleasePayload(); // the application may take its time
-                Volatile.Write(ref _waits, _waits + 1);
-                if (!await _consumer.DeliverAsync(delivery, _stop.Token).ConfigureAwait(false))
-                    return;
-                Volatile.Write(ref _waits, _waits + 1);
-                _consumer.OnRoomMade();
+                count++;
+                bytes += payload.Length;
+                if (TryDecode(receiver, payload.Span, out var datum) && _filter?.Matches(datum) != false)
+                    _batch.Add(new Delivery<T>(datum, payload.Length));
             }
-            while (receiver.TryReceive(out payload));
+            while (count < limit && bytes < FewBytes && receiver.TryReceive(out payload));
         }
+        catch
+        {
+            FlushBatch();
+            throw;
+        }
+        finally
+        {
+            channel.Count(count, bytes);
+            _context.Metrics.Arrived(_consumer.Labels, count, bytes);
+        }
+    }
+
+    /// <summary>Queues the messages that precede a loss or an error, so that they are neither lost with it nor overtaken by its report.</summary>
+    private void FlushBatch()
+    {
+        foreach (var delivery in _batch)
+            _consumer.Queue.TryPostBeyond(delivery);
+        _batch.Clear();
     }
 
     /// <summary>
@@ -167,6 +209,7 @@ internal sealed partial class IncomingSubscription<T>
 
         datum = default;
         _refused++;
+        FlushBatch();
         if (!_consumer.Options.SkipUndecodable)
         {
             var reason = ReasonOf(failure, payload);

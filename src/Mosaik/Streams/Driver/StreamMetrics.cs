@@ -131,7 +131,7 @@ internal sealed class StreamMetrics
     public void Discarded(in TagList labels) => _itemsDiscarded.Add(1, labels);
 
     /// <summary>Once per datum that arrives.</summary>
-    public void Arrived(in TagList labels, long bytes) => Total(labels, 1, bytes);
+    public void Arrived(in TagList labels, long items, long bytes) => Total(labels, items, bytes);
 
     public void Undecodable(in TagList labels) => _itemsUndecodable.Add(1, labels);
 

@@ -1,0 +1,48 @@
+namespace Mosaik.Waiting;
+
+// Operations that take the lock once for many items.
+public sealed partial class Mailbox<T>
+{
+    /// <summary>An estimate of the free capacity, which is read without the lock.</summary>
+    internal int Room => Capacity - Volatile.Read(ref _count);
+
+    /// <summary>Posts items in order while there is free capacity, and returns their number.</summary>
+    /// <param name="items">The items.</param>
+    /// <param name="isLast">Whether the caller is about to await, as in <see cref="TryPostLast"/>.</param>
+    internal int PostMany(ReadOnlySpan<T> items, bool isLast)
+    {
+        Reading woken;
+        var posted = 1;
+        lock (_lock)
+        {
+            if (items.IsEmpty || _closed || _count >= Capacity || _writers.First is not null)
+                return 0;
+            woken = Accept(items[0]);
+            while (posted < items.Length && _count < Capacity)
+                Store(items[posted++]);
+        }
+
+        if (!isLast)
+            Wake(woken, items[0]);
+        else if (woken == Reading.ForItem)
+            _item.SucceedNext(items[0]);
+        else if (woken == Reading.ForReadiness)
+            _readiness.SucceedNext(true);
+        return posted;
+    }
+
+    /// <summary>Reads the oldest items and returns their number. It stops early when it has admitted a waiting writer.</summary>
+    internal int ReadMany(Span<T> items)
+    {
+        Writer? admitted = null;
+        var read = 0;
+        lock (_lock)
+        {
+            while (read < items.Length && _count > 0 && admitted is null)
+                items[read++] = Take(out admitted);
+        }
+
+        admitted?.Succeed(true);
+        return read;
+    }
+}
