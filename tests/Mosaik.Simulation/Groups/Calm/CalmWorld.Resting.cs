@@ -80,14 +80,14 @@ internal sealed partial class CalmWorld
         await DelayAsync(PreVoteTimeout - Heartbeat - Ways(1));
         if (others.Any(n => !n.IsOnline(0)))
             Fail("rest", $"{leader} is missed after {Now - begun}. {Describe()}");
-        await DelayAsync(ElectionTimeout - PreVoteTimeout + Heartbeat + Heartbeat + Ways(3));
-        if (others.All(n => n.LeaderOf(0) == leader.Network.Local.Id))
-            Fail("rest", $"nobody misses {leader} after {Now - begun}. {Describe()}");
 
-        // It hears that it is not heard with the second pulse that the others miss.
-        await DelayAsync(_plan.Trouble == Trouble.Mute ? Heartbeat / 2 : TimeSpan.Zero);
+        // The followers report that they do not hear the leader within 1.5 heartbeats, and their previous report covers one more.
+        await DelayAsync((3.5 * Heartbeat) + Ways(3));
         if (_plan.Voters > 1 && _plan.Trouble != Trouble.Crash && leader.Leads(0))
             Fail("rest", $"{leader} leads without a majority after {Now - begun}. {Describe()}");
+        await DelayAsync(ElectionTimeout - PreVoteTimeout - (1.5 * Heartbeat));
+        if (others.All(n => n.LeaderOf(0) == leader.Network.Local.Id))
+            Fail("rest", $"nobody misses {leader} after {Now - begun}. {Describe()}");
         apart.ForEach(pair => Transports.Links.Unblock(pair.a.Host, pair.b.Host));
         await UntilAsync(() => others.Any(n => n.Leads(0)) && others.All(n => n.IsOnline(0)), 60, "convergence", "another one leads");
         await TryWriteAsync(others[0], 0);
