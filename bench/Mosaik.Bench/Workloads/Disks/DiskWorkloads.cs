@@ -52,7 +52,11 @@ internal static class DiskWorkloads
     private static Workload D4() => new(
         "D4", "a map on three disks: 64 callers on the leader", "rate", ["inflight=64,size=1024", "inflight=64,size=16384"], 2, [Placement.Free])
     {
-        Ours = static variant => new ClusterSide("mosaik", StoredMapMember.Role, variant, 3, "1/s", Catalog.CreateRole) { IsEncrypted = true },
+        Ours = static variant => new ClusterSide("mosaik", StoredMapMember.Role, variant, 3, "1/s", Catalog.CreateRole)
+        {
+            IsEncrypted = true,
+            HasLongWarmUp = true,
+        },
         Peers = static variant =>
             [() => new ClusterSide(Etcd, "etcd-client", variant + ",disk", 1, "1/s", Catalog.CreateRole) { Missing = Brokers.WhyMissing(Etcd) }],
         Targets = static (variant, _) => variant == "inflight=64,size=1024" ? new Target(5, 8) : new Target(3, 4),
