@@ -17,7 +17,7 @@ internal sealed class FrameBatch
     private byte[]? _joined;
 
     /// <summary>How many frames there are.</summary>
-    public int Count => _parts.Count;
+    public int Count { get; private set; }
 
     /// <summary>Their bytes, headers included.</summary>
     public int Length { get; private set; }
@@ -30,19 +30,21 @@ internal sealed class FrameBatch
     {
         _parts.Add((frame.Bytes, frame));
         Length += frame.Length;
+        Count++;
     }
 
     /// <summary>Adds bytes that nobody changes before the batch is released.</summary>
-    public void Add(ReadOnlyMemory<byte> bytes)
+    public void Add(ReadOnlyMemory<byte> bytes, int frames = 1)
     {
         _parts.Add((bytes, null));
         Length += bytes.Length;
+        Count += frames;
     }
 
     /// <summary>All that was added, in this order. Good until the batch is released.</summary>
     public ReadOnlyMemory<byte> Join()
     {
-        if (Count == 1)
+        if (_parts.Count == 1)
             return _parts[0].Bytes; // perhaps larger than any batch: it needs no copy
         _joined ??= ArrayPool<byte>.Shared.Rent(Length);
         var at = 0;
@@ -73,6 +75,6 @@ internal sealed class FrameBatch
             _unused[0].Pool.Return(CollectionsMarshal.AsSpan(_unused));
         _unused.Clear();
         _parts.Clear();
-        Length = 0;
+        (Count, Length) = (0, 0);
     }
 }

@@ -55,8 +55,17 @@ internal sealed class FramePool
         return Open(cache.Count > 0 ? cache.Frames[--cache.Count] : null);
     }
 
+    /// <summary>Takes back a frame that has no references, into the cache of the calling thread if that has room.</summary>
+    public void Return(SharedFrame frame)
+    {
+        if (Cache is { Count: < CachedFrames } cache && cache.Pool == this)
+            cache.Frames[cache.Count++] = frame;
+        else
+            Return([frame]);
+    }
+
     /// <summary>Takes back frames that have no references.</summary>
-    public void Return(params ReadOnlySpan<SharedFrame> frames)
+    public void Return(ReadOnlySpan<SharedFrame> frames)
     {
         lock (_lock)
             _free.AddRange(frames[..Math.Min(frames.Length, _maxFrames - _free.Count)]);

@@ -45,7 +45,8 @@ internal sealed class Backlog
 
     private readonly int _maxRing;
     private readonly FramesUnderWay _underWay = new();
-    private SharedFrame?[] _ring;
+    private readonly SmallFrameRing _copies = new();
+    private (SharedFrame? Frame, int Length)[] _ring; // an entry without a frame is in _copies
     private int _head;
     private int _waiting;
     private int _taken;
@@ -62,7 +63,7 @@ internal sealed class Backlog
         Filter = filter;
         Share = filter == Everything ? 1 : 0;
         _maxRing = (int)Math.Min(2L * bufferSize, Array.MaxLength);
-        _ring = new SharedFrame?[Math.Min(InitialRing, _maxRing)];
+        _ring = new (SharedFrame?, int)[Math.Min(InitialRing, _maxRing)];
     }
 
     /// <summary>The writer that empties this backlog.</summary>
@@ -110,12 +111,15 @@ internal sealed class Backlog
     /// <summary>The consumer has taken something.</summary>
     public void NoteProgress(TimeSpan now) => LastProgress = now;
 
-    /// <summary>Appends a frame, whose reference now belongs to the ring. True if the writer sleeps: the caller has to see to it.</summary>
+    /// <summary>Appends a copy of a frame or a new reference to it. Returns true if the caller must wake the writer.</summary>
     public bool Push(SharedFrame frame)
     {
         if (_waiting == _ring.Length)
             Grow();
-        _ring[(_head + _waiting) % _ring.Length] = frame;
+        ref var entry = ref _ring[(_head + _waiting) % _ring.Length];
+        entry.Length = frame.Length;
+        if (!_copies.TryAdd(frame.Bytes.Span))
+            (entry.Frame = frame).AddReference();
         _waiting++;
         Given++;
         _waitingBytes += frame.Length;
@@ -162,6 +166,7 @@ internal sealed class Backlog
     public bool HandedOver()
     {
         (_taken, _takenBytes) = (0, 0);
+        _copies.Free();
         if (_isLent)
             (_isLent, _isIdle) = (false, _waiting == 0);
         Check();
@@ -176,35 +181,43 @@ internal sealed class Backlog
     {
         while (_waiting > 0)
         {
-            _ring[_head]!.Release(); // the first _waiting slots from _head are filled
-            _ring[_head] = null;
+            _ring[_head].Frame?.Release();
+            _ring[_head] = default;
             _head = (_head + 1) % _ring.Length;
             _waiting--;
         }
 
         _waitingBytes = 0;
+        _copies.Clear();
         Check();
     }
 
     private int Fill(int maxBytes)
     {
-        var count = 0;
-        long bytes = 0;
+        var (count, bytes, copies, copiedBytes) = (0, 0L, 0, 0);
         _underWay.Acknowledge(Owner.AcknowledgedBytes);
         while (_waiting > 0 && count < MaxBatchFrames)
         {
-            var frame = _ring[_head]!; // the first _waiting slots from _head are filled
-            if (count > 0 && bytes + frame.Length > maxBytes)
+            ref var entry = ref _ring[_head];
+            if (count > 0 && bytes + entry.Length > maxBytes)
                 break;
-            _ring[_head] = null;
             _head = _head + 1 == _ring.Length ? 0 : _head + 1;
             _waiting--;
             count++;
-            bytes += frame.Length;
-            Batch.Add(frame);
-            _underWay.Add(frame.Length);
+            bytes += entry.Length;
+            _underWay.Add(entry.Length);
+            if (entry.Frame is null)
+            {
+                (copies, copiedBytes) = (copies + 1, copiedBytes + entry.Length);
+                continue;
+            }
+
+            _copies.Take(copies, copiedBytes, Batch);
+            Batch.Add(entry.Frame);
+            (copies, copiedBytes, entry.Frame) = (0, 0, null);
         }
 
+        _copies.Take(copies, copiedBytes, Batch);
         _taken += count;
         _takenBytes += bytes;
         _waitingBytes -= bytes;
@@ -213,7 +226,7 @@ internal sealed class Backlog
 
     private void Grow()
     {
-        var larger = new SharedFrame?[(int)Math.Min((long)_ring.Length * 2, Math.Max(_maxRing, _ring.Length + 1L))];
+        var larger = new (SharedFrame?, int)[(int)Math.Min((long)_ring.Length * 2, Math.Max(_maxRing, _ring.Length + 1L))];
         for (var i = 0; i < _waiting; i++)
             larger[i] = _ring[(_head + i) % _ring.Length];
         (_ring, _head) = (larger, 0);

@@ -170,7 +170,6 @@ internal sealed class FanOutCore
                 continue;
             }
 
-            frame.AddReference();
             if (backlog.Push(frame))
                 effects.Wake(backlog);
         }
@@ -220,7 +219,6 @@ internal sealed class FanOutCore
                 continue;
             }
 
-            frame.AddReference();
             if (recipient.Push(frame))
                 effects.Wake(recipient);
         }

@@ -1,0 +1,75 @@
+using Mosaik.Networking.Frames;
+
+namespace Mosaik.Streams.Protocol;
+
+/// <summary>Copies of one subscription's small frames, contiguous in a ring buffer. The producer's lock guards it.</summary>
+/// <remarks>
+/// A shared frame moves to the writer's processor and back, which costs more than copying a small one. The writer also gets a run of
+/// copies as one piece of memory.
+/// </remarks>
+internal sealed class SmallFrameRing
+{
+    public const int MaxFrameBytes = 256;
+    private const int MinBytes = 4 * MaxFrameBytes, MaxBytes = 128 * 1024;
+
+    private byte[] _bytes = [];
+
+    // Positions in the sequence of all bytes. The writer reads those between _freed and _taken without the lock.
+    private long _freed, _taken, _end;
+
+    /// <summary>Appends a copy of a frame. Returns false if the frame is too large or the ring is full.</summary>
+    public bool TryAdd(ReadOnlySpan<byte> frame)
+    {
+        if (frame.Length > MaxFrameBytes || (_end - _freed + frame.Length > _bytes.Length && !TryGrow()))
+            return false;
+        var room = _bytes.AsSpan(IndexOf(_end));
+        if (!frame.TryCopyTo(room))
+        {
+            frame[..room.Length].CopyTo(room);
+            frame[room.Length..].CopyTo(_bytes);
+        }
+
+        _end += frame.Length;
+        return true;
+    }
+
+    /// <summary>Adds the oldest frames to a batch. Their memory stays valid until <see cref="Free"/>.</summary>
+    public void Take(int frames, int length, FrameBatch batch)
+    {
+        if (frames == 0)
+            return;
+        var (first, second) = Peek(length);
+        batch.Add(first, frames);
+        if (!second.IsEmpty)
+            batch.Add(second, frames: 0);
+        _taken += length;
+    }
+
+    /// <summary>Reuses the memory of the frames that were taken.</summary>
+    public void Free() => _freed = _taken;
+
+    /// <summary>Discards the frames that were not taken.</summary>
+    public void Clear() => _end = _taken;
+
+    private int IndexOf(long position) => (int)position & (_bytes.Length - 1);
+
+    private (ReadOnlyMemory<byte> First, ReadOnlyMemory<byte> Second) Peek(int length)
+    {
+        var start = IndexOf(_taken);
+        var first = Math.Min(length, _bytes.Length - start);
+        return (_bytes.AsMemory(start, first), _bytes.AsMemory(0, length - first));
+    }
+
+    // A batch that is being written keeps the old array.
+    private bool TryGrow()
+    {
+        if (_bytes.Length == MaxBytes)
+            return false;
+        var (first, second) = Peek((int)(_end - _taken));
+        _bytes = new byte[Math.Max(MinBytes, 2 * _bytes.Length)];
+        first.CopyTo(_bytes);
+        second.CopyTo(_bytes.AsMemory(first.Length));
+        (_freed, _taken, _end) = (0, 0, _end - _taken);
+        return true;
+    }
+}
