@@ -252,8 +252,12 @@ internal sealed partial class GroupDriver : IBondObserver
     /// </summary>
     private void CarryOut(RaftEffects batch)
     {
-        // 1. Send the messages, because peers are waiting for them.
-        _bonds.Send(batch.Frames);
+        // 1. Send the messages, because peers are waiting for them. Callers tend to write again when their call completes, so a step that
+        // completes calls lets their next entries share a packet with the commit index.
+        _bonds.Enqueue(batch.Frames);
+        var expectsMore = batch.Commands.Count > 0;
+        if (!expectsMore)
+            _bonds.Flush(expectsMore);
         foreach (var (bond, code) in batch.Closes)
             _bonds.Close(bond, code);
 
@@ -265,6 +269,8 @@ internal sealed partial class GroupDriver : IBondObserver
 
         // 3. Complete the calls, whose callers now see the new status.
         _calls.Complete(batch, this);
+        if (expectsMore)
+            _bonds.Flush(expectsMore);
         foreach (var item in batch.Events)
             _log.Write(item);
         if (batch.Termination is { } reason)

@@ -151,11 +151,14 @@ internal sealed partial class BondConnection
     }
 
     /// <summary>Writes the queued frames, on this thread if they are short and the writer is idle. The caller must hold no lock.</summary>
-    public void Flush()
+    /// <param name="expectsMore">Whether to write after the work that waits for a thread, because that work is likely to add frames.</param>
+    public void Flush(bool expectsMore = false)
     {
         var bytes = _queue.Bytes;
         if (bytes > MaxInlineBytes)
             _work.Set();
+        else if (bytes > 0 && expectsMore)
+            _work.SetBehind();
         else if (bytes > 0)
             _work.SetInline();
     }

@@ -118,8 +118,8 @@ internal sealed partial class BondManager : IBondOwner
     /// <summary>The bond with a peer.</summary>
     public bool TryGet(PeerId peer, [MaybeNullWhen(false)] out BondConnection bond) => _bonds.TryGet(peer, out bond);
 
-    /// <summary>Sends the frames of a step with one write per bond. It releases the frames and clears the list.</summary>
-    public void Send(List<OutgoingFrame> frames)
+    /// <summary>Queues the frames of a step for <see cref="Flush"/>. It releases the frames and clears the list.</summary>
+    public void Enqueue(List<OutgoingFrame> frames)
     {
         foreach (var outgoing in frames)
         {
@@ -133,8 +133,13 @@ internal sealed partial class BondManager : IBondOwner
         }
 
         frames.Clear();
+    }
+
+    /// <inheritdoc cref="BondConnection.Flush"/>
+    public void Flush(bool expectsMore)
+    {
         foreach (var bond in All)
-            bond.Flush();
+            bond.Flush(expectsMore);
     }
 
     /// <summary>Closes a bond, if it exists.</summary>
