@@ -8,6 +8,9 @@ internal sealed class TurnTimer : IDisposable
     /// <summary>Timers of the system have a longest time, some seven weeks. One that fires too early is armed again.</summary>
     private static readonly TimeSpan LongestTimer = TimeSpan.FromDays(1);
 
+    /// <summary>An armed timer is moved only by at least this much, as when an idle connection's heartbeat has been acknowledged.</summary>
+    private static readonly TimeSpan MinPostponement = TimeSpan.FromMilliseconds(250);
+
     private readonly TimeProvider _clock;
     private readonly long _epoch;
     private readonly bool _isRounding;
@@ -31,7 +34,7 @@ internal sealed class TurnTimer : IDisposable
     /// <summary>The time since an arbitrary epoch.</summary>
     public TimeSpan Elapsed => _clock.GetElapsedTime(_epoch);
 
-    /// <summary>Arms it when the earliest deadline is before what it is armed for; it may fire too early.</summary>
+    /// <summary>Arms the timer if the deadline is earlier, or much later, than its due time. It may fire too early.</summary>
     public void Arm(TimeSpan now, TimeSpan next)
     {
         // It fires once, and may do so a little before its time.
@@ -53,7 +56,7 @@ internal sealed class TurnTimer : IDisposable
             due = TimeSpan.FromMilliseconds(Math.Ceiling(due.TotalMilliseconds));
         // Compared as rounded: a deadline that moves on with every packet would wake the system's timer thread each
         // time.
-        if (_armedFor is { } armed && armed <= now + due)
+        if (_armedFor is { } armed && armed <= now + due && now + due < armed + MinPostponement)
             return;
         _armedFor = now + due;
         _timer.Change(due, Timeout.InfiniteTimeSpan);
