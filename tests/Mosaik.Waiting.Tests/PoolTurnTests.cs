@@ -36,6 +36,22 @@ public sealed class PoolTurnTests
     }
 
     [Fact]
+    public async Task A_chain_of_readers_shares_a_thread_and_continues_on_the_pool_beyond_its_bound()
+    {
+        Mailbox<int>[] boxes = [.. Enumerable.Range(0, 20).Select(static _ => new Mailbox<int>(1))];
+        var stages = Task.WhenAll(boxes.Zip(boxes[1..], ForwardAsync));
+        Assert.True(boxes[0].TryPost(7));
+        Assert.Single((await stages.WaitAsync(BusyMachine.Patience))[..4].Distinct());
+        Assert.Equal(7, await boxes[^1].ReadAsync());
+
+        static async Task<int> ForwardAsync(Mailbox<int> from, Mailbox<int> to)
+        {
+            Assert.True(to.TryPostLast(await from.ReadAsync().ConfigureAwait(false)));
+            return Environment.CurrentManagedThreadId;
+        }
+    }
+
+    [Fact]
     public async Task A_second_reader_is_posted()
     {
         var input = new Mailbox<int>(4);

@@ -64,6 +64,16 @@ public sealed class StreamProducerPeerTests : IDisposable
     });
 
     [Fact]
+    public void Messages_in_the_same_packet_before_an_undecodable_one_are_delivered() => _world.Run(async () =>
+    {
+        var (consumer, raw) = await ConsumerAsync(new ConsumerOptions<string> { StreamId = Stream, SkipUndecodable = false });
+        var (connection, bytes) = await StartAsync(raw);
+        await bytes.WriteAsync((byte[])[.. RawPeer.Frame("\x03one"u8), .. RawPeer.Frame("\x03two"u8), .. RawPeer.Frame([5, 0xff])]);
+        await _world.WithinAsync(connection.WaitClosedAsync());
+        Assert.Equal(["one", "two"], await _world.TakeAsync(consumer, 2));
+    });
+
+    [Fact]
     public void A_datum_above_the_limit_is_400_before_it_is_read() => _world.Run(async () =>
     {
         var (consumer, raw) = await ConsumerAsync(

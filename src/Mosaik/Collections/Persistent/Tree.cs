@@ -78,23 +78,6 @@ internal readonly struct Tree<T>(TreeNode root)
         return -1;
     }
 
-    /// <summary>Copies items from a position on, as many as there are and fit.</summary>
-    /// <returns>How many were copied.</returns>
-    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public int CopyTo(int start, Span<T> destination)
-    {
-        var length = Math.Clamp(Count - start, 0, destination.Length);
-        for (var copied = 0; copied < length;)
-        {
-            var at = start + copied;
-            var leaf = LeafOf(ref at);
-            while (at < leaf.Length && copied < length)
-                destination[copied++] = Unsafe.As<T>(leaf[at++]); // leaves hold only items
-        }
-
-        return length;
-    }
-
     /// <summary>The items from a position on, at most so many.</summary>
     public TreeRange<T> Range(int start, int length) => new(this, start, length, 1);
 

@@ -77,10 +77,5 @@ public sealed class TreeDifferenceTests
         }
     }
 
-    private static Item[] ToArray(Tree<Item> tree)
-    {
-        var items = new Item[tree.Count];
-        tree.CopyTo(0, items);
-        return items;
-    }
+    private static Item[] ToArray(Tree<Item> tree) => [.. tree];
 }

@@ -147,9 +147,8 @@ public sealed class TreeTests
         var tree = editor.Freeze();
         foreach (var (start, length) in new[] { (0, 0), (0, 5000), (31, 2), (1999, 2000), (4990, 100), (5000, 5) })
         {
-            var copy = new Item[length];
-            var copied = tree.CopyTo(start, copy);
-            Assert.Equal(model.Skip(start).Take(length), copy.Take(copied));
+            Item[] range = [.. tree.Range(start, length)];
+            Assert.Equal(model.Skip(start).Take(length), range);
         }
 
         var reversed = new List<Item>();
