@@ -188,7 +188,7 @@ internal sealed partial class CacheDriver
     }
 
     /// <summary>After each step of the core, under its lock: whoever is woken goes on elsewhere.</summary>
-    private void CarryOut(bool isReply = false)
+    private void CarryOut()
     {
         while (_core.Decided.TryDequeue(out var lookup))
             _callers.GetValueOrDefault(lookup)?.Decided.TrySetResult(lookup.Entry);
@@ -198,10 +198,7 @@ internal sealed partial class CacheDriver
         if (_isSenderAwake || !_core.HasMessage)
             return;
         _isSenderAwake = true;
-        if (isReply)
-            _toSend.SetNext(); // no local writer could join the message
-        else
-            _toSend.SetBehind();
+        _toSend.SetBehind();
     }
 
     /// <summary>A large write also waits for its chunks, in a queue of its own so that it does not delay later writes.</summary>

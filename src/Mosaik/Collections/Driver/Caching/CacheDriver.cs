@@ -179,7 +179,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
                     _core.Receive(message.From, message.Datum, _context.Now);
                 if (!_core.HasMetAll)
                     LookAround();
-                CarryOut(isReply: _writes.Count == 0);
+                CarryOut();
             }
         }
     }
