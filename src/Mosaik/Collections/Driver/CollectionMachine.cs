@@ -1,15 +1,19 @@
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>A collection as the state machine of a group. It replies whether a command did what it was for.</summary>
+/// <summary>
+/// Adapts a collection's <see cref="Replica"/> to the state machine interface of a group. The reply to a command is whether its
+/// condition held, as for a compare-and-swap.
+/// </summary>
 [WireName("mosaik::collections::Machine")]
 internal sealed class CollectionMachine(
     UniqueId signature, CollectionSync sync, Replica replica, bool requiresExtendedPeers, Func<LeadershipPreference> preference)
-    : IStateMachine<byte[], Unit, Unit, bool>, IResettable
+    : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable
 {
     /// <inheritdoc/>
     public UniqueId Signature => signature;
@@ -30,12 +34,12 @@ internal sealed class CollectionMachine(
     public bool Apply(byte[] command, in ApplyContext context)
     {
         var isDone = false;
-        ApplyBatch([command], new Span<bool>(ref isDone), context);
+        ApplyInPlace([command], new Span<bool>(ref isDone), context);
         return isDone;
     }
 
     /// <inheritdoc/>
-    public void ApplyBatch(ReadOnlySpan<byte[]> commands, Span<bool> replies, in ApplyContext context) =>
+    public void ApplyInPlace(ReadOnlySpan<ReadOnlyMemory<byte>> commands, Span<bool> replies, in ApplyContext context) =>
         replica.Apply(commands, new LogCursor(context.Term, context.Committed.Index.Next), replies);
 
     /// <inheritdoc/>

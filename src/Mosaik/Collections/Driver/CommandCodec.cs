@@ -1,13 +1,13 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
-using Mosaik.Groups.Driver;
+using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
 /// A pass-through codec: collection handles encode their commands themselves, and the state machine parses them when it applies them.
 /// </summary>
-internal sealed class CommandCodec : IVerbatimCodec
+internal sealed class CommandCodec : IDatumCodec<byte[]>
 {
     public static CommandCodec Instance { get; } = new();
 

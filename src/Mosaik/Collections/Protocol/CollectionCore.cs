@@ -2,12 +2,10 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>
-/// The rules of one kind of collection: commands change the items, the same way on every member.
-/// </summary>
+/// <summary>The deterministic state machine of one kind of collection: it parses commands and applies them to a copy-on-write tree.</summary>
 /// <remarks>
-/// Nothing but commands has an influence: no clock, no hash code, no culture. Changes are made in place until
-/// <see cref="Freeze"/>, which costs nothing; so a batch of commands is one new state.
+/// It uses no clock, hash code or culture. It changes the tree in place until <see cref="Freeze"/>, which takes constant time, so a
+/// batch of commands produces one new state.
 /// </remarks>
 internal abstract partial class CollectionCore
 {
@@ -38,7 +36,7 @@ internal abstract partial class CollectionCore
     /// <param name="command">The command; items may keep it.</param>
     /// <returns>The request, if it asks for a snapshot.</returns>
     /// <exception cref="InvalidDataException">It is no command of this kind; the state can no longer be trusted.</exception>
-    public SnapshotRequest? Apply(byte[] command)
+    public SnapshotRequest? Apply(ReadOnlyMemory<byte> command)
     {
         var reader = new CommandReader(command);
         var request = Run(ref reader);

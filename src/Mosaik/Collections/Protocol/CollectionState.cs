@@ -2,7 +2,7 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>What a collection is at one place in its log. Immutable: readers keep it as long as they like.</summary>
+/// <summary>The immutable content of a collection at one log index. Readers use it without locks, for as long as they need it.</summary>
 internal class CollectionState(ulong revision, Tree<StoredItem> items, Tree<StoredItem> byPriority)
 {
     private object? _view;

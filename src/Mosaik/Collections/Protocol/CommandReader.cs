@@ -1,5 +1,5 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using Mosaik.Collections.Protocol.Values;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -15,18 +15,19 @@ internal ref struct CommandReader
     /// <summary>Where an item begins that is not in one piece.</summary>
     public const int Nowhere = int.MaxValue;
 
-    private const int MostWaste = 4;
+    /// <summary>An item shares its command's array if the array's other bytes are at most this fraction of the item.</summary>
+    private const int WasteDivisor = 8;
 
-    private readonly byte[]? _command;
+    private readonly ArraySegment<byte> _command;
     private readonly ReadOnlySpan<byte> _bytes;
     private readonly bool _isCheck;
     private PostcardReader _reader;
     private bool _isRewritten;
 
     /// <summary>Reads a command to carry it out.</summary>
-    /// <param name="command">The command; belongs to whoever keeps items of it.</param>
-    public CommandReader(byte[] command)
-        : this(command, isCheck: false) => _command = command;
+    /// <param name="command">The command. Items may keep its memory, so that must never change.</param>
+    public CommandReader(ReadOnlyMemory<byte> command)
+        : this(command.Span, isCheck: false) => _ = MemoryMarshal.TryGetArray(command, out _command);
 
     /// <summary>Reads bytes of which everything that is kept is copied.</summary>
     /// <param name="bytes">A command, or items.</param>
@@ -118,10 +119,10 @@ internal ref struct CommandReader
     public readonly StoredItem Item(int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default)
     {
         var length = SizeOf(first) + (parts > 1 ? SizeOf(second) : 0);
-        if (length <= (IsAllOfCommand(start) ? SmallItem.MaxLength : SmallItem.MaxCopiedLength) && IsInOnePiece(start, length))
+        if (length <= (CanShare(length) ? SmallItem.MaxLength : SmallItem.MaxCopiedLength) && IsInOnePiece(start, length))
             return SmallItem.Of(_bytes.Slice(start, length));
-        var (bytes, from) = Keep(start, parts, first, second);
-        return length <= SmallItem.MaxLength ? SmallItem.Of(bytes.AsSpan(from)) : new ArrayItem(bytes, from);
+        var bytes = Keep(start, parts, first, second);
+        return length <= SmallItem.MaxLength ? SmallItem.Of(bytes) : new ArrayItem(bytes);
     }
 
     /// <summary>
@@ -134,12 +135,12 @@ internal ref struct CommandReader
     /// <param name="second">A part.</param>
     /// <param name="third">A part.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public readonly (byte[] Bytes, int Start) Keep(
+    public readonly ArraySegment<byte> Keep(
         int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default, ReadOnlySpan<byte> third = default)
     {
         var length = SizeOf(first) + (parts > 1 ? SizeOf(second) : 0) + (parts > 2 ? SizeOf(third) : 0);
         if (IsInOnePiece(start, length))
-            return IsAllOfCommand(start) ? (_command, start) : (_bytes.Slice(start, length).ToArray(), 0);
+            return CanShare(length) ? _command.Slice(start, length) : _bytes.Slice(start, length).ToArray();
 
         var copy = new byte[length];
         var writer = new PostcardWriter(copy); // has room for everything, so it stays in the array
@@ -148,11 +149,10 @@ internal ref struct CommandReader
             writer.WriteBytes(second);
         if (parts > 2)
             writer.WriteBytes(third);
-        return (copy, 0);
+        return copy;
     }
 
-    [MemberNotNullWhen(true, nameof(_command))]
-    private readonly bool IsAllOfCommand(int start) => start <= MostWaste && _command is not null && Position == _command.Length;
+    private readonly bool CanShare(int length) => _command.Array?.Length - length <= length / WasteDivisor;
 
     private readonly bool IsInOnePiece(int start, int length) => !_isRewritten && Position - start == length;
 

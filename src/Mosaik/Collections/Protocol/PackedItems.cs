@@ -6,7 +6,7 @@ namespace Mosaik.Collections.Protocol;
 /// <param name="bytes">Validated items in canonical form.</param>
 /// <param name="count">The number of items.</param>
 /// <param name="parts">The number of parts of each item.</param>
-internal sealed class PackedItems(byte[] bytes, int count, int parts) : ArrayItem(bytes, 0), IPackedItems
+internal sealed class PackedItems(byte[] bytes, int count, int parts) : ArrayItem(bytes), IPackedItems
 {
     public int Count => count;
 

@@ -178,9 +178,9 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
     private QueueItem Item(
         ref readonly CommandReader command, int start, ReadOnlySpan<byte> priority, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        var (bytes, from) = command.Keep(start, 3, priority, key, value);
+        var bytes = command.Keep(start, 3, priority, key, value);
         var order = priorities.PlaceOf(priority, out var rank);
-        return new QueueItem(bytes, from, KeyProbe.RankOf(key), rank, order);
+        return new QueueItem(bytes,  KeyProbe.RankOf(key), rank, order);
     }
 
     private QueueItem? Find(ReadOnlySpan<byte> key)

@@ -1,8 +1,8 @@
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>An entry of a priority queue: priority, key and value, and where it is in both orders.</summary>
-internal sealed class QueueItem(byte[] bytes, int start, ulong keyRank, ulong priorityPrefix, object? priorityOrder)
-    : ArrayItem(bytes, start)
+internal sealed class QueueItem(ArraySegment<byte> bytes, ulong keyRank, ulong priorityPrefix, object? priorityOrder)
+    : ArrayItem(bytes)
 {
     /// <summary>The rank of the key.</summary>
     public ulong KeyRank => keyRank;

@@ -36,7 +36,7 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
     /// <param name="commands">The commands.</param>
     /// <param name="first">The place.</param>
     /// <param name="areDone">Takes of each whether it <see cref="CollectionCore.IsDone"/>.</param>
-    public void Apply(ReadOnlySpan<byte[]> commands, LogCursor first, Span<bool> areDone)
+    public void Apply(ReadOnlySpan<ReadOnlyMemory<byte>> commands, LogCursor first, Span<bool> areDone)
     {
         var index = first.Index.Value;
         for (var i = 0; i < commands.Length; i++)

@@ -56,8 +56,8 @@ internal abstract class StoredItem
 }
 
 /// <summary>An item whose bytes are in an array, which may be that of its command.</summary>
-internal class ArrayItem(byte[] bytes, int start) : StoredItem
+internal class ArrayItem(ArraySegment<byte> bytes) : StoredItem
 {
     /// <inheritdoc/>
-    public sealed override ReadOnlySpan<byte> Bytes => bytes.AsSpan(start);
+    public sealed override ReadOnlySpan<byte> Bytes => bytes;
 }

@@ -116,6 +116,9 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>Where replies are recorded, if calls of this node may look for them later.</summary>
     private protected RecentReplies? RecentReplies => _context?.RecentReplies;
 
+    /// <summary>Whether the state machine receives the encoded commands (<see cref="IInPlaceMachine{TReply}"/>).</summary>
+    private protected virtual bool AppliesInPlace => false;
+
     /// <summary>The user's state machine. A rebuild may replace it with a new instance.</summary>
     private protected IStateMachine<TCommand, TQuery, TResult> Machine { get; private set; }
 
@@ -155,7 +158,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         var next = context.Committed.Index.Value + 1;
         DateTimeOffset? begunAt = Tracing.IsOn ? Tracing.Now : null;
         var first = 0;
-        for (var i = 0; i < commands.Length; i++)
+        for (int i = 0, end = AppliesInPlace ? 0 : commands.Length; i < end; i++)
         {
             if (!TryDecode(commands[i].Span, out var id, out _batch[i]!)) // the value is not used on failure
                 throw new MosaikDecodeException(
@@ -163,7 +166,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
             if (Time is { } time && time.IsLater(commands[i].Span, out var stamp))
             {
                 // Commands that are applied together must have the same timestamp.
-                ApplyRun(first, i, context);
+                ApplyRun(commands, first, i, context);
                 first = i;
                 time.Advance(stamp);
             }
@@ -177,11 +180,11 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
             }
 
             // The command is a duplicate, so the state machine does not see it.
-            ApplyRun(first, i, context);
+            ApplyRun(commands, first, i, context);
             first = i + 1;
         }
 
-        ApplyRun(first, commands.Length, context);
+        ApplyRun(commands, first, commands.Length, context);
         foreach (var (offset, id) in _firstTimes)
         {
             if (Once!.Find(id) is { } call) // these commands had ids, so the table exists
@@ -267,7 +270,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         try
         {
             // Decode the command here too, because an entry that cannot be decoded would stop the group on every member.
-            return TryUnwrap(ref command, out _) && Machine.IsWellFormed(command) && (Commands is IVerbatimCodec || Commands.TryDecode(command, out _));
+            return TryUnwrap(ref command, out _) && Machine.IsWellFormed(command) && (AppliesInPlace || Commands.TryDecode(command, out _));
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
@@ -276,7 +279,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     }
 
     /// <summary>Applies commands, the first of which is at an offset in the batch.</summary>
-    private protected virtual void Apply(ReadOnlySpan<TCommand> commands, int offset, in ApplyContext context) =>
+    private protected virtual void Apply(ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context) =>
         Machine.ApplyBatch(commands, context);
 
     /// <summary>The state machine's reply to the command at an offset in the batch.</summary>
@@ -303,7 +306,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         _use.HasState = false;
     }
 
-    private void ApplyRun(int first, int end, in RaftApplyContext context)
+    private void ApplyRun(ReadOnlySpan<ReadOnlyMemory<byte>> entries, int first, int end, in RaftApplyContext context)
     {
         if (first == end)
             return;
@@ -311,7 +314,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         var start = new ApplyContext(GroupId, _context?.NetworkId ?? default, context.Committed, context.Term, context.LogPosition);
         if (Time is not null)
             start = start with { Time = Time.Current };
-        Apply(_batch.AsSpan(first, end - first), first, start.After(first));
+        Apply(_batch.AsSpan(first, end - first), entries[first..end], first, start.After(first));
         Watch?.End();
     }
 }

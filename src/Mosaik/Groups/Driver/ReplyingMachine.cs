@@ -18,6 +18,8 @@ internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
     /// <inheritdoc/>
     public override bool HasReplies => true;
 
+    private protected override bool AppliesInPlace { get; } = machine is IInPlaceMachine<TReply>;
+
     /// <inheritdoc/>
     public override void Answer(object call, LogRange assigned)
     {
@@ -30,11 +32,14 @@ internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
         _answered = last;
     }
 
-    private protected override void Apply(ReadOnlySpan<TCommand> commands, int offset, in ApplyContext context)
+    private protected override void Apply(ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context)
     {
         MakeRoom(offset + commands.Length);
-        ((IStateMachine<TCommand, TQuery, TResult, TReply>)Machine).ApplyBatch( // the constructor accepts only this type
-            commands, _replies.AsSpan(offset, commands.Length), context);
+        var replies = _replies.AsSpan(offset, commands.Length);
+        if (AppliesInPlace)
+            ((IInPlaceMachine<TReply>)Machine).ApplyInPlace(entries, replies, context);
+        else
+            ((IStateMachine<TCommand, TQuery, TResult, TReply>)Machine).ApplyBatch(commands, replies, context); // the constructor accepts only this type
     }
 
     private protected override object? ReplyTo(int offset) => _replies[offset];

@@ -30,6 +30,18 @@ public sealed class ItemFormTests
             ValueForm<T>.Instance.Converter.TryDecode(bytes, out _, PostcardForm.Canonical).IsSuccess, ValueForm<T>.Instance.IsCanonical(bytes));
     }
 
+    [Theory, InlineData(2, true), InlineData(100, true), InlineData(5000, false)]
+    public void A_large_item_shares_its_log_entry_unless_that_would_retain_other_entries(int otherBytes, bool isShared)
+    {
+        var core = new MapCore(ValueForm<ulong>.Instance, ValueForm<byte[]>.Instance);
+        var command = MapCommands<ulong, byte[]>.SetOne(new(7, new byte[4000]));
+        byte[] message = [9, .. command, .. new byte[otherBytes]];
+        core.Apply(message.AsMemory(1, command.Length));
+        var item = core.FreezeItems()[0];
+        Assert.Equal(command[1..], item.Bytes.ToArray());
+        Assert.Equal(isShared, item.Bytes.Overlaps(message));
+    }
+
     [Fact]
     public void An_item_of_a_snapshot_has_its_bytes_in_itself_up_to_255()
     {

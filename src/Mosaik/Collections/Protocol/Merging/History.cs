@@ -38,11 +38,11 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
     public Merge? ActiveMerge => _merge is { IsFinished: false } ? _merge : null;
 
     /// <summary>Records a command that the replica's core has just applied.</summary>
-    public void OnCommand(byte[] command, LogCursor entry, SnapshotRequest? request, CollectionCore core)
+    public void OnCommand(ReadOnlyMemory<byte> command, LogCursor entry, SnapshotRequest? request, CollectionCore core)
     {
         _appliedBytes += command.Length;
-        var marker = request is null ? null : MergeMarker.Of(request.Value, command);
-        Observer?.OnApplied(entry, command, marker, core);
+        var marker = request is null ? null : MergeMarker.Of(request.Value, command.ToArray());
+        Observer?.OnApplied(entry, command.ToArray(), marker, core);
         if (marker is not null)
         {
             CausalHistory.OnMarker(marker, entry.Index.Value);
@@ -50,7 +50,7 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
         }
         else if (request is null && ActiveMerge is { } merge)
         {
-            merge.OnCommand(command, entry, core.FreezeItems(), isLedByRust: merge.Scope.IsMixed && !Estimator.IsUnique(entry.Term));
+            merge.OnCommand(command.ToArray(), entry, core.FreezeItems(), isLedByRust: merge.Scope.IsMixed && !Estimator.IsUnique(entry.Term));
         }
     }
 

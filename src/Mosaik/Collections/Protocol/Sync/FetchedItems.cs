@@ -30,7 +30,7 @@ internal sealed class OrderedItems(CollectionCore core) : FetchedItems
     /// <inheritdoc/>
     public override int Count => _items.Count;
 
-    private ReadOnlySpan<byte> LastKey => (_last.Item ?? new ArrayItem(_block, _last.Start)).KeyBytes;
+    private ReadOnlySpan<byte> LastKey => (_last.Item ?? new ArrayItem(_block[_last.Start.._blockBytes])).KeyBytes;
 
     /// <inheritdoc/>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
