@@ -2,7 +2,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.Storage.Driver;
 
-/// <summary>A file of the operating system's.</summary>
+/// <summary>A real file with positional reads, writes and fsync. The simulation replaces it with a file in memory.</summary>
 internal sealed class SystemFile(string path, FileAccess access) : IDiskFile
 {
     // Names change while a file is open, which Windows allows only to those who have agreed.

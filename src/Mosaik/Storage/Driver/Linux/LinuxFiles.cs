@@ -4,7 +4,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.Storage.Driver.Linux;
 
-/// <summary>The calls of Linux.</summary>
+/// <summary>The Linux system calls with which the storage layer makes files durable.</summary>
 [UnsupportedOSPlatform("windows")]
 internal sealed partial class LinuxFiles : UnixFiles
 {
