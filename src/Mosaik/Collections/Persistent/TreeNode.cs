@@ -20,17 +20,15 @@ internal class TreeNode(object? owner)
     /// <summary>A tree without items. It has no owner, hence is never changed.</summary>
     public static readonly TreeNode Empty = new(null);
 
-    // Readers on any thread unpack leaves. Each leaf is unpacked once, within microseconds, so all leaves share one lock.
-    private static readonly Lock UnpackLock = new();
-
     private NodeRanks _ranks;
     private NodeSlots _slots;
+    private volatile object? _owner = owner;
     private volatile bool _isPacked;
 
     /// <summary>
     /// The token of the editor that may change the node, or the <see cref="IPackedItems"/> of a leaf that has not been unpacked.
     /// </summary>
-    public object? Owner { get; private set; } = owner;
+    public object? Owner => _owner;
 
     /// <summary>The serialized items of a leaf that has not been unpacked, or null.</summary>
     public IPackedItems? Packed => _isPacked ? (IPackedItems?)Owner : null;
@@ -59,7 +57,7 @@ internal class TreeNode(object? owner)
         if (ReferenceEquals(Owner, owner))
             return this;
         var copy = (TreeNode)Unpacked().MemberwiseClone(); // both versions must share the same items
-        copy.Owner = owner;
+        copy._owner = owner;
         return copy;
     }
 
@@ -78,7 +76,7 @@ internal class TreeNode(object? owner)
     }
 
     /// <summary>Supplies the items of the empty slots, before the leaf is published.</summary>
-    public void Pack(IPackedItems items) => (Owner, _isPacked) = (items, true);
+    public void Pack(IPackedItems items) => (_owner, _isPacked) = (items, true);
 
     /// <summary>Opens one slot and fills it.</summary>
     public void Insert(int at, ulong rank, object slot)
@@ -149,12 +147,11 @@ internal class TreeNode(object? owner)
         return this;
     }
 
+    // Readers on several threads may run this at once. They write the same references, and the flag is cleared after the slots are filled.
     private void Unpack()
     {
-        lock (UnpackLock)
-        {
-            Packed?.Unpack(((Span<object?>)_slots)[..Length]);
-            (_isPacked, Owner) = (false, null);
-        }
+        ((IPackedItems?)_owner)?.Unpack(_slots);
+        _isPacked = false;
+        _owner = null;
     }
 }

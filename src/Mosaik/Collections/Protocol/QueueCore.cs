@@ -180,7 +180,7 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
     {
         var bytes = command.Keep(start, 3, priority, key, value);
         var order = priorities.PlaceOf(priority, out var rank);
-        return new QueueItem(bytes,  KeyProbe.RankOf(key), rank, order);
+        return new QueueItem(bytes, KeyProbe.RankOf(key), rank, order);
     }
 
     private QueueItem? Find(ReadOnlySpan<byte> key)

@@ -145,7 +145,7 @@ public sealed class CommandTests
         for (var length = 0; length < command.Length; length++)
         {
             Assert.False(core.IsWellFormed(command.AsSpan(0, length)));
-            Assert.Throws<InvalidDataException>(() => core.Apply(command[..length]));
+            Assert.Throws<InvalidDataException>(() => core.Apply(command.AsMemory(0, length)));
         }
 
         Assert.False(core.IsWellFormed([(byte)(core.SnapshotVariant + 1), .. command[1..]]));

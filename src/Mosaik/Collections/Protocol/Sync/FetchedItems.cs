@@ -22,7 +22,7 @@ internal sealed class OrderedItems(CollectionCore core) : FetchedItems
     private readonly ValueForm? _keys = core.Keys;
     private readonly int _parts = core.PackedParts;
     private readonly byte[] _block = new byte[TreeNode.Capacity * SmallItem.MaxCopiedLength];
-    private int _blockBytes, _blockCount;
+    private int _blockBytes, _blockSlots;
 
     // The previous item is an object, or else the end of the block.
     private (ulong Rank, StoredItem? Item, int Start) _last;
@@ -68,17 +68,18 @@ internal sealed class OrderedItems(CollectionCore core) : FetchedItems
             return false;
         if (Count % TreeNode.Capacity == 0)
             EndBlock();
+        if (item is null)
+            _blockSlots |= 1 << (Count % TreeNode.Capacity);
         _items.Add(rank, item);
         _last = (rank, item, _blockBytes);
-        _blockCount += item is null ? 1 : 0;
         return true;
     }
 
     private void EndBlock()
     {
-        if (_blockCount > 0)
-            _items.Pack(new PackedItems(_block[.._blockBytes], _blockCount, _parts));
-        (_blockBytes, _blockCount) = (0, 0);
+        if (_blockSlots > 0)
+            _items.Pack(new PackedItems(_block[.._blockBytes], _blockSlots, _parts));
+        (_blockBytes, _blockSlots) = (0, 0);
     }
 }
 
