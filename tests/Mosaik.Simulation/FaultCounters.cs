@@ -72,6 +72,9 @@ internal enum FaultKind
 
     /// <summary>A merge needed a past state that its member did not have.</summary>
     MergeWithoutBase,
+
+    /// <summary>A merge without the log entries chose a superseded value.</summary>
+    MergeOutOfOrder,
 }
 
 /// <summary>How often each fault really happened, so that a clean run can be told from an idle one.</summary>

@@ -62,9 +62,9 @@ internal static partial class CollectionsLog
     public static partial void BeganAlone(ILogger logger, StoreId store);
 
     [LoggerMessage(5009, LogLevel.Warning,
-        "Collection {Store:N}: this node no longer has the state from before the network partition, so it can "
-        + "merge only its recent changes. Earlier changes from this side are lost unless another member of this side "
-        + "has merged them. Raise Sync.RetainedWrites, or use Safety.Majority.")]
+        "Collection {Store:N}: the merge after a network partition is incomplete, because past states or log entries are no longer "
+        + "retained. Changes from this side may be lost, and a key that both sides changed may have an older value. "
+        + "Check the data. Raise Sync.RetainedWrites and Sync.RetainedBytes, or use Safety.Majority.")]
     public static partial void MergedInPart(ILogger logger, StoreId store);
 
     [LoggerMessage(5010, LogLevel.Warning,

@@ -50,6 +50,9 @@ internal abstract partial class CollectionCore
 
     /// <summary>The command that replaces one item by another, as a compare-and-swap if the collection has one. At most one item is null.</summary>
     public virtual byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
-        throw new NotSupportedException(
-            "This collection has no keys, so it does not support a compare-and-swap by key.");
+        throw new NotSupportedException("This collection has no keys, so it does not support a compare-and-swap by key.");
+
+    /// <summary>The commands that turn one state into another, up to a limit. Removals come first, because they make room in a bounded queue.</summary>
+    public virtual IEnumerable<byte[]> Transform(Tree<StoredItem> from, Tree<StoredItem> to, int limit) =>
+        Changes(from, to).Take(limit).OrderBy(static c => c.After is not null).Select(c => Exchange(c.Before, c.After));
 }

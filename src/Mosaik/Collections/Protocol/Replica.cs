@@ -8,34 +8,23 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>
 /// Applies committed commands to one member's copy of a collection, and publishes an immutable state after each batch. It also takes and
-/// installs the snapshots for catch-up.
+/// installs the snapshots for catch-up. The wall clock only serves to ignore snapshot requests older than <paramref name="replayGuard"/>.
 /// </summary>
-/// <param name="core">The rules.</param>
-/// <param name="self">This node.</param>
-/// <param name="clock">
-/// The wall clock. It decides whether an old request of a snapshot is still answered, and nothing about the state.
-/// </param>
-/// <param name="replayGuard">How old such a request may be.</param>
 internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOffset> clock, TimeSpan replayGuard)
 {
     private List<TakenSnapshot> _taken = [];
 
-    /// <summary>The rules.</summary>
     public CollectionCore Core => core;
 
-    /// <summary>What merging needs; null where nothing is ever taken back, or nothing merged.</summary>
+    /// <summary>The history for partition merging; null if this member does not merge.</summary>
     public History? History { get; init; }
 
-    /// <summary>Is told about snapshots.</summary>
     public ISyncWatch? Watch { get; set; }
 
-    /// <summary>Receives every new state, before anybody hears that its commands are done.</summary>
+    /// <summary>Receives every new state before the calls of its commands complete.</summary>
     public Action<CollectionState>? Publish { get; set; }
 
-    /// <summary>Applies commands of one term, the first of which has a given place.</summary>
-    /// <param name="commands">The commands.</param>
-    /// <param name="first">The place.</param>
-    /// <param name="areDone">Takes of each whether it <see cref="CollectionCore.IsDone"/>.</param>
+    /// <summary>Applies consecutive commands of one term, and stores <see cref="CollectionCore.IsDone"/> for each.</summary>
     public void Apply(ReadOnlySpan<ReadOnlyMemory<byte>> commands, LogCursor first, Span<bool> areDone)
     {
         var index = first.Index.Value;
@@ -44,7 +33,7 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
             var asked = core.Apply(commands[i]);
             History?.OnCommand(commands[i], new LogCursor(first.Term, new LogIndex(index)), asked, core);
 
-            // The state right after the request, whatever else is in the batch: so all members offer the same.
+            // The snapshot ends at the request, not at the end of the batch, so that all members offer the same state.
             if (asked is { } request && request.Requester != self && (clock() - request.RequestedAt).Duration() <= replayGuard)
             {
                 var anchor = new LogCursor(first.Term, new LogIndex(index));
@@ -69,13 +58,10 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
         return taken;
     }
 
-    /// <summary>The command with which a member gets a snapshot of everybody.</summary>
+    /// <summary>The command that makes all members take a snapshot for the requester.</summary>
     public byte[] Ask(PeerId requester) => core.Encode(new SnapshotRequest(requester, clock()));
 
-    /// <summary>Replaces the state by that of a snapshot.</summary>
-    /// <param name="items">Its items.</param>
-    /// <param name="anchor">Its place in the log.</param>
-    /// <param name="installation">What <see cref="History"/> has made of it.</param>
+    /// <summary>Replaces the state with a snapshot.</summary>
     public void Install(Tree<StoredItem> items, LogCursor anchor, Installation installation)
     {
         core.Load(items);

@@ -3,8 +3,6 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>A member that is behind asks for the state; a command, so that all members take it at the same place.</summary>
-/// <param name="Requester">Who asked.</param>
-/// <param name="RequestedAt">When the leader heard of it, by its clock.</param>
+/// <summary>A lagging member's request, with the leader's time. It is a command, so that all members take the snapshot at one index.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct SnapshotRequest(PeerId Requester, DateTimeOffset RequestedAt);

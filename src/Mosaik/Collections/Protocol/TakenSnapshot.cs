@@ -6,10 +6,6 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>The items at one place of the log.</summary>
-/// <param name="Requester">Who asked for them.</param>
-/// <param name="Anchor">The place: that of the request itself, which is contained.</param>
-/// <param name="Items">The items.</param>
-/// <param name="CausalHistory">What they have come from, where that is kept.</param>
+/// <summary>A snapshot for a requester. Its anchor is the log entry of the request.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct TakenSnapshot(PeerId Requester, LogCursor Anchor, Tree<StoredItem> Items, CausalHistory? CausalHistory);

@@ -1,3 +1,5 @@
+using Mosaik.Collections.Persistent;
+
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>A sequence. What does not fit its length has no effect.</summary>
@@ -54,6 +56,14 @@ internal sealed class VecCore : CollectionCore
         var element = reader.Value();
         rank = KeyProbe.RankOf(element);
         return reader.IsGood ? reader.Item(start, 1, element) : null;
+    }
+
+    public override IEnumerable<byte[]> Transform(Tree<StoredItem> from, Tree<StoredItem> to, int limit)
+    {
+        var kept = TreeDifference.FirstBetween(from, to, StoredItem.AreSame) ?? to.Count;
+        yield return CommandWriter.Encode((uint)Command.Truncate, kept, static (ref w, count) => w.Number(count));
+        foreach (var element in to.Range(kept, Math.Min(to.Count - kept, limit - 1)))
+            yield return CommandWriter.Encode((uint)Command.PushBack, element, static (ref w, item) => w.Part(item, 0));
     }
 
     /// <inheritdoc/>

@@ -14,9 +14,8 @@ public class CollectionDivergence
     public int Merged { get; }
 
     /// <summary>
-    /// Gets whether this node examined all changes from its side. It is false if the node lacked the state from before
-    /// the partition, because it joined or restarted later, or the collection has Rust members. Other members of this side may have
-    /// merged the rest.
+    /// Gets whether this node had all the history that the merge needed. If false, changes from this side are lost unless another member
+    /// merges them, and a key that both sides changed may have an older value. Restarts, limited log retention and Rust members can cause this.
     /// </summary>
     public bool IsComplete { get; }
 

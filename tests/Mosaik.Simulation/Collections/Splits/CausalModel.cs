@@ -16,6 +16,7 @@ internal sealed class CausalModel
 
     private readonly SortedDictionary<ulong, List<CausalWrite>> _writes = [];
     private int _count;
+    private BigInteger _choices;
 
     public IEnumerable<ulong> Keys => _writes.Keys;
 
@@ -36,11 +37,18 @@ internal sealed class CausalModel
 
     /// <summary>The write of a value and the writes that it supersedes. The set is empty if several writes have that value.</summary>
     public BigInteger OriginOf(ulong key, ulong value) =>
-        WritesTo(key).FindAll(w => w.Value == value) is [{ Bit.IsZero: false } only] ? only.Bit | (only.Past & MaskOf(key)) : BigInteger.Zero;
+        WritesTo(key).FindAll(w => w.Value == value && !w.IsIn(_choices)) is [{ Bit.IsZero: false } only] ? only.Bit | (only.Past & MaskOf(key)) : BigInteger.Zero;
 
-    /// <summary>The writes whose key and value satisfy a condition.</summary>
-    public BigInteger WritesWhere(Func<ulong, ulong, bool> condition) =>
-        _writes.SelectMany(key => key.Value.Where(w => condition(key.Key, w.Value))).Aggregate(BigInteger.Zero, static (all, w) => all | w.Bit);
+    /// <summary>Allows the value that a merge has chosen without knowing the order, until a write that has seen this choice replaces it.</summary>
+    public BigInteger AddChoice(ulong key, ulong value)
+    {
+        var bit = Add(key, value, BigInteger.Zero).Bit;
+        _choices |= bit;
+        return bit;
+    }
+
+    /// <summary>All writes to a key.</summary>
+    public BigInteger MaskOf(ulong key) => WritesTo(key).Aggregate(BigInteger.Zero, static (all, w) => all | w.Bit);
 
     /// <summary>The values that a key may have in a state that includes at least the known writes.</summary>
     public List<ulong> Allowed(ulong key, BigInteger known)
@@ -48,7 +56,7 @@ internal sealed class CausalModel
         // Sides that resolve conflicts independently can each discard the write that the other side keeps, or a successor of that write.
         // If every latest write has lost in this way, only the winners of those conflicts still exist.
         var latest = Latest(key, known);
-        var isCyclic = latest.TrueForAll(w => !w.IsIn(known) || w.LostTo.Count > 0);
+        var isCyclic = latest.TrueForAll(w => !w.IsIn(known & ~_choices) || w.LostTo.Count > 0);
         return [.. latest.Select(static w => w.Value), .. isCyclic ? latest.SelectMany(static w => w.LostTo) : []];
     }
 
@@ -62,11 +70,9 @@ internal sealed class CausalModel
             write.LostTo.Add(value);
     }
 
-    private BigInteger MaskOf(ulong key) => WritesTo(key).Aggregate(BigInteger.Zero, static (all, w) => all | w.Bit);
-
     private List<CausalWrite> Latest(ulong key, BigInteger known)
     {
-        var included = WritesTo(key).FindAll(w => w.IsIn(known));
+        var included = WritesTo(key).FindAll(w => w.IsIn(known & ~_choices));
         var superseded = included.Aggregate(BigInteger.Zero, static (all, w) => all | w.Past);
         return WritesTo(key).FindAll(w => w.Bit.IsZero ? included.Count == 0 : !w.IsIn(superseded));
     }

@@ -30,7 +30,8 @@ internal sealed class MergeFixture(Func<CollectionCore> createCore)
     /// <param name="fork">How many entries the logs share.</param>
     /// <param name="compacted">How many of the local commands exist only in a snapshot.</param>
     /// <param name="hasIds">False if a Rust member has led the local log.</param>
-    public void Start(byte[][] commands, int fork = 0, int compacted = 0, bool hasIds = true)
+    /// <param name="hasRemoteLog">False if the leader no longer has its entries.</param>
+    public void Start(byte[][] commands, int fork = 0, int compacted = 0, bool hasIds = true, bool hasRemoteLog = true)
     {
         var core = createCore();
         var history = CausalHistory.Since(LogCursor.Zero);
@@ -38,14 +39,14 @@ internal sealed class MergeFixture(Func<CollectionCore> createCore)
         List<CollectionState> states = [CollectionState.Empty];
         foreach (var entry in log)
         {
-            history.Advance(new LogCursor(entry.Term, new LogIndex((ulong)states.Count)));
+            history.Terms.Advance(new LogCursor(entry.Term, new LogIndex((ulong)states.Count)));
             Apply(core, history, entry.Bytes.ToArray());
             states.Add(core.Freeze((ulong)states.Count));
         }
 
         var scope = new MergeScope(history, null, hasIds ? _history : null, null, new LogIndex((ulong)fork), null);
         var retained = new RetainedRange(states[fork + compacted], log[(fork + compacted)..]);
-        var replay = new Replay(core, scope, [retained], new LogSuffix((ulong)fork, _log[fork..]));
+        var replay = new Replay(core, scope, [retained], hasRemoteLog ? new LogSuffix((ulong)fork, _log[fork..]) : null);
         _merge = Merge.Create(createCore(), Self, scope, replay);
         _ = _merge.Compare(states[^1], State.FreezeItems(), null).Sum();
     }
@@ -65,7 +66,7 @@ internal sealed class MergeFixture(Func<CollectionCore> createCore)
         foreach (var command in commands)
         {
             _log.Add(new LogEntry(RemoteTerm, command));
-            _history.Advance(new LogCursor(RemoteTerm, new LogIndex((ulong)_log.Count)));
+            _history.Terms.Advance(new LogCursor(RemoteTerm, new LogIndex((ulong)_log.Count)));
             if (Apply(State, _history, command) is { } marker)
                 _merge?.OnMarker(marker, _history.Merged);
             else

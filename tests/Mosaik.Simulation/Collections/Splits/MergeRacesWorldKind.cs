@@ -25,6 +25,10 @@ internal sealed class MergeRacesWorldKind : IWorld
         ("a key that was changed back supersedes its first change in a later merge", static () => MergeUndoneChangeTwice() == 0),
         ("a merge that continues on both sides of a new partition appends once", static () => MergeOnBothSides() == 1),
         ("a pending change is dropped when another member announces that it was undone", static () => MergeUndoneChangeOfLaggingMember() == 0),
+        ("a merge that cannot order two values is reported as incomplete", static () => !IsCompleteWithoutLog(isFirst: false)),
+        ("a first merge is complete without the winning log", static () => IsCompleteWithoutLog(isFirst: true)),
+        ("a member accepts how a finished merge has resolved a conflict", static () => MergeRepeatedRemoval(isRemoverFirst: true) == 0),
+        ("a removal that found the key absent is not undone by another member", static () => MergeRepeatedRemoval(isRemoverFirst: false) == 0),
     ];
 
     public string Name => "collections/merge-races";
@@ -52,6 +56,30 @@ internal sealed class MergeRacesWorldKind : IWorld
         register.Commit([Clear, .. register.Merged(new(MergeFixture.LocalTerm, 3), Put), Clear]);
         register.Start([Clear, Put], fork: 1, compacted, hasIds);
         return register.Finish();
+    }
+
+    private static bool IsCompleteWithoutLog(bool isFirst)
+    {
+        var register = Register();
+        register.Commit([.. isFirst ? [Put] : register.Merged(new(MergeFixture.LocalTerm, 1), Put), Clear]);
+        register.Start([Put], hasRemoteLog: false);
+        return register.Merge.Report.IsComplete;
+    }
+
+    /// <summary>Two members of one side fetch their snapshots before and after a remote removal. The first one then repeats that removal.</summary>
+    private static int MergeRepeatedRemoval(bool isRemoverFirst)
+    {
+        var (remover, other) = (Register(), Register());
+        remover.Commit(Put);
+        remover.Start([Put]);
+        remover.Commit(Clear);
+        remover.Write(Clear);
+        other.Commit(remover.Commands);
+        other.Start([Put]);
+        var (first, second) = isRemoverFirst ? (remover, other) : (other, remover);
+        first.Finish();
+        second.Commit(first.Commands.Skip(second.Commands.Count()));
+        return second.Finish();
     }
 
     private static int MergeRemovedElement()

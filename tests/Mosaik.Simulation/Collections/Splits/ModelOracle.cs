@@ -10,7 +10,7 @@ namespace Mosaik.Simulation.Collections.Splits;
 
 /// <summary>
 /// Checks a group without Rust members against the <see cref="CausalModel"/>. It builds the tree of all logs from the entries that members
-/// apply, and tracks which writes each member knows. It reads neither the versions nor the fork points that the members compute.
+/// apply, and tracks which writes each member knows. It reads what a member has retained, but not its versions or fork points.
 /// </summary>
 internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOracle
 {
@@ -24,9 +24,6 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
 
     // Writes that were on the disk of a member when it crashed.
     private BigInteger _durable;
-
-    // Writes that a merge had to order without the log entries that it needs (docs/merging.md#when-the-log-is-not-retained).
-    private BigInteger _unretained;
 
     // The last index up to which some member has only a snapshot, because it joined or restarted there, or its leader did.
     private ulong _horizon;
@@ -54,7 +51,9 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
 
             // A call that found its value already in the state changes nothing there, but it still replaces what its caller saw.
             var write = entry.Write ?? _model.Add(key, value, BigInteger.Zero);
-            write.Past |= known;
+
+            // Only a merge without its base reduces what a member knows. The member then has no version to send with a waiting call.
+            write.Past |= known & member.Known;
             member.Known |= write.Bit;
         };
     }
@@ -75,11 +74,9 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
 
     private void Check(string invariant, string where, ulong key, ulong value, BigInteger known)
     {
-        if (_model.Allowed(key, known & ~_unretained) is var allowed && !allowed.Contains(value))
+        if (_model.Allowed(key, known) is var allowed && !allowed.Contains(value))
             world.Fail(invariant, $"{where} has {key}={value}, but the model allows only {string.Join(", ", allowed)} (0 is absent)");
     }
-
-    private bool CanOrderByValue(ulong key, ulong value) => plan.HasOneWriter(key) && value != CausalModel.Absent && plan.Subject is not SetSubject;
 
     private Dictionary<ulong, ulong> StateOf(Tree<StoredItem> items) => plan.Decode(items).Distinct().ToDictionary();
 
@@ -110,7 +107,7 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
         if (marker is not null)
         {
             var sender = Array.Find(_members, m => m?.Id == marker.Member);
-            if (marker.Kind == MergeMarkerKind.Done && sender is { Merge.Report.IsComplete: true } && entry.Log.Contains(sender.Head))
+            if (marker.Kind == MergeMarkerKind.Done && sender is { Merge.Report.HasAllChanges: true } && entry.Log.Contains(sender.Head))
                 entry.Writes |= sender.RolledBack;
             world.Log($"n{member.Node} commits {cursor}: {marker.Kind} of n{sender?.Node}");
         }
@@ -148,44 +145,79 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
         var isFirst = member.Merge is not { IsFinished: false }
             && !losing.Concat(remote.Log.TakeWhile(e => e != fork)).Any(static e => e.IsOfMerge);
         var known = member.Known | remote.Writes;
-        world.Log($"n{member.Node} merges from {fork.Cursor}: first {isFirst}, complete {merge.Report.IsComplete}, both logs {merge.HasBothLogs}");
+        var (report, replay) = (merge.Report, merge.Replay);
+        world.Log($"n{member.Node} merges from {fork.Cursor}: first {isFirst}, base {report.HasAllChanges}, ordered {report.IsOrdered}");
 
-        // Members must retain what a merge needs. Even a short log retains the state at the fork point, which suffices for a first merge.
+        // A limit applies only if the member reports it, and a join, a restart or a short log explains it. Even a short log retains the
+        // state at the fork point, which suffices for a first merge.
         var isBeforeHorizon = fork.Cursor.Index.Value < _horizon;
-        var isMissingState = !merge.Report.IsComplete && (isBeforeHorizon || (plan.OutgrowsTheLog && !isFirst));
-        var isMissingLog = !merge.HasBothLogs && !isFirst && (isBeforeHorizon || plan.OutgrowsTheLog) && plan.Subject is not VecSubject;
-        if (isBeforeHorizon && !merge.HasBothLogs)
+        var isExplained = isBeforeHorizon || (plan.OutgrowsTheLog && !isFirst);
+        var isMissingState = !report.HasAllChanges && isExplained;
+        var isMissingLog = !report.IsOrdered && !replay.HasBothLogs && !isFirst && isExplained;
+        if (isBeforeHorizon && !replay.HasBothLogs)
             _horizon = Math.Max(_horizon, remote.Cursor.Index.Value);
-        if (isMissingState)
-        {
-            // The member has reported that it cannot merge its log. The other members of its side still must.
-            world.Faults.Count(FaultKind.MergeWithoutBase);
-            _durable &= ~member.Known | remote.Writes;
-            member.Known = remote.Writes;
-        }
+        CountOnce(FaultKind.MergeWithoutBase, isMissingState);
+        CountOnce(FaultKind.MergeWithoutLog, isMissingLog);
 
-        if (isMissingLog)
-        {
-            world.Faults.Count(FaultKind.MergeWithoutLog);
-            _unretained |= known & ~fork.Writes & ~_model.WritesWhere(CanOrderByValue);
-        }
-
-        if (isMissingState || isMissingLog || merge is not KeyedMerge keyed)
-            return;
-        var result = StateOf(keyed.Preview(0).Items);
+        var start = isMissingState ? member.Head.Log.First(e => e.Cursor.Index.Value <= replay.BaseIndex) : fork;
+        var local = member.Merge is KeyedMerge { IsFinished: false } unfinished ? StateOf(unfinished.Preview(0).Items) : member.Head.State;
+        var result = merge is KeyedMerge keyed ? StateOf(keyed.Preview(0).Items) : local;
         var conflicts = 0;
         foreach (var key in _model.Keys)
         {
-            var value = result.GetValueOrDefault(key);
+            var (mine, value) = (local.GetValueOrDefault(key), result.GetValueOrDefault(key));
+            List<ulong> history = [mine, .. losing.TakeWhile(e => e != start).Append(start).Select(e => e[key])];
+            var isOnBothSides = HasChanged(key, member.Head, member.Known) && HasChanged(key, remote, remote.Writes);
+
+            // The member cannot merge what precedes its first state, or record a lost conflict. The other members of its side still must.
+            if (isMissingState && (HasChanged(key, start, start.Writes) || value != mine))
+                Forget(member, member.Known & _model.MaskOf(key) & ~remote.Writes);
+            if (merge is not KeyedMerge)
+                continue;
+            if (isMissingLog && isOnBothSides && IsChoiceByValue(history, remote[key], value, replay))
+            {
+                CountOnce(FaultKind.MergeOutOfOrder, !isMissingState && !_model.Allowed(key, known).Contains(value));
+                member.Known |= _model.AddChoice(key, value);
+            }
+
             _model.OnResolved(key, known, value);
-            var expected = CausalModel.ThreeWay(fork[key], [.. losing.Append(fork).Select(e => e[key])], remote[key]);
-            if (isFirst && merge.HasBothLogs && value != expected)
+            var expected = CausalModel.ThreeWay(start[key], history, remote[key]);
+            var isInGap = replay.ContiguousAfter > start.Cursor.Index.Value && value == CausalModel.ThreeWay(start[key], [mine], remote[key]);
+            if (isFirst && report.IsOrdered && value != expected && !isInGap)
                 world.Fail("three-way", $"n{member.Node} merges {key} to {value} instead of {expected}");
-            conflicts += member.Head[key] != fork[key] && member.Head[key] != value ? 1 : 0;
+            conflicts += mine != start[key] && mine != value ? 1 : 0;
         }
 
-        if (isFirst && merge.Report.Conflicts.Count != conflicts)
-            world.Fail("told", $"n{member.Node} reports {merge.Report.Conflicts.Count} conflicts instead of {conflicts}");
+        if (isFirst && report.Conflicts.Count != conflicts)
+            world.Fail("told", $"n{member.Node} reports {report.Conflicts.Count} conflicts instead of {conflicts}");
+
+        bool HasChanged(ulong key, Entry head, BigInteger writes) =>
+            !(writes & ~fork.Writes & _model.MaskOf(key)).IsZero || head.Log.TakeWhile(e => e != fork).Any(e => e[key] != fork[key]);
+    }
+
+    /// <summary>
+    /// Whether the values alone justify a result. The local value replaces only a removal or an earlier local value. It must replace an
+    /// earlier local value that only one write can have produced, unless the local log has a gap.
+    /// </summary>
+    private bool IsChoiceByValue(List<ulong> local, ulong remote, ulong result, Replay replay)
+    {
+        if (result != remote)
+            return result == local[0] && (remote == CausalModel.Absent || local.Contains(remote));
+        var isUnique = remote != CausalModel.Absent && plan.Subject is not SetSubject;
+        return result == local[0] || !isUnique || !local.Contains(remote) || replay.ContiguousAfter > replay.BaseIndex;
+    }
+
+    private void Forget(Member member, BigInteger writes)
+    {
+        _durable &= ~writes;
+        member.Known &= ~writes;
+    }
+
+    // The totals of a sweep are thus numbers of seeds.
+    private void CountOnce(FaultKind kind, bool hasOccurred)
+    {
+        if (hasOccurred && world.Faults[kind] == 0)
+            world.Faults.Count(kind);
     }
 
     /// <summary>A committed entry, with the state after it.</summary>

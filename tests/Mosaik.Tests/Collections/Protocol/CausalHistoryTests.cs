@@ -30,9 +30,9 @@ public sealed class CausalHistoryTests
             int Grow(CausalHistory history, int terms, bool mayContinue)
             {
                 if (mayContinue && !history.Terms.Last.Term.IsZero)
-                    history.Advance(new LogCursor(history.Terms.Last.Term, new LogIndex(history.Terms.Last.Index.Value + (ulong)random.Next(5))));
+                    history.Terms.Advance(new LogCursor(history.Terms.Last.Term, new LogIndex(history.Terms.Last.Index.Value + (ulong)random.Next(5))));
                 for (var i = 0; i < terms; i++)
-                    history.Advance(new LogCursor(new Term(++term), new LogIndex(history.Terms.Last.Index.Value + 1 + (ulong)random.Next(5))));
+                    history.Terms.Advance(new LogCursor(new Term(++term), new LogIndex(history.Terms.Last.Index.Value + 1 + (ulong)random.Next(5))));
                 return terms;
             }
         }
@@ -47,8 +47,8 @@ public sealed class CausalHistoryTests
         ulong term, ulong index, string ends, bool hasMerged)
     {
         var (own, entries) = (CausalHistory.Since(LogCursor.Zero), new VersionVector(new EntryId(5, 300)));
-        own.Advance(new LogCursor(Term.One, new LogIndex(10)));
-        own.Advance(new LogCursor(new Term(7), new LogIndex(20)));
+        own.Terms.Advance(new LogCursor(Term.One, new LogIndex(10)));
+        own.Terms.Advance(new LogCursor(new Term(7), new LogIndex(20)));
         own.OnMarker(new MergeMarker(MergeMarkerKind.Done, Member, entries), 15);
 
         var theirs = CausalHistory.Read(own.Towards(new LogCursor(new Term(term), new LogIndex(index))).Encode().Span)!;
@@ -98,6 +98,11 @@ public sealed class CausalHistoryTests
         var suffix = new LogSuffix(10, [new LogEntry(new Term(7), new byte[] { 1, 1, 5 }), new LogEntry(anchor.Term, new byte[] { 0 })]).Encode().ToArray();
         Assert.Equal([2, 7, 3, 1, 1, 5, 9, 1, 0], suffix);
         Assert.Equal((10UL, 2), LogSuffix.Read(suffix, anchor) is { } read ? (read.Fork, read.Entries.Count) : default);
+        suffix = (LogSuffix.Read(suffix, anchor)! with { Undo = [[1, 1, 6]] }).Encode().ToArray();
+        Assert.Equal([2, 7, 3, 1, 1, 5, 9, 1, 0, 1, 3, 1, 1, 6], suffix);
+        Assert.Equal([1, 1, 6], Assert.Single(LogSuffix.Read(suffix, anchor)!.Undo!));
+        Assert.Null(LogSuffix.Read(suffix.AsSpan(..^1), anchor));
+        Assert.False(new LogSuffix(0, []) { Undo = [[1]] }.IsWellFormed(core));
         Assert.Null(LogSuffix.Read(suffix, new LogCursor(anchor.Term, LogIndex.One)));
         for (var i = 0; i < 100_000; i++)
         {
@@ -115,7 +120,7 @@ public sealed class CausalHistoryTests
         var (history, entries, random) = (CausalHistory.Since(LogCursor.Zero), new VersionVector(), new Random(2));
         for (var i = 1UL; i < 6; i++)
         {
-            history.Advance(new LogCursor(new Term(i << 20), new LogIndex(i * 100)));
+            history.Terms.Advance(new LogCursor(new Term(i << 20), new LogIndex(i * 100)));
             entries = VersionVector.Union(entries, new(new EntryId(i, i * 1000)));
         }
 

@@ -68,6 +68,15 @@ public sealed class KeyedMergeTests
     }
 
     [Fact]
+    public void A_checkpoint_is_not_sent_if_its_undo_commands_are_too_large()
+    {
+        _cell.Commit(Put(new string('x', LogSuffix.MaxBytes / 2)));
+        var checkpoint = _cell.State.FreezeItems();
+        Assert.NotNull(new LogSuffix(1, []).WithUndo(_cell.State, default, checkpoint));
+        Assert.Null(new LogSuffix(1, [new LogEntry(Term.One, _cell.Commands.First())]).WithUndo(_cell.State, default, checkpoint));
+    }
+
+    [Fact]
     public void A_fork_point_after_the_end_of_the_log_violates_an_invariant() =>
         Assert.Throws<InvariantException>(() => new MergeScope(CausalHistory.Since(LogCursor.Zero), null, null, null, LogIndex.One, null));
 

@@ -35,8 +35,6 @@ internal sealed class CausalHistory(TermHistory terms)
             : null;
     }
 
-    public void Advance(LogCursor last) => terms.Advance(last);
-
     public void OnMarker(MergeMarker marker, ulong index)
     {
         LastMarker = index;

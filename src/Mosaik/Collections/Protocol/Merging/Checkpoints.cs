@@ -17,7 +17,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     private static readonly TimeSpan LongestPartition = TimeSpan.FromDays(7);
     private static readonly TimeSpan GracePeriod = TimeSpan.FromMinutes(1);
 
-    private readonly List<Checkpoint> _all = [new(CollectionState.Empty, TimeSpan.MinValue)];
+    private List<Checkpoint> _all = [new(CollectionState.Empty, TimeSpan.MinValue)];
     private long _bytesAtNewest;
 
     /// <summary>Takes a checkpoint if one is due, and saves the entries of pinned checkpoints before the log is compacted.</summary>
@@ -31,7 +31,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         }
 
         for (var i = 0; i < _all.Count && _all[i].Index < pruned.Value; i++)
-            _all[i].Saved ??= _all[i].PinnedUntil > now ? Between(log, _all[i].Index, state.Revision) : [];
+            _all[i].Saved ??= _all[i].PinnedUntil > now ? Entries(_all[i].Index, state.Revision, log) : [];
         Expire(now);
     }
 
@@ -74,33 +74,50 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
 
         // Further sides may follow, whose members this node has never met.
         _all.LastOrDefault()?.Pin(default, now + GracePeriod);
-        List<(Checkpoint Checkpoint, List<LogEntry> Entries)> kept = [];
+        List<Checkpoint> kept = [];
         foreach (var checkpoint in _all.Where(c => c.PinnedUntil > now))
         {
             // A checkpoint that can be replayed from the previous one passes its pins to that one.
-            if (kept is [.., var (earlier, known)] && earlier.Index + (ulong)known.Count >= shared)
+            if (kept is [.., { Saved: { } saved } earlier] && earlier.Index + (ulong)saved.Count >= shared)
             {
                 foreach (var (peer, until) in checkpoint.Pins.Where(k => !(earlier.Pins.TryGetValue(k.Key, out var own) && own > k.Value)))
                     earlier.Pin(peer, until);
+                continue;
             }
-            else
-            {
-                kept.Add((checkpoint, Entries(checkpoint.Index, shared, log, options.RetainedBytes)));
-            }
-        }
 
-        _all.Clear();
-        foreach (var (checkpoint, entries) in kept)
-        {
+            var entries = Entries(checkpoint.Index, shared, log, options.RetainedBytes);
             checkpoint.Saved = checkpoint.Index + (ulong)entries.Count == shared ? [.. entries, .. following] : entries;
-            _all.Add(checkpoint);
+            kept.Add(checkpoint);
         }
 
+        _all = kept;
         Expire(now);
     }
 
+    /// <summary>Pins the checkpoint that this node has received on joining. It does not know which members are unreachable, or when they return.</summary>
+    public void Inherit(CollectionState state, LogSuffix following, PeerId self, TimeSpan now)
+    {
+        _all = [new(state, TimeSpan.MinValue) { Saved = following.Entries }];
+        _all[0].Pin(self, now + LongestPartition);
+    }
+
+    /// <summary>The states that are pinned for other members than a given one, the oldest first.</summary>
+    public IEnumerable<CollectionState> PinnedForOthers(PeerId peer, TimeSpan now) =>
+        _all.Where(c => c.Pins.Any(pin => pin.Key != peer && pin.Value > now)).Select(static c => c.State);
+
+    /// <summary>The entries in a range; null if they are not all retained, or are too large to send.</summary>
+    public LogSuffix? Suffix(ulong after, ulong last, ILogStore log) =>
+        Entries(after, last, log, LogSuffix.MaxBytes) is [_, ..] entries && after + (ulong)entries.Count == last ? new(after, entries) : null;
+
+    /// <summary>The retained segments from an index on, possibly with gaps between them. The last one is the current state.</summary>
+    public List<RetainedRange> From(ulong index, ILogStore log, CollectionState state)
+    {
+        var ranges = _all.Select((c, i) => (c.State, Next: i + 1 < _all.Count ? _all[i + 1].Index : state.Revision)).Where(c => c.Next > index);
+        return [.. ranges.Select(c => new RetainedRange(c.State, Entries(c.State.Revision, c.Next, log))).Where(r => r.End >= index), new(state, [])];
+    }
+
     /// <summary>The entries in a range, from the log or from pinned checkpoints. The list stops at a gap or at the size limit.</summary>
-    public List<LogEntry> Entries(ulong after, ulong last, ILogStore log, long maxBytes)
+    private List<LogEntry> Entries(ulong after, ulong last, ILogStore log, long maxBytes = long.MaxValue)
     {
         var entries = new List<LogEntry>();
         for (var index = after + 1; index <= last && Find(index, log) is { } entry && (maxBytes -= LogSuffix.SizeOf(entry)) >= 0; index++)
@@ -108,40 +125,8 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         return entries;
     }
 
-    /// <summary>The retained segments from an index on, possibly with gaps between them. The last one is the current state.</summary>
-    public List<RetainedRange> From(ulong index, ILogStore log, CollectionState state)
-    {
-        var segments = new List<RetainedRange>();
-        for (var i = 0; i < _all.Count; i++)
-        {
-            var (checkpoint, next) = (_all[i], i + 1 < _all.Count ? _all[i + 1].Index : state.Revision);
-            var end = Math.Min(next, checkpoint.Index + (ulong?)checkpoint.Saved?.Count ?? next);
-            if (next > index && end >= index)
-            {
-                segments.Add(new RetainedRange(
-                    checkpoint.State, checkpoint.Saved?.Take((int)(end - checkpoint.Index)).ToList() ?? Between(log, checkpoint.Index, end)));
-            }
-        }
-
-        segments.Add(new RetainedRange(state, []));
-        return segments;
-    }
-
-    private static IReadOnlyList<LogEntry> Between(ILogStore log, ulong before, ulong last) =>
-        last > before && before >= log.Available.Start.Value ? log.GetRange(LogRange.Of(before + 1, last)) : [];
-
-    private LogEntry? Find(ulong index, ILogStore log)
-    {
-        if (log.TryGet(new LogIndex(index), out var entry))
-            return entry;
-        foreach (var checkpoint in _all)
-        {
-            if (checkpoint.Saved is { } saved && index > checkpoint.Index && index - checkpoint.Index <= (ulong)saved.Count)
-                return saved[(int)(index - checkpoint.Index - 1)];
-        }
-
-        return null;
-    }
+    private LogEntry? Find(ulong index, ILogStore log) => log.TryGet(new LogIndex(index), out var entry) ? entry
+        : _all.Find(c => index > c.Index && index - c.Index <= (ulong?)c.Saved?.Count) is { } pinned ? pinned.Saved?[(int)(index - pinned.Index - 1)] : null;
 
     private void Repin(PeerId peer, TimeSpan until)
     {

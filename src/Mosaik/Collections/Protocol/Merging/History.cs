@@ -58,7 +58,7 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
     public CollectionState OnState(CollectionState state, Term term)
     {
         Invariant.Always(state.Revision > _state.Revision, "only a snapshot rolls a collection back");
-        CausalHistory.Advance(new LogCursor(term, new LogIndex(state.Revision)));
+        CausalHistory.Terms.Advance(new LogCursor(term, new LogIndex(state.Revision)));
         return SetState(state);
     }
 
@@ -113,12 +113,13 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
         : remote is null ? null
         : CausalHistory.Terms.LastShared(remote.Terms);
 
-    /// <summary>The entries between a fork point and a snapshot; null if they are not all retained, or are too large to send.</summary>
-    public LogSuffix? SuffixBetween(ISyncHost host, LogIndex fork, LogIndex anchor)
-    {
-        var entries = Checkpoints.Entries(fork.Value, anchor.Value, host.Log, LogSuffix.MaxBytes);
-        return fork < anchor && (ulong)entries.Count == anchor.Value - fork.Value ? new LogSuffix(fork.Value, entries) : null;
-    }
+    /// <summary>The suffix for an offer. A joining member has no fork point, and receives the oldest checkpoint that a merge may still need.</summary>
+    public LogSuffix? SuffixFor(ISyncHost host, PeerId requester, LogIndex? fork, LogIndex anchor, Tree<StoredItem> items) =>
+        fork is { } index ? Checkpoints.Suffix(index.Value, anchor.Value, host.Log)
+        : !host.IsLeader || host.IsMixed ? null
+        : Checkpoints.PinnedForOthers(requester, host.Now)
+            .Select(state => Checkpoints.Suffix(state.Revision, anchor.Value, host.Log)?.WithUndo(createCore(), items, state.Items))
+            .FirstOrDefault(static suffix => suffix is not null);
 
     /// <summary>Plans the installation of a fetched snapshot. <paramref name="bound"/> is the leader's upper bound of the fork point.</summary>
     public Installation Prepare(ISyncHost host, Tree<StoredItem> items, SnapshotOffer offer, UniqueId? lineage, LogCursor? bound)
@@ -130,19 +131,16 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
         var (shared, isExact) = found is null || host.IsMixed ? Estimator.Estimate(host, CausalHistory, remote, found, bound) : (found, true);
         var rolledBackTo = host.KeptBefore(offer.Anchor, lineage, shared)?.Index;
         var fork = rolledBackTo ?? host.Committed.Index;
-        var suffix = offer.Suffix?.Fork == fork.Value ? offer.Suffix : null;
+        var suffix = host.Committed.Index.IsZero && offer.Suffix?.Undo is not null ? offer.Suffix : offer.Suffix?.After(fork.Value);
         Merge? merge = null;
         if (rolledBackTo is not null || ActiveMerge is not null)
         {
             var identified = Estimator.AreUnique(host, CausalHistory, fork.Next) ? remote : null;
-            var scope = new MergeScope(CausalHistory, host.LineageToSend, identified, lineage, fork, ActiveMerge?.Scope)
-            {
-                IsMixed = host.IsMixed,
-                IsForkExact = isExact || rolledBackTo is null,
-                Superseded = fork < _lastValueMerge.Anchor ? _lastValueMerge.Superseded : [],
-            };
-            var replay = new Replay(createCore(), scope, Checkpoints.From(fork.Value, host.Log, _state), offer.Suffix);
+            var scope = new MergeScope(CausalHistory, host.LineageToSend, identified, lineage, fork, ActiveMerge?.Scope) { IsMixed = host.IsMixed };
+            var replay = new Replay(createCore(), scope, Checkpoints.From(fork.Value, host.Log, _state), suffix ?? offer.Suffix);
             merge = Merge.Create(createCore(), self, scope, replay);
+            merge.Report.HasAllChanges = isExact || rolledBackTo is null;
+            (merge as KeyedMerge)?.Superseded.UnionWith(fork < _lastValueMerge.Anchor ? _lastValueMerge.Superseded : []);
         }
 
         return new Installation(items, merge?.Compare(_state, items, ActiveMerge) ?? [])
@@ -159,7 +157,10 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
     {
         Invariant.Always(installation.Merge is not null || ActiveMerge is null, "a snapshot does not discard a merge in progress");
         Estimator.OnReplaced(anchor, isSameHistory: installation.Merge is null && !host.Committed.Index.IsZero);
-        Checkpoints.Rewind(installation.ConfirmedSuffix, host.Log, host.Now);
+        if (installation.ConfirmedSuffix is { Undo: not null } suffix)
+            Checkpoints.Inherit(suffix.StateAtFork(createCore(), installation.Items), suffix, self, host.Now);
+        else
+            Checkpoints.Rewind(installation.ConfirmedSuffix, host.Log, host.Now);
     }
 
     /// <summary>Records an installed snapshot, and starts its merge. Returns the state that readers see.</summary>

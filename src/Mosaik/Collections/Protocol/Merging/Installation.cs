@@ -30,12 +30,9 @@ internal sealed class Installation(Tree<StoredItem> items, IEnumerable<int> step
     /// <summary>Runs one slice of the comparison. Returns true when it is complete.</summary>
     public bool TryFinish()
     {
-        for (var done = 0; done < StepsPerSlice; done += _steps.Current)
-        {
-            if (!_steps.MoveNext())
-                return true;
-        }
-
-        return false;
+        var done = 0;
+        while (done < StepsPerSlice && _steps.MoveNext())
+            done += _steps.Current;
+        return done < StepsPerSlice;
     }
 }

@@ -15,11 +15,9 @@ internal sealed class KeyVersions
     private readonly Dictionary<ulong, (EntryId[] Writes, bool IsStale)> _announced = [];
 
     /// <summary>The keys in the order in which they were added.</summary>
-    public IEnumerable<KeyValuePair<ulong, KeyState>> All => _keys;
+    public IReadOnlyDictionary<ulong, KeyState> All => _keys;
 
     public KeyState this[ulong key] => CollectionsMarshal.GetValueRefOrAddDefault(_keys, key, out _) ??= new KeyState();
-
-    public KeyState? Find(ulong key) => _keys.GetValueOrDefault(key);
 
     /// <summary>The version that an entry transfers, and whether the log had superseded it; null if the entry is a new write.</summary>
     public (EntryId[] Writes, bool IsStale)? AnnouncedFor(AppliedEntry entry, ulong key) =>
@@ -42,10 +40,8 @@ internal sealed class KeyVersions
     public void OnWritten(AppliedEntry entry, ulong id, StoredItem key)
     {
         var state = this[id];
-        state.Key = key;
-        state.StaleChange = null;
+        (state.Key, state.StaleChange, state.IsFromApplication) = (key, null, !entry.IsTagged);
         state.SetOrigin(AnnouncedFor(entry, id)?.Writes[^1] ?? entry.Id);
-        state.IsFromApplication = !entry.IsTagged;
     }
 }
 

@@ -52,7 +52,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
                 _sentAhead.Add(IdOf(key));
         }
 
-        return batch.IsEmpty ? [] : [Announce(batch.Versions), .. batch.Commands];
+        return batch is { Commands: [], Versions: [] } ? [] : [Announce(batch.Versions), .. batch.Commands];
     }
 
     /// <summary>
@@ -89,7 +89,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
     /// <summary>Collects the superseded values. <paramref name="onEntry"/> receives each local entry after the fork point.</summary>
     protected IEnumerable<int> ReplayLocal(Merge? unfinished, Func<AppliedEntry, IEnumerable<int>> onEntry)
     {
-        foreach (var value in Scope.Superseded.Concat((unfinished as KeyedMerge)?.Superseded ?? []))
+        foreach (var value in (unfinished as KeyedMerge)?.Superseded ?? [])
         {
             Superseded.Add(value);
             yield return 1;
@@ -276,7 +276,5 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
         public long Bytes { get; set; }
 
         public bool IsFull => Math.Max(Commands.Count, Versions.Count) >= MaxBatchCount || Bytes >= MaxBatchBytes;
-
-        public bool IsEmpty => Commands.Count + Versions.Count == 0;
     }
 }

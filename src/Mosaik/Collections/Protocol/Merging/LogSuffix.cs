@@ -1,3 +1,4 @@
+using Mosaik.Collections.Persistent;
 using Mosaik.Groups;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -14,6 +15,10 @@ internal sealed record LogSuffix(ulong Fork, IReadOnlyList<LogEntry> Entries)
     public const int MaxBytes = 4 * 1024 * 1024;
 
     private const int Overhead = 16;
+    private const int MaxCount = MaxBytes / Overhead;
+
+    /// <summary>For a joining member: the commands that turn the snapshot into the state at <see cref="Fork"/>, which is a checkpoint.</summary>
+    public byte[][]? Undo { get; init; }
 
     public static int SizeOf(LogEntry entry) => entry.Bytes.Length + Overhead;
 
@@ -21,14 +26,37 @@ internal sealed record LogSuffix(ulong Fork, IReadOnlyList<LogEntry> Entries)
     public static LogSuffix? Read(ReadOnlySpan<byte> bytes, LogCursor anchor)
     {
         var reader = new PostcardReader(bytes);
-        var maxCount = (int)Math.Min(MaxBytes / Overhead, anchor.Index.Value);
+        var maxCount = (int)Math.Min(MaxCount, anchor.Index.Value);
         var entries = reader.ReadList(maxCount, static (ref r) => new LogEntry(new Term(r.ReadUInt64()), r.ReadBytes(MaxBytes).ToArray()), minItemBytes: 2);
-        return entries is [.., var last] && last.Term == anchor.Term ? new LogSuffix(anchor.Index.Value - (ulong)entries.Length, entries) : null;
+        var undo = reader.IsAtEnd ? null : reader.ReadList(MaxCount, static (ref r) => r.ReadBytes(MaxBytes).ToArray());
+        var isValid = reader.IsValid() && entries is [.., var last] && last.Term == anchor.Term;
+        return isValid ? new LogSuffix(anchor.Index.Value - (ulong)entries.Length, entries) { Undo = undo } : null;
+    }
+
+    public bool IsWellFormed(CollectionCore core) => Entries.All(e => core.IsWellFormed(e.Bytes.Span)) && (Undo ?? []).All(c => core.IsWellFormed(c));
+
+    /// <summary>The entries after an index; null if the suffix starts later.</summary>
+    public LogSuffix? After(ulong index) => index < Fork ? null : new(index, [.. Entries.Where((_, i) => Fork + (ulong)i >= index)]);
+
+    /// <summary>Adds the undo commands; null if they are too large. The state at index 0 needs none, and no command clears a <c>Once</c>.</summary>
+    public LogSuffix? WithUndo(CollectionCore core, Tree<StoredItem> snapshot, Tree<StoredItem> atFork)
+    {
+        long room = MaxBytes - Entries.Sum(SizeOf);
+        byte[][] undo = Fork == 0 ? [] : [.. core.Transform(snapshot, atFork, MaxCount).TakeWhile(c => (room -= c.Length + Overhead) >= 0)];
+        return room < 0 || (Fork > 0 && core is OnceCore) ? null : this with { Undo = undo };
+    }
+
+    public CollectionState StateAtFork(CollectionCore core, Tree<StoredItem> snapshot)
+    {
+        core.Load(Fork == 0 ? default : snapshot);
+        foreach (var command in Undo ?? [])
+            core.Apply(command);
+        return core.Freeze(Fork);
     }
 
     public ReadOnlyMemory<byte> Encode()
     {
-        var bytes = new byte[Overhead + Entries.Sum(SizeOf)];
+        var bytes = new byte[Overhead + Entries.Sum(SizeOf) + (Undo ?? []).Sum(static c => c.Length + Overhead)];
         var writer = new PostcardWriter(bytes);
         writer.WriteCount(Entries.Count);
         foreach (var entry in Entries)
@@ -37,6 +65,10 @@ internal sealed record LogSuffix(ulong Fork, IReadOnlyList<LogEntry> Entries)
             writer.WriteBytes(entry.Bytes.Span);
         }
 
+        if (Undo is not null)
+            writer.WriteCount(Undo.Length);
+        foreach (var command in Undo ?? [])
+            writer.WriteBytes(command);
         return bytes.AsMemory(0, writer.Position);
     }
 }

@@ -18,16 +18,12 @@ internal sealed class LogTimeline
 
     public void Record(TimeSpan now, LogCursor end, PeerId? leader)
     {
-        if (_ends is [.., var newest])
-        {
-            if (newest.End == end)
-                return;
-            if (newest.At.Ticks / Step.Ticks == now.Ticks / Step.Ticks && newest.Leader == leader)
-                _ends.RemoveAt(_ends.Count - 1);
-            else if (_ends.Count == MaxCount)
-                _ends.RemoveAt(0);
-        }
-
+        if (_ends.Count > 0 && _ends[^1].End == end)
+            return;
+        if (_ends is [.., var newest] && newest.At.Ticks / Step.Ticks == now.Ticks / Step.Ticks && newest.Leader == leader)
+            _ends.RemoveAt(_ends.Count - 1);
+        else if (_ends.Count == MaxCount)
+            _ends.RemoveAt(0);
         _ends.Add((now, end, leader));
     }
 

@@ -25,7 +25,6 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
     private TimeSpan? _takeoverAt;
     private bool _isInDoubt;
     private bool _hasProposedDone;
-    private Tree<StoredItem> _committed;
 
     public MergeScope Scope => scope;
 
@@ -33,20 +32,17 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
 
     public bool IsFinished { get; private set; }
 
-    /// <summary>Whether all entries of both logs since the fork point were available for the comparison.</summary>
-    public bool HasBothLogs => replay.HasRemoteLog && replay.ContiguousAfter <= scope.ForkIndex;
+    public Replay Replay => replay;
 
     /// <summary>Whether some changes are not committed yet.</summary>
     public abstract bool HasWork { get; }
 
     protected CollectionCore Core => core;
 
-    protected Replay Replay => replay;
-
     protected PeerId Self => self;
 
     /// <summary>The current state of the winning log.</summary>
-    protected Tree<StoredItem> Committed => _committed;
+    protected Tree<StoredItem> Committed { get; private set; }
 
     /// <summary>Whether another proposer may bring the same changes as this member, or earlier changes from the same log.</summary>
     protected bool IsShared { get; private set; } = scope.MayOverlap;
@@ -62,10 +58,10 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
     /// <summary>Determines the changes to propose, including those of an unfinished merge into the local log. Yields the cost of each step.</summary>
     public IEnumerable<int> Compare(CollectionState local, Tree<StoredItem> remote, Merge? unfinished)
     {
-        _committed = remote;
+        Committed = remote;
         foreach (var steps in FindChanges(local, unfinished))
             yield return steps;
-        Report.IsComplete = scope.IsForkExact && replay.IsBaseExact;
+        Report.HasAllChanges &= replay.IsBaseExact;
 
         // Entries without a net change still need a done marker, or a member that has only the first of them would merge those.
         IsFinished = !HasWork && scope.Missing.IsEmpty;
@@ -75,8 +71,8 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
     public void OnCommand(byte[] command, LogCursor cursor, Tree<StoredItem> items, bool isLedByRust)
     {
         var id = EntryId.Of(cursor.Term, cursor.Index.Value, scope.RemoteLineage);
-        var entry = new AppliedEntry(id, command, _committed, items, MergeMarker.IsTagged(core, command), null);
-        _committed = items;
+        var entry = new AppliedEntry(id, command, Committed, items, MergeMarker.IsTagged(core, command), null);
+        Committed = items;
         OnCommitted(entry, mayBeOfMerge: entry.IsTagged || isLedByRust);
     }
 
@@ -122,7 +118,7 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
         _hasProposedDone = true;
 
         // A member that may have missed changes must not stop other members from merging them.
-        return Mark(MergeMarkerKind.Done, Report.IsComplete ? scope.Missing : new());
+        return Mark(MergeMarkerKind.Done, Report.HasAllChanges ? scope.Missing : new());
     }
 
     /// <summary>Handles the outcome of the last proposal. A failed proposal may still be committed.</summary>
@@ -136,7 +132,7 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
     public void PostponeTakeover() => _takeoverAt = null;
 
     /// <summary>Discards the remaining changes, because a command exceeds the message size.</summary>
-    public void Abandon() => (IsFinished, Report.IsComplete) = (true, false);
+    public void Abandon() => (IsFinished, Report.HasAllChanges) = (true, false);
 
     /// <summary>Finishes this merge because the winning log was replaced in turn. The next merge reports for both.</summary>
     public void SupersedeBy(Merge next)

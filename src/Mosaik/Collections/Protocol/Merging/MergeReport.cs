@@ -15,11 +15,14 @@ internal sealed class MergeReport
     public CollectionState? Rearranged { get; set; }
 
     /// <summary>False if the member could not determine or propose all local changes.</summary>
-    public bool IsComplete { get; set; } = true;
+    public bool HasAllChanges { get; set; } = true;
+
+    /// <summary>False if the member lacked log entries that it needed to order the values of a key.</summary>
+    public bool IsOrdered { get; set; } = true;
+
+    public bool IsComplete => HasAllChanges && IsOrdered;
 
     public int ConflictCount => Conflicts.Count + (Rearranged is null ? 0 : 1);
-
-    public bool IsEmpty => Merged == 0 && ConflictCount == 0 && IsComplete;
 
     /// <summary>Records that another write has replaced a pending change.</summary>
     public void OnLost(StoredItem? pending, StoredItem? kept)
@@ -34,6 +37,7 @@ internal sealed class MergeReport
         Merged = Math.Max(Merged, earlier.Merged);
         Conflicts.InsertRange(0, earlier.Conflicts);
         Rearranged ??= earlier.Rearranged;
-        IsComplete &= earlier.IsComplete;
+        HasAllChanges &= earlier.HasAllChanges;
+        IsOrdered &= earlier.IsOrdered;
     }
 }

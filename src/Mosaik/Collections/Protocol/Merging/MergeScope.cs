@@ -31,6 +31,7 @@ internal sealed class MergeScope
         var claimed = local.LastMarker > fork.Value ? local.Claimed : open;
         var imported = VersionVector.Union(claimed, inherited);
         Overlaps = IsClaimed || imported.Overlaps(RemoteSeen) || imported.Overlaps(remote.Claimed);
+        NeedsVersions = unfinished is not null || (!Missing.IsEmpty && (Overlaps || Math.Max(local.LastMarker, remote.LastMarker) > ForkIndex));
     }
 
     public UniqueId? LocalLineage { get; }
@@ -70,12 +71,9 @@ internal sealed class MergeScope
     /// <summary>Whether such an overlap is known, or cannot be ruled out.</summary>
     public bool MayOverlap => Overlaps || IsMixed || Missing.IsEmpty;
 
+    /// <summary>Whether another merge has touched either log since the fork point. Otherwise, all changes are concurrent, and values suffice.</summary>
+    public bool NeedsVersions { get; }
+
     /// <summary>Whether the group has Rust members.</summary>
     public bool IsMixed { get; init; }
-
-    /// <summary>False if the fork point is an estimate.</summary>
-    public bool IsForkExact { get; init; } = true;
-
-    /// <summary>The superseded values of a <see cref="ValueMerge"/> that this member has made since the fork point.</summary>
-    public IEnumerable<UInt128> Superseded { get; init; } = [];
 }

@@ -16,7 +16,11 @@ internal sealed class Replay(CollectionCore core, MergeScope scope, List<Retaine
     /// <summary>The state at the merge base, or the first retained state after it. A later state merges fewer changes, but no wrong ones.</summary>
     public Tree<StoredItem> Base => _base?.Items ?? default;
 
-    public bool IsBaseExact => _base?.Revision == scope.BaseIndex;
+    public ulong BaseIndex => _base?.Revision ?? 0;
+
+    public bool IsBaseExact => BaseIndex == scope.BaseIndex;
+
+    public bool HasBothLogs => HasRemoteLog && ContiguousAfter <= scope.ForkIndex;
 
     /// <summary>The index after which the local log is retained without a gap.</summary>
     public ulong ContiguousAfter { get; } = local.Where((segment, i) => i == 0 || local[i - 1].End != segment.State.Revision).Last().State.Revision;

@@ -4,7 +4,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
 /// The exact merge, which orders the values of a key by their <see cref="KeyVersions"/>. An overwritten value does not return, and a write is
-/// discarded only in favor of a concurrent write. Values whose log entries are not retained count as concurrent.
+/// discarded only in favor of a concurrent write. Without the log entries, values count as concurrent, and the report says so.
 /// </summary>
 internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScope scope, Replay replay) : KeyedMerge(core, self, scope, replay)
 {
@@ -52,7 +52,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
     {
         foreach (var steps in ReplayLocal(unfinished, entry => entry.Id.Index > Replay.ContiguousAfter ? Track(_versions, entry) : []))
             yield return steps;
-        foreach (var (id, inherited) in (unfinished as VersionedMerge)?._versions.All ?? [])
+        foreach (var (id, inherited) in (unfinished as VersionedMerge)?._versions.All.AsEnumerable() ?? [])
         {
             var state = _versions[id];
             state.Key ??= inherited.Key;
@@ -63,12 +63,14 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
             yield return 1;
         }
 
-        foreach (var steps in Replay.Remote().SelectMany(entry => TrackRemote(entry).Append(entry.Steps)))
+        // Without the state at the fork point, the effects of commands are unknown. The markers still show what has been merged.
+        foreach (var steps in Replay.Remote().SelectMany(e => (Replay.HasRemoteLog || e.Marker is not null ? Track(_remote, e) : []).Append(e.Steps)))
             yield return steps;
+        Report.IsOrdered = Replay.HasBothLogs || !Scope.NeedsVersions;
         var keys = new List<StoredItem>();
         foreach (var (id, state) in _versions.All)
         {
-            if ((state.Key ?? _remote.Find(id)?.Key) is { } key)
+            if ((state.Key ?? _remote.All.GetValueOrDefault(id)?.Key) is { } key)
                 keys.Add(key);
             else if (!Array.TrueForAll(state.Seen, Scope.RemoteSeen.Has))
                 _unannounced.Add(id);
@@ -82,7 +84,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
     protected override StoredItem? Resolve(StoredItem key, StoredItem? local, StoredItem? remote)
     {
         var id = IdOf(key);
-        var (ours, theirs) = (_versions[id], _remote.Find(id) ?? new KeyState());
+        var (ours, theirs) = (_versions[id], _remote.All.GetValueOrDefault(id) ?? new KeyState());
         var stored = remote;
         local = ours.ValueOr(local);
         remote = theirs.ValueOr(remote);
@@ -116,9 +118,11 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
         if (_versions.AnnouncedFor(entry, IdOf(key)) is not var (writes, isStale))
             return base.IsStale(entry, key, value);
 
-        // A write that the application has made during the merge also wins over concurrent values.
-        var state = _versions[IdOf(key)];
-        return isStale || ((state.IsFromApplication || Scope.LocalSeen.Has(writes[^1])) && !state.Origin.IsIn(writes) && !Scope.RemoteSeen.Has(state.Origin));
+        // A write that the application has made during the merge also wins over concurrent values. It wins over the local log even if the
+        // sender has seen it, because a local call may have repeated it, which leaves no trace in the versions.
+        var (state, isLocal) = (_versions[IdOf(key)], Scope.LocalSeen.Has(writes[^1]));
+        return isStale || (state.IsFromApplication && isLocal)
+            || ((state.IsFromApplication || isLocal) && !state.Origin.IsIn(writes) && !Scope.RemoteSeen.Has(state.Origin));
     }
 
     protected override void Accept(AppliedEntry entry, StoredItem key, StoredItem? value)
@@ -134,9 +138,10 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
 
     protected override bool DropMerged(VersionVector merged) => base.DropMerged(merged) && _unannounced.Count == 0;
 
-    // With both logs, the versions have already shown what the other member has merged.
-    protected override bool IsCovered(StoredItem key, VersionVector merged) =>
-        !HasBothLogs && (merged.Covers(Scope.Missing) || (_versions[IdOf(key)].Origin is { Index: > 0 } origin && merged.Has(origin)));
+    // With both logs, the versions have already shown what the other member has merged, but not how it has resolved a conflict.
+    protected override bool IsCovered(StoredItem key, VersionVector merged) => _versions[IdOf(key)].Origin is var origin && Replay.HasBothLogs
+        ? merged.Has(origin) && !Scope.RemoteSeen.Has(origin) && _remote[IdOf(key)] is { IsFromApplication: true } theirs && !Scope.LocalSeen.Has(theirs.Origin)
+        : merged.Covers(Scope.Missing) || (origin.Index > 0 && merged.Has(origin));
 
     protected override List<byte[]> NextBatch()
     {
@@ -178,9 +183,6 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
     }
 
     private KeyVersion VersionOf(ulong id) => new(id, _versions[id].EndingWith(_versions[id].Origin));
-
-    // Without the state at the fork point, the effects of commands are unknown. The markers still show what has been merged.
-    private IEnumerable<int> TrackRemote(AppliedEntry entry) => Replay.HasRemoteLog || entry.Marker is not null ? Track(_remote, entry) : [];
 
     private IEnumerable<int> Track(KeyVersions versions, AppliedEntry entry)
     {

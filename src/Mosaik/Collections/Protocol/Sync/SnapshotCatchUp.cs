@@ -51,7 +51,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         // A Rust leader reports only the end of its log. All that it appends later has its own term.
         if (!leader.IsExtended)
             _shared = first.Previous;
-        _awaitsBetter = replica.History is not null && !host.Committed.Index.IsZero && (leader.IsExtended || MayHearOfParting());
+        _awaitsBetter = replica.History is not null && (leader.IsExtended || (!host.Committed.Index.IsZero && MayHearOfParting()));
         SnapshotBytes = 0;
         _firstTarget = Buffered.Target.Index;
     }
@@ -139,7 +139,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
 
     private bool OnOffer(BondView sender, SnapshotMessage.Offer offer)
     {
-        if (offer.Suffix?.Entries.All(entry => _replica.Core.IsWellFormed(entry.Bytes.Span)) == false)
+        if (offer.Suffix?.IsWellFormed(_replica.Core) == false)
             return false;
         var isOfThisLog = offer.Anchor.Term == Host.Term || sender.Peer == Leader.Peer;
         if (!isOfThisLog || !IsUsable(offer.Anchor)

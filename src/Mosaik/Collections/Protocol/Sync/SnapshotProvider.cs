@@ -77,7 +77,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             if (!bond.IsExtended && !CanServeRust(snapshot, bond))
                 continue;
             snapshot.IsForRust |= !bond.IsExtended;
-            var suffix = _forks.Remove(requester, out var fork) ? replica.History?.SuffixBetween(host, fork, anchor.Index) : null;
+            var suffix = replica.History?.SuffixFor(host, requester, _forks.Remove(requester, out var fork) ? fork : null, anchor.Index, items);
             Offer(requester, snapshot, voters, bond.IsExtended ? history : null, suffix);
         }
     }
