@@ -10,6 +10,7 @@ namespace Mosaik.Simulation.Collections.Splits;
 internal sealed class MergeRacesWorldKind : IWorld
 {
     private const ulong ThirdSide = 5;
+    private const ulong LaterSide = 11;
 
     private static readonly byte[] Put = RegisterCommands<string>.Put("job");
     private static readonly byte[] Clear = RegisterCommands<string>.Empty(default);
@@ -29,6 +30,9 @@ internal sealed class MergeRacesWorldKind : IWorld
         ("a first merge is complete without the winning log", static () => IsCompleteWithoutLog(isFirst: true)),
         ("a member accepts how a finished merge has resolved a conflict", static () => MergeRepeatedRemoval(isRemoverFirst: true) == 0),
         ("a removal that found the key absent is not undone by another member", static () => MergeRepeatedRemoval(isRemoverFirst: false) == 0),
+        ("a value of an interrupted merge that has lost a conflict does not return", static () => MergeLostConflictTwice() == 0),
+        ("a write during a merge wins over a concurrent value", static () => MergeAfterRemoval(ThirdSide) == 0),
+        ("it does not win over a value from a log that has forked since", static () => MergeAfterRemoval(LaterSide) == 1),
     ];
 
     public string Name => "collections/merge-races";
@@ -80,6 +84,27 @@ internal sealed class MergeRacesWorldKind : IWorld
         first.Finish();
         second.Commit(first.Commands.Skip(second.Commands.Count()));
         return second.Finish();
+    }
+
+    private static int MergeLostConflictTwice()
+    {
+        var (first, second) = (Register(), Register());
+        var merged = first.Merged(new(ThirdSide, 1), Put);
+        first.Commit(RegisterCommands<string>.Put("winner"));
+        first.Start(merged);
+        first.Finish();
+        second.Commit(merged);
+        second.Start([.. first.Commands, Clear]);
+        return second.Finish();
+    }
+
+    private static int MergeAfterRemoval(ulong term)
+    {
+        var register = Register();
+        register.Start([Put]);
+        register.Write(Clear);
+        register.Commit(register.Merged(new(term, 9), Put));
+        return register.Finish();
     }
 
     private static int MergeRemovedElement()

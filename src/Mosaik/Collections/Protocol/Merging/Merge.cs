@@ -138,8 +138,7 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
     public void SupersedeBy(Merge next)
     {
         next.Report.Include(Report);
-        Report = new();
-        IsFinished = true;
+        (Report, IsFinished) = (new(), true);
     }
 
     protected abstract IEnumerable<int> FindChanges(CollectionState local, Merge? unfinished);

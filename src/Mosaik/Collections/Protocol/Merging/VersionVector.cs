@@ -73,6 +73,9 @@ internal readonly record struct EntryId(ulong Term, ulong Index)
         }
     }
 
+    /// <summary>Whether the log of another entry can contain this one. As a signed number, a lineage is less than every term.</summary>
+    public bool MayPrecede(EntryId other) => (long)Term <= (long)other.Term && Index < other.Index;
+
     /// <summary>Whether a list has this entry, or a later one of the same term.</summary>
     public bool IsIn(ReadOnlySpan<EntryId> entries)
     {

@@ -96,13 +96,12 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
         var isConflict = ReportOutcome(key, local, result, wasMerged: ours.Origin.IsIn(theirs.Seen));
         if (isConflict && !Replay.IsBaseExact)
             ours.Forget(); // a member that has the right base may find no conflict, and its command must not count as stale
-        else if (isConflict)
-            _conflicting.Add(id);
-        else if (StoredItem.AreSame(result, stored) && !ours.Seen.All(write => Scope.RemoteSeen.Has(write) || write.IsIn(theirs.Seen)))
+        else if (isConflict && Array.TrueForAll(ours.Seen, Scope.LocalSeen.Has))
+            _conflicting.Add(id); // the done marker covers these writes, unlike those that an interrupted merge has brought in
+        else if (isConflict || (StoredItem.AreSame(result, stored) && !ours.Seen.All(write => Scope.RemoteSeen.Has(write) || write.IsIn(theirs.Seen))))
             _unannounced.Add(id);
 
-        ours.Key = key;
-        ours.IsFromApplication = false;
+        (ours.Key, ours.IsFromApplication) = (key, false);
         if (!isLocal || ours.Seen.Length > 0)
         {
             var origin = !isLocal ? theirs.Origin : ours.Origin == default ? ours.Seen[^1] : ours.Origin;
@@ -121,8 +120,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
         // A write that the application has made during the merge also wins over concurrent values. It wins over the local log even if the
         // sender has seen it, because a local call may have repeated it, which leaves no trace in the versions.
         var (state, isLocal) = (_versions[IdOf(key)], Scope.LocalSeen.Has(writes[^1]));
-        return isStale || (state.IsFromApplication && isLocal)
-            || ((state.IsFromApplication || isLocal) && !state.Origin.IsIn(writes) && !Scope.RemoteSeen.Has(state.Origin));
+        var isConcurrent = state.IsFromApplication && !Array.Exists(writes, state.Origin.MayPrecede);
+        return isStale || (state.IsFromApplication && isLocal) || ((isConcurrent || isLocal) && !state.Origin.IsIn(writes) && !Scope.RemoteSeen.Has(state.Origin));
     }
 
     protected override void Accept(AppliedEntry entry, StoredItem key, StoredItem? value)
