@@ -5,4 +5,7 @@ internal interface IPoolWork : IThreadPoolWorkItem
 {
     /// <summary>Runs it, and nothing behind it.</summary>
     void Run();
+
+    /// <summary>Queues the work for another thread instead.</summary>
+    void Queue();
 }

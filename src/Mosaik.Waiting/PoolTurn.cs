@@ -53,6 +53,15 @@ internal static class PoolTurn
     /// </summary>
     public static void BeginCollecting() => IsCollecting = !StarvationMonitor.IsStarved;
 
+    /// <summary>Queues the successor to the pool, because the caller continues to run instead of awaiting.</summary>
+    public static void QueueNext()
+    {
+        if (!IsOpen || Next is not { } next)
+            return;
+        Next = null;
+        next.Queue();
+    }
+
     /// <summary>Leaves it to this thread, if that collects. False if it has to be posted.</summary>
     public static bool TryCollect(IPoolWork work)
     {

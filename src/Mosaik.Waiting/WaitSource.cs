@@ -164,6 +164,8 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
 
     void IPoolWork.Run() => Execute();
 
+    void IPoolWork.Queue() => Post();
+
     private bool HasAwaiter(T result)
     {
         _result = result;

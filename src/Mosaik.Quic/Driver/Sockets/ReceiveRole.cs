@@ -141,7 +141,8 @@ internal sealed class ReceiveRole : IDisposable
             while (!_isClosed)
             {
                 Volatile.Write(ref _isWatching, true);
-                Monitor.Wait(_lock, ArrivalPolicy.WatchInterval);
+                if (Monitor.Wait(_lock, ArrivalPolicy.WatchInterval))
+                    continue; // a late wake-up must not shorten the interval
                 if (Volatile.Read(ref _runs) is var runs && runs != seen)
                 {
                     seen = runs;
