@@ -22,7 +22,7 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
     /// <inheritdoc/>
     public void Restore(IReadOnlyList<ReadOnlyMemory<byte>> pieces, LogCursor cursor)
     {
-        var items = new OrderedItems(replica.Core);
+        var items = new OrderedItems(replica.Core, packs: false); // the log replay that follows would unpack most leaves
         foreach (var piece in pieces.Skip(1))
         {
             var reader = new CommandReader(piece.Span, isCheck: false);

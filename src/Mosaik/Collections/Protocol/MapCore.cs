@@ -3,7 +3,9 @@ using Mosaik.Collections.Protocol.Values;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>A map: one value for each key, the last written one.</summary>
+/// <summary>
+/// The deterministic state machine of a replicated map. It validates and applies set, remove, clear and compare-and-swap commands.
+/// </summary>
 internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : KeyedCore(keys)
 {
     /// <summary>The commands.</summary>

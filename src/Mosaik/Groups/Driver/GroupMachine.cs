@@ -13,9 +13,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Adapts a user's typed state machine to the Raft core, which handles only bytes. A command is decoded right before it is applied.
+/// Adapts a typed state machine to the Raft core, which handles only bytes. It validates, decodes and applies commands, skips duplicate
+/// calls, and advances the agreed time. An <see cref="IInPlaceMachine{TReply}"/> receives its commands without decoding.
 /// </summary>
-/// <remarks>Only the group's loop uses it, except for the codecs, which handles use from any thread.</remarks>
 internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 {
     private readonly Func<IStateMachine<TCommand, TQuery, TResult>>? _factory;

@@ -15,8 +15,8 @@ internal abstract class FetchedItems
     public abstract Tree<StoredItem>? Build();
 }
 
-/// <summary>Items in the order of the tree, which is verified for keys. Small items stay serialized, in one block per leaf.</summary>
-internal sealed class OrderedItems(CollectionCore core) : FetchedItems
+/// <summary>Items in the order of the tree, which is verified for keys. Small items can stay serialized, in one block per leaf.</summary>
+internal sealed class OrderedItems(CollectionCore core, bool packs = true) : FetchedItems
 {
     private readonly TreeBuilder<StoredItem> _items = new();
     private readonly ValueForm? _keys = core.Keys;
@@ -43,7 +43,7 @@ internal sealed class OrderedItems(CollectionCore core) : FetchedItems
         var second = _parts > 1 ? reader.Value() : default;
         if (!reader.IsGood)
             return false;
-        var bytes = reader.SmallItemBytes(start, _parts, first, second);
+        var bytes = packs ? reader.SmallItemBytes(start, _parts, first, second) : default;
         if (!TryAddSlot(KeyProbe.RankOf(first), first, bytes.IsEmpty ? reader.Item(start, _parts, first, second) : null))
             return false;
         bytes.CopyTo(_block.AsSpan(_blockBytes));

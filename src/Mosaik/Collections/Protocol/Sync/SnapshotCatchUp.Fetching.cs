@@ -102,10 +102,11 @@ internal sealed partial class SnapshotCatchUp
             var isValid = TryRead(ref reader, (int)(next.End - next.Start));
             if (next.Content.Array is { } rented)
                 ArrayPool<byte>.Shared.Return(rented);
-            if (!reader.IsGood && next.Source == sender.Peer)
+            if (!reader.IsGood)
             {
                 BeginFetching(); // a part of the malformed chunk is in the tree
-                return false;
+                Forget(next.Source);
+                return next.Source != sender.Peer;
             }
 
             if (!isValid)
