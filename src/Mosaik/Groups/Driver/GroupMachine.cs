@@ -16,6 +16,7 @@ namespace Mosaik.Groups.Driver;
 /// Adapts a typed state machine to the Raft core, which handles only bytes. It validates, decodes and applies commands, skips duplicate
 /// calls, and advances the agreed time. An <see cref="IInPlaceMachine{TReply}"/> receives its commands without decoding.
 /// </summary>
+/// <remarks>Only the group's loop uses it, except for the codecs, which handles use from any thread.</remarks>
 internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 {
     private readonly Func<IStateMachine<TCommand, TQuery, TResult>>? _factory;

@@ -196,6 +196,8 @@ public sealed class ReceiveRoleTests
     {
         public ManualResetEventSlim? Gate => gate;
 
+        public void Queue() => throw new NotSupportedException();
+
         public void Run() => action();
 
         public void Execute() => action();
