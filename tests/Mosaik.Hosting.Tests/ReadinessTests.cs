@@ -28,8 +28,8 @@ public sealed class ReadinessTests
         await Hosts.EndAsync(host);
     }
 
-    [Fact]
-    public async Task A_replica_is_not_ready_before_its_configuration_has_the_live_settings()
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task A_replica_is_not_ready_before_its_configuration_has_the_live_settings(bool catchesUpBeforeStart)
     {
         using var first = Hosts.Build(static s => s.AddMosaik("shop", Hosts.Curt).AddMap<string, string>("settings"), "Replicas=1");
         await first.StartAsync();
@@ -38,10 +38,15 @@ public sealed class ReadinessTests
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Replicas", "1"), new("Mosaik:Peers", Hosts.AddressOf(first))])
             .AddMosaik(configure: static options => options with { AllowBootstrap = false });
-        builder.Services.AddMosaik("shop", Hosts.Curt);
+        var mosaik = builder.Services.AddMosaik("shop", Hosts.Curt);
+        if (catchesUpBeforeStart)
+            mosaik.AddMap<string, string>("settings", static options => options with { AllowBootstrap = false });
         using var second = builder.Build();
+        if (catchesUpBeforeStart)
+            await BusyMachine.UntilAsync(() => second.Services.GetRequiredService<Map<string, string>>().Count == 1);
         using var release = new ManualResetEventSlim();
-        using var slowListener = ((IConfiguration)builder.Configuration).GetReloadToken().RegisterChangeCallback(_ => release.Wait(), null);
+        using var slowListener = ((IConfiguration)builder.Configuration).GetReloadToken()
+            .RegisterChangeCallback(_ => release.Wait(BusyMachine.Patience), null);
         await second.StartAsync();
         try
         {

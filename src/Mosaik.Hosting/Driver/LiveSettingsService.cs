@@ -28,6 +28,8 @@ internal sealed partial class LiveSettingsService(IServiceProvider provider) : E
         {
             await foreach (var update in map.WatchAsync(stoppingToken).ConfigureAwait(false))
             {
+                // The first update is available synchronously, and the application's change listeners must not block the start of the host.
+                await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
                 try
                 {
                     settings.Take(update.Snapshot);
