@@ -39,7 +39,7 @@ internal sealed class CausalModel
     public BigInteger OriginOf(ulong key, ulong value) =>
         WritesTo(key).FindAll(w => w.Value == value && !w.IsIn(_choices)) is [{ Bit.IsZero: false } only] ? only.Bit | (only.Past & MaskOf(key)) : BigInteger.Zero;
 
-    /// <summary>Allows the value that a merge has chosen without knowing the order, until a write that has seen this choice replaces it.</summary>
+    /// <summary>Allows a value without requiring it, such as the choice of a merge that lacks the order, until a later write replaces it.</summary>
     public BigInteger AddChoice(ulong key, ulong value)
     {
         var bit = Add(key, value, BigInteger.Zero).Bit;

@@ -22,6 +22,9 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
     private readonly List<Entry> _entries = [];
     private readonly Member?[] _members = new Member?[plan.Nodes];
 
+    // Calls whose member crashed before it learned the outcome.
+    private readonly List<Call> _orphans = [];
+
     // Writes that were on the disk of a member when it crashed.
     private BigInteger _durable;
 
@@ -34,6 +37,12 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
     {
         if (willRestart && plan.HasDisks)
             _durable |= _members[node]!.Flushes.LastOrDefault(f => f.At < world.Now - FlushTime).Writes; // it was started
+        if (_members[node]?.OpenCall is { } call)
+        {
+            _orphans.Add(call);
+            _entries.Skip(call.EntriesBefore).ToList().ForEach(RecordOrphan);
+        }
+
         _members[node] = null;
     }
 
@@ -43,8 +52,10 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
         var known = member.Known;
         if (plan.HasOneWriter(key))
             Check("own-writes", $"n{node}", key, seen, known);
+        member.OpenCall = plan.RepeatableCommand(key, value) is { } command ? new Call(key, value, command, _entries.Count) : null;
         return outcome =>
         {
+            member.OpenCall = null;
             if (outcome.Revision is not { } index || member.Head.Log.FirstOrDefault(e => e.Cursor.Index.Value == index) is not { } entry
                 || entry[key] != value)
                 return;
@@ -114,7 +125,28 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
 
         parent.Children.Add(entry);
         _entries.Add(entry);
+        RecordOrphan(entry);
         return entry;
+    }
+
+    /// <summary>
+    /// Records a committed call of a crashed member that found its value already in the state. Neither a change nor an acknowledgement shows
+    /// that write. Later writes in the same log supersede it.
+    /// </summary>
+    private void RecordOrphan(Entry entry)
+    {
+        if (_orphans.Find(c => c.Command.AsSpan().SequenceEqual(entry.Command)) is not { } call)
+            return;
+        _orphans.Remove(call);
+        if (entry.Write is not null)
+            return;
+        world.Log($"{entry.Cursor} repeats {call.Key}={call.Value} for a crashed member");
+        var write = _model.AddChoice(call.Key, call.Value);
+        foreach (var later in _entries.Where(e => e.Log.Contains(entry)))
+        {
+            later.Writes |= write;
+            later.Write?.Past |= write;
+        }
     }
 
     private void Install(Member member, LogCursor anchor, Tree<StoredItem> items, Merge? merge)
@@ -220,6 +252,8 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
             world.Faults.Count(kind);
     }
 
+    private sealed record Call(ulong Key, ulong Value, byte[] Command, int EntriesBefore);
+
     /// <summary>A committed entry, with the state after it.</summary>
     private sealed class Entry(Entry? parent, LogCursor cursor, byte[] command, Dictionary<ulong, ulong> state)
     {
@@ -266,6 +300,8 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
         public BigInteger Known { get; set; }
 
         public Merge? Merge { get; set; }
+
+        public Call? OpenCall { get; set; }
 
         /// <summary>The writes that the process knew when its last merge started.</summary>
         public BigInteger RolledBack { get; set; }

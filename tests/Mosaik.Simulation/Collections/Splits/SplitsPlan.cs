@@ -106,6 +106,17 @@ internal sealed class SplitsPlan
         : SharesKeys && random.NextBelow(3) > 0 ? (ulong)random.NextBelow(6)
         : (ulong)(((node + 1) * KeyRange) + random.NextBelow(SharesKeys ? 2 : 4));
 
+    /// <summary>The command of a write that can find its value already in the state; null for other writes, whose values are unique.</summary>
+    public byte[]? RepeatableCommand(ulong key, ulong value) => (Subject, value) switch
+    {
+        (MapSubject, CausalModel.Absent) => MapCommands<ulong, ulong>.RemoveOne(key),
+        (QueueSubject, CausalModel.Absent) => QueueCommands<ulong, ulong, ulong>.RemoveOne(key),
+        (ValueSubject, CausalModel.Absent) => RegisterCommands<ulong>.Empty(default),
+        (SetSubject, CausalModel.Absent) => SetCommands<ulong>.RemoveOne(key),
+        (SetSubject, _) => SetCommands<ulong>.AddOne(key),
+        _ => null,
+    };
+
     /// <summary>Converts items to the keys and values of the <see cref="CausalModel"/>.</summary>
     public List<KeyValuePair<ulong, ulong>> Decode(Tree<StoredItem> items)
     {

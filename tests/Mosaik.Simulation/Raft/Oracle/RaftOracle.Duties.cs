@@ -93,7 +93,9 @@ internal sealed partial class RaftOracle
             view.AtHeartbeat = (ulong.MaxValue, ulong.MaxValue);
         foreach ((var to, var message) in view.Outbox)
         {
-            if (to is not null || (RaftMessageKind)message[0] != RaftMessageKind.AppendEntries
+            // A candidate that wins while its only bond is being replaced sends its first heartbeat directly on the new bond.
+            var reachesAll = to is not { } peer || (view.Role != RaftRole.Leader && view.Bonds.Count == 1 && view.Replaced.Contains(peer));
+            if (!reachesAll || (RaftMessageKind)message[0] != RaftMessageKind.AppendEntries
                 || !AppendEntries.TryRead(message, true, out var entries) || entries.Term != node.Core.Term)
                 continue;
             view.BroadcastAt = node.Now;
