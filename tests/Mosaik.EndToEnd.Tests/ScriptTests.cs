@@ -91,7 +91,7 @@ public sealed class ScriptTests
 
         Assert.Equal(1, await publisher.ExitAsync());
         Assert.Contains("mosaik: line 2 of stdin is not UTF-8", publisher.Errors, StringComparison.Ordinal);
-        Assert.Equal("Büro", await lines.ReadAsync());
+        Assert.Equal("Büro", await lines.ReadAsync().AsTask().WaitAsync(BusyMachine.Patience));
         Assert.False(lines.TryRead(out _));
     }
 

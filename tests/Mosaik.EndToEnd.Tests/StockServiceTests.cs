@@ -67,9 +67,12 @@ public sealed class StockServiceTests
         {
             await (areKilled ? shop.KillAsync(replica) : shop.StopAsync(replica));
             shop.Start(replica);
+            using var patience = new CancellationTokenSource(BusyMachine.Patience);
             bool isReady;
             do
             {
+                Assert.False(patience.IsCancellationRequested, $"Replica {replica} has not become ready.");
+
                 // Whether it calls itself ready or not: what it says includes everything that was sold before.
                 var before = Volatile.Read(ref sold);
                 isReady = await shop.IsReadyAsync(replica);

@@ -47,7 +47,7 @@ public sealed class HostTests
             "Groups:counter:Key=" + Hosts.GroupKey);
         await host.StartAsync(TestContext.Current.CancellationToken);
 
-        Assert.Equal(5, await host.Services.GetRequiredService<Counting>().Total.Task);
+        Assert.Equal(5, await host.Services.GetRequiredService<Counting>().Total.Task.WaitAsync(BusyMachine.Patience));
         await Hosts.EndAsync(host);
     }
 

@@ -17,8 +17,9 @@ internal sealed class Lines : ConcurrentQueue<string>, ILoggerProvider, ILogger
     /// <summary>Waits until so many lines have a text.</summary>
     public async Task UntilAsync(string text, int count = 1)
     {
+        using var patience = new CancellationTokenSource(BusyMachine.Patience);
         while (Volatile.Read(ref _next) is var next && this.Count(line => line.Contains(text, StringComparison.Ordinal)) < count)
-            await next.Task.WaitAsync(BusyMachine.Patience);
+            await next.Task.WaitAsync(patience.Token);
     }
 
     public ILogger CreateLogger(string categoryName) => this;

@@ -78,7 +78,7 @@ internal sealed class Runs
             Tell();
         }
 
-        return met.Task;
+        return met.Task.WaitAsync(BusyMachine.Patience);
     }
 
     private void Change(IHost host, Action<List<IHost>, IHost> change)
