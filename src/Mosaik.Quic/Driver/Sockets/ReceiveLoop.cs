@@ -36,7 +36,7 @@ internal sealed class ReceiveLoop : IDisposable
     public ReceiveLoop(SystemSocket socket, IDatagramReceiver receiver, string name, TimeSpan busyPolling)
     {
         (_socket, _receiver, _busyPolling) = (socket, receiver, busyPolling);
-        _role = new ReceiveRole(StartThread, $"{name} watch");
+        _role = new ReceiveRole(StartThread, $"{name} watch", ArrivalPolicy.WatchInterval);
         _role.Start();
 
         Thread StartThread(long term)

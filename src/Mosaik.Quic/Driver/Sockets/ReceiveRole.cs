@@ -25,6 +25,7 @@ internal sealed class ReceiveRole : IDisposable
     private readonly object _lock = new();
     private readonly Func<long, Thread> _startThread;
     private readonly string _name;
+    private readonly TimeSpan _watchInterval;
     private readonly long _epoch = Clock.GetTimestamp();
     private Thread? _holder;
     private Thread? _watch;
@@ -38,10 +39,12 @@ internal sealed class ReceiveRole : IDisposable
     /// <summary>Makes the role; nobody has it yet.</summary>
     /// <param name="startThread">Makes and starts a thread that receives as long as it has the role of the given term.</param>
     /// <param name="name">The name of the watching thread.</param>
-    public ReceiveRole(Func<long, Thread> startThread, string name)
+    /// <param name="watchInterval">How long a continuation may run before its thread is replaced.</param>
+    public ReceiveRole(Func<long, Thread> startThread, string name, TimeSpan watchInterval)
     {
         _startThread = startThread;
         _name = name;
+        _watchInterval = watchInterval;
     }
 
     /// <summary>Whether the thread that has the role may run a continuation now.</summary>
@@ -141,7 +144,7 @@ internal sealed class ReceiveRole : IDisposable
             while (!_isClosed)
             {
                 Volatile.Write(ref _isWatching, true);
-                if (Monitor.Wait(_lock, ArrivalPolicy.WatchInterval))
+                if (Monitor.Wait(_lock, _watchInterval))
                     continue; // a late wake-up must not shorten the interval
                 if (Volatile.Read(ref _runs) is var runs && runs != seen)
                 {
@@ -155,7 +158,9 @@ internal sealed class ReceiveRole : IDisposable
                     Replace(state);
                 Volatile.Write(ref _isWatching, false);
                 Interlocked.MemoryBarrier();
-                if (!_isClosed && Volatile.Read(ref _runs) == seen)
+
+                // A run is counted before it begins, so one that was already counted may have begun just now, without a wake-up.
+                if (!_isClosed && Volatile.Read(ref _runs) == seen && !IsRunning(Volatile.Read(ref _state)))
                     Monitor.Wait(_lock);
                 seen = Volatile.Read(ref _runs); // waking up counts as the first visit
             }

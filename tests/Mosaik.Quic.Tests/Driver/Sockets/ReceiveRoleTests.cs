@@ -1,4 +1,5 @@
 using Mosaik.Quic.Driver.Sockets;
+using Mosaik.Quic.Turns;
 using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Tests.Driver.Sockets;
@@ -11,7 +12,7 @@ public sealed class ReceiveRoleTests
     [Fact]
     public async Task A_thread_whose_continuation_returns_keeps_the_role()
     {
-        using var receivers = new Receivers();
+        using var receivers = new Receivers(watchInterval: Patience); // a preempted thread must not count as blocked
         var ran = new TaskCompletionSource<Thread>(TaskCreationOptions.RunContinuationsAsynchronously);
         var again = new TaskCompletionSource<Thread>(TaskCreationOptions.RunContinuationsAsynchronously);
         receivers.Deliver(() => ran.SetResult(Thread.CurrentThread));
@@ -77,10 +78,11 @@ public sealed class ReceiveRoleTests
         var ran = new TaskCompletionSource<Thread>(TaskCreationOptions.RunContinuationsAsynchronously);
         // Delivered while the role is closed already, as by a thread whose last datagram came just before.
         var delivered = receivers.DeliverAfter(closing, () => ran.SetResult(Thread.CurrentThread));
-        var close = Task.Run(receivers.Close);
-        Assert.True(SpinWait.SpinUntil(() => receivers.IsClosing, Patience));
+        var close = new Thread(receivers.Close) { IsBackground = true };
+        close.Start();
+        Assert.True(SpinWait.SpinUntil(() => receivers.IsClosing && close.ThreadState.HasFlag(ThreadState.WaitSleepJoin), Patience));
         closing.Set();
-        await close.WaitAsync(Patience);
+        Assert.True(close.Join(Patience));
         Assert.NotSame(delivered, await ran.Task.WaitAsync(Patience));
     }
 
@@ -92,9 +94,9 @@ public sealed class ReceiveRoleTests
         private readonly List<Thread> _threads = [];
         private bool _isClosing;
 
-        public Receivers()
+        public Receivers(TimeSpan? watchInterval = null)
         {
-            Role = new ReceiveRole(Start, "watch");
+            Role = new ReceiveRole(Start, "watch", watchInterval ?? ArrivalPolicy.WatchInterval);
             Role.Start();
         }
 
