@@ -52,6 +52,24 @@ public sealed class PoolTurnTests
     }
 
     [Fact]
+    public async Task A_loop_that_continues_to_run_releases_its_successor_to_another_thread()
+    {
+        var (input, output) = (new Mailbox<int>(1), new Mailbox<int>(1));
+        var reading = output.ReadAsync().AsTask();
+        var looping = LoopAsync();
+        Assert.True(input.TryPost(7));
+        await looping;
+        Assert.Equal(7, await reading);
+
+        async Task LoopAsync()
+        {
+            Assert.True(output.TryPostLast(await input.ReadAsync().ConfigureAwait(false)));
+            PoolTurn.QueueNext();
+            Assert.True(SpinWait.SpinUntil(() => reading.IsCompleted, BusyMachine.Patience));
+        }
+    }
+
+    [Fact]
     public async Task A_second_reader_is_posted()
     {
         var input = new Mailbox<int>(4);

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Networking.Driver;
 
@@ -207,6 +208,7 @@ internal sealed class LinkReceiver : IDisposable
                 }
 
                 var read = await State.Stream.ReadAsync(memory, token).ConfigureAwait(false);
+                PoolTurn.QueueNext(); // if reads keep completing synchronously, a waiter that the caller has woken needs another thread
                 if (read == 0)
                     throw Finished();
                 _frames.Advance(read);

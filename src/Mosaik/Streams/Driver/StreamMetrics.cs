@@ -130,7 +130,7 @@ internal sealed class StreamMetrics
     /// <summary>Once per datum that had to make room in a consumer's queue.</summary>
     public void Discarded(in TagList labels) => _itemsDiscarded.Add(1, labels);
 
-    /// <summary>Once per datum that arrives.</summary>
+    /// <summary>Counts a batch of received messages.</summary>
     public void Arrived(in TagList labels, long items, long bytes) => Total(labels, items, bytes);
 
     public void Undecodable(in TagList labels) => _itemsUndecodable.Add(1, labels);

@@ -5,7 +5,6 @@ using Mosaik.Networking;
 using Mosaik.Networking.Frames;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
-using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
@@ -26,7 +25,6 @@ internal sealed partial class BondConnection
         while (true)
         {
             var payload = await _link.Receiver.ReceiveAsync(CancellationToken.None).ConfigureAwait(false);
-            PoolTurn.QueueNext(); // if that read did not have to wait, the loop must not wait for this thread
             var delivered = false;
             _progress.Reading.OnWhole(_context.Node.TimeOf(LastReadAt));
             do

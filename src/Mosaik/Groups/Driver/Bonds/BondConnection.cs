@@ -12,9 +12,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-/// <summary>
-/// An established bond: two independent loops over one link, and a heartbeat.
-/// </summary>
+/// <summary>An authenticated connection to another member, with a read loop, a write loop and a heartbeat that detects failure.</summary>
 /// <remarks>
 /// <para>The reader cuts frames, answers pings and hands Raft messages over through a bounded inbox; a full inbox stops
 /// the reading of this bond only. The writer gathers everything that waits into one write. A blocked write stops
@@ -24,10 +22,8 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// </remarks>
 internal sealed partial class BondConnection
 {
+    /// <summary>The size of one write, which takes less time than waking another thread for it.</summary>
     private const int MaxBatchBytes = 64 * 1024;
-
-    /// <summary>Writing this much takes less time than waking another thread for it.</summary>
-    private const int MaxInlineBytes = 64 * 1024;
 
     /// <summary>A message that is longer is written in parts: that the transport takes them shows that it moves.</summary>
     private const int LongMessageBytes = 512 * 1024;
@@ -155,7 +151,7 @@ internal sealed partial class BondConnection
     public void Flush(bool expectsMore = false)
     {
         var bytes = _queue.Bytes;
-        if (bytes > MaxInlineBytes)
+        if (bytes > MaxBatchBytes)
             _work.Set();
         else if (bytes > 0 && expectsMore)
             _work.SetBehind();
