@@ -59,7 +59,7 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
                 if (merge is { HasWork: true, IsFinished: false })
                     CollectionsLog.LeftWhileMerging(logger, instance.StoreId);
             }
-            else if (merge.Report is var report && (report.Merged + report.ConflictCount > 0 || !report.IsComplete))
+            else if (merge.Report is { IsEmpty: false } report)
             {
                 CollectionsLog.Merged(logger, instance.StoreId, report.Merged, report.ConflictCount);
                 if (!report.IsComplete)

@@ -95,6 +95,9 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
     }
 
     /// <inheritdoc/>
+    protected override TreeNode CreateCopy(object owner) => new InnerNode(owner) { _counts = _counts, _count = _count };
+
+    /// <inheritdoc/>
     protected override void OnSet(int at)
     {
         var count = Child(at).Count;

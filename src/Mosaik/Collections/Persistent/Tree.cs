@@ -4,9 +4,8 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Collections.Persistent;
 
 /// <summary>
-/// An immutable sequence of items in a counted B+tree: found by position, and, if it is kept in the order of their ranks,
-/// by what they are. Made by a <see cref="TreeEditor{T}"/> or a
-/// <see cref="TreeBuilder{T}"/>.
+/// An immutable counted B+tree, created by a <see cref="TreeEditor{T}"/> or a <see cref="TreeBuilder{T}"/>. It supports lookup by index, and by
+/// key if its items are sorted by rank (a 64-bit sort key, such as the hash of a map key).
 /// </summary>
 /// <remarks>
 /// Versions share the nodes they have in common. A position, a probe and the first item of a range cost O(log n), every

@@ -2,9 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Collections.Persistent;
 
-/// <summary>
-/// A node of a tree: as it is, a leaf, whose slots are items; an <see cref="InnerNode"/> has nodes in them.
-/// </summary>
+/// <summary>A leaf of a B+tree, whose slots hold items. In the subclass <see cref="InnerNode"/>, they hold child nodes.</summary>
 /// <remarks>
 /// A slot has a rank: that of the item, or of the first item below. Only the editor whose token is the node's owner may
 /// change it; everybody else copies it first.
@@ -56,8 +54,10 @@ internal class TreeNode(object? owner)
     {
         if (ReferenceEquals(Owner, owner))
             return this;
-        var copy = (TreeNode)Unpacked().MemberwiseClone(); // both versions must share the same items
-        copy._owner = owner;
+        var copy = CreateCopy(owner); // MemberwiseClone would call into the runtime
+        copy._ranks = _ranks;
+        copy._slots = Unpacked()._slots; // both versions must share the same items
+        copy.Length = Length;
         return copy;
     }
 
@@ -133,6 +133,9 @@ internal class TreeNode(object? owner)
 
         return start + (Unsafe.Add(ref ranks, start) < rank ? 1 : 0);
     }
+
+    /// <summary>Creates a node of the same kind, with copies of the fields that its subclass adds.</summary>
+    protected virtual TreeNode CreateCopy(object owner) => new(owner);
 
     /// <summary>A slot was filled.</summary>
     protected virtual void OnSet(int at)

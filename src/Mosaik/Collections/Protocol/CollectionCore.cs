@@ -62,10 +62,13 @@ internal abstract partial class CollectionCore
     /// <summary>Replaces the state by that of a snapshot, whose items are in order.</summary>
     public virtual void Load(Tree<StoredItem> items) => Items.Reset(items);
 
-    /// <summary>Reads an item of a snapshot; nothing when it is malformed.</summary>
-    /// <param name="reader">Where the item begins.</param>
-    /// <param name="rank">Its rank.</param>
-    public abstract StoredItem? ReadItem(ref CommandReader reader, out ulong rank);
+    /// <summary>Reads one item and its rank, or returns null if it is malformed. A core without <see cref="PackedParts"/> must override this.</summary>
+    public virtual StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
+    {
+        var (start, parts) = (reader.Position, PackedParts);
+        rank = reader.Parts(Keys, parts, out var first, out var second);
+        return reader.IsGood ? reader.Item(start, parts, first, second) : null;
+    }
 
     /// <summary>Carries out one variant.</summary>
     /// <returns>False when there is no such variant.</returns>

@@ -101,6 +101,15 @@ internal ref struct CommandReader
         return _reader.TryReadTimestamp(out var at) && IsGood ? new SnapshotRequest(requester, at) : null;
     }
 
+    /// <summary>Reads the one or two parts of an item and returns its rank. The first part is a key unless <paramref name="keys"/> is null.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public ulong Parts(ValueForm? keys, int parts, out ReadOnlySpan<byte> first, out ReadOnlySpan<byte> second)
+    {
+        first = keys is null ? Value() : Key(keys);
+        second = parts > 1 ? Value() : default;
+        return KeyProbe.RankOf(first);
+    }
+
     /// <summary>The bytes of the item that was just read, if it is small and they are canonical; otherwise an empty span.</summary>
     /// <inheritdoc cref="Item" path="/param"/>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

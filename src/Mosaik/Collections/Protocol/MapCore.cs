@@ -37,17 +37,6 @@ internal sealed class MapCore(ValueForm keys, ValueForm? comparedValues) : Keyed
     public override int PackedParts => 2;
 
     /// <inheritdoc/>
-    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
-    {
-        var start = reader.Position;
-        var key = reader.Key(Keys);
-        var value = reader.Value();
-        rank = KeyProbe.RankOf(key);
-        return reader.IsGood ? reader.Item(start, 2, key, value) : null;
-    }
-
-    /// <inheritdoc/>
     public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
         CommandWriter.Encode((uint)Command.CompareExchange, (expected, replacement), static (ref w, a) =>
         {

@@ -29,15 +29,6 @@ internal sealed class SetCore(ValueForm elements) : KeyedCore(elements)
     public override int PackedParts => 1;
 
     /// <inheritdoc/>
-    public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
-    {
-        var start = reader.Position;
-        var element = reader.Key(Keys);
-        rank = KeyProbe.RankOf(element);
-        return reader.IsGood ? reader.Item(start, 1, element) : null;
-    }
-
-    /// <inheritdoc/>
     public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) => replacement is null
         ? CommandWriter.EncodeMany<StoredItem>((uint)Command.Remove, [expected!], static (ref w, item) => w.Part(item, 0)) // one is an item
         : CommandWriter.Encode((uint)Command.Add, replacement, static (ref w, item) => w.Part(item, 0));

@@ -3,10 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>
-/// Items that have their bytes in themselves. Nearly all keys, numbers and flags are short: one object instead of two is half
-/// the memory, and one look less when a key is compared.
-/// </summary>
+/// <summary>Creates items that store their bytes inline, which saves an array allocation and a pointer dereference.</summary>
 internal static class SmallItem
 {
     /// <summary>More bytes stay in their command, if that has nothing else.</summary>
@@ -31,7 +28,7 @@ internal static class SmallItem
     };
 }
 
-/// <summary>The same with room for so many bytes; the first one says how many there are.</summary>
+/// <summary>An item in an inline buffer, whose first byte is the length.</summary>
 /// <typeparam name="TBytes">An inline array of bytes.</typeparam>
 internal sealed class SmallItem<TBytes> : StoredItem
     where TBytes : struct

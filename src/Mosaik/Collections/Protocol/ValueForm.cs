@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>How the keys or priorities of a collection become bytes, seen without their type.</summary>
+/// <summary>Validates and canonicalizes the postcard encoding of a key, priority or value, so that members can compare its bytes.</summary>
 /// <param name="bits">Of a whole number; <see cref="ByteArray"/>; 0 = any other type.</param>
 internal abstract class ValueForm(int bits)
 {
@@ -58,7 +58,7 @@ internal abstract class ValueForm(int bits)
     public abstract HashedBytes? InRust { get; }
 }
 
-/// <summary>The same with its type.</summary>
+/// <summary>Encodes and canonicalizes the values of one type in the postcard format.</summary>
 /// <typeparam name="T">The type of the values.</typeparam>
 internal sealed class ValueForm<T>() : ValueForm(BitsOf())
 {

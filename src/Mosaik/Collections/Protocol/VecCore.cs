@@ -49,15 +49,6 @@ internal sealed class VecCore : CollectionCore
     /// <inheritdoc/>
     public override int PackedParts => 1;
 
-    /// <inheritdoc/>
-    public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
-    {
-        var start = reader.Position;
-        var element = reader.Value();
-        rank = KeyProbe.RankOf(element);
-        return reader.IsGood ? reader.Item(start, 1, element) : null;
-    }
-
     public override IEnumerable<byte[]> Transform(Tree<StoredItem> from, Tree<StoredItem> to, int limit)
     {
         var kept = TreeDifference.FirstBetween(from, to, StoredItem.AreSame) ?? to.Count;

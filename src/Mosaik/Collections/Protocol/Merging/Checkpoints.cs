@@ -125,8 +125,18 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         return entries;
     }
 
-    private LogEntry? Find(ulong index, ILogStore log) => log.TryGet(new LogIndex(index), out var entry) ? entry
-        : _all.Find(c => index > c.Index && index - c.Index <= (ulong?)c.Saved?.Count) is { } pinned ? pinned.Saved?[(int)(index - pinned.Index - 1)] : null;
+    private LogEntry? Find(ulong index, ILogStore log)
+    {
+        if (log.TryGet(new LogIndex(index), out var entry))
+            return entry;
+        foreach (var checkpoint in _all)
+        {
+            if (checkpoint.Saved is { } saved && index > checkpoint.Index && index - checkpoint.Index <= (ulong)saved.Count)
+                return saved[(int)(index - checkpoint.Index - 1)];
+        }
+
+        return null;
+    }
 
     private void Repin(PeerId peer, TimeSpan until)
     {

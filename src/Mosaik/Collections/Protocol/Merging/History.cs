@@ -9,9 +9,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// The entry point of partition merging (docs/protocol/collections.md#merging). With <see cref="Safety.Available"/>, each side of a partition
-/// commits its own log. When a snapshot of the winning, <i>remote</i> log replaces the <i>local</i> one, this class finds the fork point of the
-/// two logs and creates the <see cref="Merge"/> that proposes the rolled-back changes again.
+/// With <c>Safety.Available</c>, tracks a collection's causal history and checkpoints as commands are applied, and rejects writes that a merge
+/// could reorder. When the winning (remote) log replaces the local log after a partition, it finds the fork point and creates the
+/// <see cref="Merge"/> that proposes the rolled-back changes again (docs/protocol/collections.md#merging).
 /// </summary>
 internal sealed class History(Func<CollectionCore> createCore, PeerId self, SnapshotSyncOptions options, Action<Merge> startMerge)
 {

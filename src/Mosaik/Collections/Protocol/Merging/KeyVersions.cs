@@ -15,9 +15,11 @@ internal sealed class KeyVersions
     private readonly Dictionary<ulong, (EntryId[] Writes, bool IsStale)> _announced = [];
 
     /// <summary>The keys in the order in which they were added.</summary>
-    public IReadOnlyDictionary<ulong, KeyState> All => _keys;
+    public IEnumerable<KeyValuePair<ulong, KeyState>> All => _keys;
 
     public KeyState this[ulong key] => CollectionsMarshal.GetValueRefOrAddDefault(_keys, key, out _) ??= new KeyState();
+
+    public KeyState? Find(ulong key) => _keys.GetValueOrDefault(key);
 
     /// <summary>The version that an entry transfers, and whether the log had superseded it; null if the entry is a new write.</summary>
     public (EntryId[] Writes, bool IsStale)? AnnouncedFor(AppliedEntry entry, ulong key) =>

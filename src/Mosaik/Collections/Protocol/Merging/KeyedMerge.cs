@@ -52,7 +52,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
                 _sentAhead.Add(IdOf(key));
         }
 
-        return batch is { Commands: [], Versions: [] } ? [] : [Announce(batch.Versions), .. batch.Commands];
+        return batch.IsEmpty ? [] : [Announce(batch.Versions), .. batch.Commands];
     }
 
     /// <summary>
@@ -274,6 +274,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
         public List<KeyVersion> Versions { get; } = [];
 
         public long Bytes { get; set; }
+
+        public bool IsEmpty => Commands.Count + Versions.Count == 0;
 
         public bool IsFull => Math.Max(Commands.Count, Versions.Count) >= MaxBatchCount || Bytes >= MaxBatchBytes;
     }

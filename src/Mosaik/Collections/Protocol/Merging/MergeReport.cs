@@ -24,6 +24,8 @@ internal sealed class MergeReport
 
     public int ConflictCount => Conflicts.Count + (Rearranged is null ? 0 : 1);
 
+    public bool IsEmpty => Merged == 0 && ConflictCount == 0 && IsComplete;
+
     /// <summary>Records that another write has replaced a pending change.</summary>
     public void OnLost(StoredItem? pending, StoredItem? kept)
     {

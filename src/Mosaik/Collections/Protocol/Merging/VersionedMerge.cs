@@ -52,7 +52,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
     {
         foreach (var steps in ReplayLocal(unfinished, entry => entry.Id.Index > Replay.ContiguousAfter ? Track(_versions, entry) : []))
             yield return steps;
-        foreach (var (id, inherited) in (unfinished as VersionedMerge)?._versions.All.AsEnumerable() ?? [])
+        foreach (var (id, inherited) in (unfinished as VersionedMerge)?._versions.All ?? [])
         {
             var state = _versions[id];
             state.Key ??= inherited.Key;
@@ -63,14 +63,13 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
             yield return 1;
         }
 
-        // Without the state at the fork point, the effects of commands are unknown. The markers still show what has been merged.
-        foreach (var steps in Replay.Remote().SelectMany(e => (Replay.HasRemoteLog || e.Marker is not null ? Track(_remote, e) : []).Append(e.Steps)))
+        foreach (var steps in Replay.Remote().SelectMany(entry => TrackRemote(entry).Append(entry.Steps)))
             yield return steps;
         Report.IsOrdered = Replay.HasBothLogs || !Scope.NeedsVersions;
         var keys = new List<StoredItem>();
         foreach (var (id, state) in _versions.All)
         {
-            if ((state.Key ?? _remote.All.GetValueOrDefault(id)?.Key) is { } key)
+            if ((state.Key ?? _remote.Find(id)?.Key) is { } key)
                 keys.Add(key);
             else if (!Array.TrueForAll(state.Seen, Scope.RemoteSeen.Has))
                 _unannounced.Add(id);
@@ -84,7 +83,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
     protected override StoredItem? Resolve(StoredItem key, StoredItem? local, StoredItem? remote)
     {
         var id = IdOf(key);
-        var (ours, theirs) = (_versions[id], _remote.All.GetValueOrDefault(id) ?? new KeyState());
+        var (ours, theirs) = (_versions[id], _remote.Find(id) ?? new KeyState());
         var stored = remote;
         local = ours.ValueOr(local);
         remote = theirs.ValueOr(remote);
@@ -182,6 +181,9 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
     }
 
     private KeyVersion VersionOf(ulong id) => new(id, _versions[id].EndingWith(_versions[id].Origin));
+
+    // Without the state at the fork point, the effects of commands are unknown. The markers still show what has been merged.
+    private IEnumerable<int> TrackRemote(AppliedEntry entry) => Replay.HasRemoteLog || entry.Marker is not null ? Track(_remote, entry) : [];
 
     private IEnumerable<int> Track(KeyVersions versions, AppliedEntry entry)
     {

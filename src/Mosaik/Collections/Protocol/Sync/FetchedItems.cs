@@ -37,14 +37,13 @@ internal sealed class OrderedItems(CollectionCore core, bool packs = true) : Fet
     public override bool TryRead(ref CommandReader reader)
     {
         if (_parts == 0)
-            return core.ReadItem(ref reader, out var rank) is { } item && TryAdd(rank, item);
+            return core.ReadItem(ref reader, out var itemRank) is { } item && TryAdd(itemRank, item);
         var start = reader.Position;
-        var first = _keys is null ? reader.Value() : reader.Key(_keys);
-        var second = _parts > 1 ? reader.Value() : default;
+        var rank = reader.Parts(_keys, _parts, out var first, out var second);
         if (!reader.IsGood)
             return false;
         var bytes = packs ? reader.SmallItemBytes(start, _parts, first, second) : default;
-        if (!TryAddSlot(KeyProbe.RankOf(first), first, bytes.IsEmpty ? reader.Item(start, _parts, first, second) : null))
+        if (!TryAddSlot(rank, first, bytes.IsEmpty ? reader.Item(start, _parts, first, second) : null))
             return false;
         bytes.CopyTo(_block.AsSpan(_blockBytes));
         _blockBytes += bytes.Length;

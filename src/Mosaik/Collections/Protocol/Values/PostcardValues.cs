@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Values;
 
-/// <summary>Postcard values. Members that a newer release has appended are the bytes after the members that this release knows.</summary>
+/// <summary>The value codec for the postcard format. It treats trailing bytes as fields that a newer release has added.</summary>
 /// <param name="store">The collection, for error messages.</param>
 internal sealed class PostcardValues<T>(StoreId store) : ValueCodec<T>(DatumFormat.Postcard, store)
 {
