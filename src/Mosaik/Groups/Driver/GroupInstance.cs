@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>A joined group: what all its handles on this node share.</summary>
+/// <summary>Holds the driver, options and readiness that all handles of a joined group share on this node, and counts the handles.</summary>
 internal abstract class GroupInstance(GroupDriver driver, GroupListing listing, GroupOptions options)
 {
     public GroupDriver Driver => driver;
@@ -29,7 +29,7 @@ internal abstract class GroupInstance(GroupDriver driver, GroupListing listing, 
     public GroupReadiness Readiness { get; set; } = null!; // see the summary
 }
 
-/// <summary>The same with its types.</summary>
+/// <summary>Adds the typed state machine adapter, and starts the re-execution of rolled-back commands if that is enabled.</summary>
 internal sealed class GroupInstance<TCommand, TQuery, TResult> : GroupInstance
 {
     public GroupInstance(GroupDriver driver, GroupListing listing, GroupOptions options, GroupMachine<TCommand, TQuery, TResult> machine)

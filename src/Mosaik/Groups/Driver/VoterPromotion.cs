@@ -3,7 +3,8 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// A learner that becomes a voter (docs/protocol/groups.md#majority), as the reader of a collection does whose node opens a writer.
+/// Schedules this node's promotion from learner to voter, for example when it opens a writer for a collection that it only read. New commands
+/// wait while pending calls complete and the bonds reconnect (docs/protocol/groups.md#majority).
 /// </summary>
 internal sealed class VoterPromotion
 {

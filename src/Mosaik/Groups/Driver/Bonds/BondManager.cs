@@ -10,9 +10,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-/// <summary>
-/// The bonds of one group on one node: whom to dial, whom to admit, and what all bonds are told.
-/// </summary>
+/// <summary>Opens, accepts and closes a group's bonds (its connections to other members), and routes outgoing frames to them.</summary>
 /// <remarks>
 /// Owned by the group's loop: everything that is not said to be otherwise runs there. Dialling, shaking hands,
 /// verifying entries and asking validators run in tasks beside it, whose results come back through the loop and are

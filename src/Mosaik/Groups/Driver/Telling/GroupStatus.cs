@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Telling;
 
-/// <summary>What a group's driver publishes about it: one immutable object at a time.</summary>
+/// <summary>An immutable view of a group's leader, commit index, voters and event counters, which any thread can read.</summary>
 /// <param name="Core">What is true of the core. "Unchanged" is its equality.</param>
 internal sealed record GroupStatus(RaftStatus Core)
 {
