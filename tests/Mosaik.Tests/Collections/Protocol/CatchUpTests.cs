@@ -66,6 +66,40 @@ public sealed class CatchUpTests
         Assert.Empty(Asked<SnapshotMessage.Fetch>());
     }
 
+    [Fact]
+    public void A_malformed_chunk_is_discarded_whole_and_fetched_from_another_source()
+    {
+        _cluster.Start("A");
+        _cluster.TimeOut("A");
+        _cluster.Execute("A", "one");
+        _cluster.Settle();
+        _cluster.Start("C");
+        var replica = new Replica(new VecCore(), default, static () => DateTimeOffset.UnixEpoch, TimeSpan.FromMinutes(1));
+        _cluster.Start("B", sync: new SnapshotScheme(replica, new SnapshotSyncOptions()));
+        _cluster.Bond("B", "C");
+        _cluster.Bond("A", "B");
+        Assert.Single(Asked<SnapshotMessage.Request>());
+        var anchor = _cluster["A"].Core.LogPosition;
+        Tell(SnapshotMessage.OfferFrame(anchor, 2, null), "C");
+        Tell(SnapshotMessage.OfferFrame(anchor, 2, null));
+        Assert.Empty(Asked<SnapshotMessage.Fetch>());
+
+        Tell(Chunk([1, 99], [50, 8]), "C"); // the second item claims 50 bytes
+        Assert.Equal(0UL, Assert.Single(Asked<SnapshotMessage.Fetch>()).Start);
+        Tell(Chunk([1, 7], [1, 8]));
+
+        Assert.True(_cluster["B"].Core.Online);
+        StoredItem[] items = [.. replica.Core.FreezeItems()];
+        Assert.Equal([7, 8], items.Select(static item => (int)item.Bytes[1]));
+
+        SharedFrame Chunk(byte[] first, byte[] second)
+        {
+            var range = new ItemRange(long.MaxValue);
+            Assert.True(range.TryAdd([new ArrayItem(first), new ArrayItem(second)]));
+            return SnapshotMessage.ChunkFrame(anchor, 0, range);
+        }
+    }
+
     private void Tell(SharedFrame frame, string from = "A")
     {
         _cluster.Inject(from, "B", frame.Payload[1..].ToArray());
