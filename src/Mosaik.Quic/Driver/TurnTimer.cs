@@ -11,12 +11,16 @@ internal sealed class TurnTimer : IDisposable
     /// <summary>An armed timer is moved only by at least this much, as when an idle connection's heartbeat has been acknowledged.</summary>
     private static readonly TimeSpan MinPostponement = TimeSpan.FromMilliseconds(250);
 
+    /// <summary>A busy connection soon moves the timer back, which wakes the timer's thread. That must not happen for every packet.</summary>
+    private static readonly TimeSpan PostponementInterval = TimeSpan.FromMilliseconds(50);
+
     private readonly TimeProvider _clock;
     private readonly long _epoch;
     private readonly bool _isRounding;
     private readonly Action _due;
     private readonly ITimer _timer;
     private TimeSpan? _armedFor;
+    private TimeSpan _mayPostponeAt;
     private bool _hasFired;
 
     /// <summary>Makes the timer, which is not armed.</summary>
@@ -56,8 +60,13 @@ internal sealed class TurnTimer : IDisposable
             due = TimeSpan.FromMilliseconds(Math.Ceiling(due.TotalMilliseconds));
         // Compared as rounded: a deadline that moves on with every packet would wake the system's timer thread each
         // time.
-        if (_armedFor is { } armed && armed <= now + due && now + due < armed + MinPostponement)
-            return;
+        if (_armedFor is { } armed && armed <= now + due)
+        {
+            if (now + due < armed + MinPostponement || now < _mayPostponeAt)
+                return;
+            _mayPostponeAt = now + PostponementInterval;
+        }
+
         _armedFor = now + due;
         _timer.Change(due, Timeout.InfiniteTimeSpan);
     }
