@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 
@@ -45,9 +46,11 @@ internal sealed class MutantRunner
         List<SeedSearch> all = [.. mutations.Select(m => new SeedSearch(m, last.GetValueOrDefault(m.Name), seeds, from))];
         Console.WriteLine($"{"",-4} {"mutant",-34} {"rule",-22} {"seeds",6} {"time",7}  invariant and world");
         Workers.Run(threads, new MutantRunner(planted, all).Work());
+        var found = all.FindAll(static s => s.Shown is not null);
+        found = [.. found.Except(FailingWithoutMutant(found.Where(s => records || !s.WasKnown), threads))];
         if (records)
         {
-            KnownSeed.WriteAll(known, all.Where(static s => s.Shown is not null)
+            KnownSeed.WriteAll(known, found
                 .Select(s => (s.Mutation.Name, s.WasKnown ? last[s.Mutation.Name] : s.Shown!))); // those without one are left out
         }
         else if (all.Count(static s => !s.WasKnown) is > 0 and var searched)
@@ -55,9 +58,27 @@ internal sealed class MutantRunner
             Console.WriteLine($"{searched} of {all.Count} had to be searched for; eng/mutants --record notes the seeds, for the next time");
         }
 
-        var caught = all.Count(static s => s.Shown is not null);
+        var caught = found.Count;
         Console.WriteLine($"{caught} passed, {all.Count - caught} failed");
         return caught == all.Count ? 0 : 1;
+    }
+
+    /// <summary>The control run: a seed that also fails without its mutant does not show that the mutant is detected.</summary>
+    private static ConcurrentBag<SeedSearch> FailingWithoutMutant(IEnumerable<SeedSearch> found, int threads)
+    {
+        var failing = new ConcurrentBag<SeedSearch>();
+        var runs = found.GroupBy(static s => (s.Shown!.World, s.Shown.Seed)); // each search has found a seed
+        Workers.Run(threads, runs.Select(run => new Action(() =>
+        {
+            if (Worlds.Find(run.Key.World)?.Run(run.Key.Seed, RunOptions.Default).Violation is not { } violation)
+                return;
+            foreach (var search in run)
+            {
+                Console.WriteLine($"FAIL {search.Mutation.Name}: {run.Key.World} 0x{run.Key.Seed:x} also fails without it ({violation.Invariant})");
+                failing.Add(search);
+            }
+        })));
+        return failing;
     }
 
     /// <summary>
