@@ -27,6 +27,9 @@ internal sealed class ForkEstimator
     // The last entry that unreachable members have. The local log grows for seconds before their loss is detected.
     private LogCursor _replicatedToLost;
 
+    // The first bond loss of the latest partition, and the commit index before the losses shrank the quorum.
+    private (TimeSpan At, LogIndex Committed) _firstLoss;
+
     // The end of the log when this node lost its last bond; null if it has served a member since.
     private LogCursor? _isolatedAt;
     private (Term Previous, Term Last) _termsWithLeader;
@@ -105,8 +108,14 @@ internal sealed class ForkEstimator
             _isolatedAt ??= host.Log.Last;
         if (bond.HasDeparted)
             return;
-        var last = host.IsMixed ? _timeline.LastReplicatedTo(bond.Peer, bond.LastHeardAt ?? host.Now) ?? _replicatedToLost : host.Log.Last;
-        if (host.AcknowledgedBy(bond) is var acknowledged && acknowledged > last.Index)
+        var heardAt = bond.LastHeardAt ?? host.Now;
+        var last = host.IsMixed ? _timeline.LastReplicatedTo(bond.Peer, heardAt) ?? _replicatedToLost : host.Log.Last;
+        if (heardAt >= _firstLoss.At)
+            _firstLoss = (host.Now, host.Committed.Index);
+
+        // If less than a quorum has acknowledged an entry, the other side may elect a leader without it.
+        var acknowledged = new LogIndex(Math.Min(host.AcknowledgedBy(bond).Value, _firstLoss.Committed.Value));
+        if (acknowledged > last.Index)
             last = new LogCursor(host.Log.TermAt(acknowledged) ?? last.Term, acknowledged);
         if (last.Index > _replicatedToLost.Index)
             _replicatedToLost = last;

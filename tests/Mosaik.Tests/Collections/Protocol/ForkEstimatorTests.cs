@@ -1,0 +1,40 @@
+using Mosaik.Collections.Protocol.Merging;
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Sync;
+using Mosaik.Simulation.Raft.Cluster;
+using Mosaik.Tests.Groups.Raft;
+
+namespace Mosaik.Tests.Collections.Protocol;
+
+/// <summary>The fork point that a .NET leader estimates after it was cut off from Rust members.</summary>
+public sealed class ForkEstimatorTests
+{
+    [Theory]
+    [InlineData("B", 1)]
+    [InlineData("BC", 2)]
+    public void The_other_side_has_an_entry_only_if_a_quorum_acknowledged_it(string acknowledging, ulong expectedFork)
+    {
+        var cluster = new RaftCluster();
+        ISyncHost leader = cluster.Start("A").Core;
+        foreach (var name in "BCDE")
+            cluster.Start($"{name}", isPlain: true);
+        cluster.Mesh("A", "B", "C", "D", "E");
+        AvailableScheduleTests.Elect(cluster, "A");
+        cluster.Execute("A", "shared");
+        cluster.Settle();
+        cluster.Execute("A", "in flight");
+        foreach (var name in acknowledging)
+        {
+            cluster.Deliver("A", $"{name}");
+            cluster.Deliver($"{name}", "A");
+        }
+
+        var estimator = new ForkEstimator();
+        foreach (var bond in leader.Bonds)
+            estimator.OnBondDown(leader, bond);
+        var remote = CausalHistory.Since(new LogCursor(new Term(7), new LogIndex(9)));
+        var (fork, _) = estimator.Estimate(leader, CausalHistory.Since(leader.Committed), remote, found: null, bound: null);
+
+        Assert.Equal(expectedFork, fork?.Index.Value);
+    }
+}
