@@ -5,12 +5,14 @@ using Mosaik.Collections.Persistent;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>Consecutive items of a snapshot, for one message or one piece of a file. It has at least one item, whatever its size limit.</summary>
-internal sealed class ItemRange(long maxBytes)
+/// <param name="maxBytes">The size limit.</param>
+/// <param name="buffer">An empty list to reuse for the parts.</param>
+internal sealed class ItemRange(long maxBytes, List<StoredItem>? buffer = null)
 {
     /// <summary>The items are scattered over the heap. The processor overlaps their cache misses if a short loop reads this many.</summary>
     private const int ReadAhead = 256;
 
-    private readonly List<StoredItem> _parts = [];
+    private readonly List<StoredItem> _parts = buffer ?? [];
 
     /// <summary>The items in order. A part is one item or the <see cref="PackedItems"/> of a whole leaf.</summary>
     public ReadOnlySpan<StoredItem> Parts => CollectionsMarshal.AsSpan(_parts);
@@ -21,9 +23,9 @@ internal sealed class ItemRange(long maxBytes)
 
     /// <summary>Takes up to <paramref name="count"/> items of a tree, and leaves packed leaves packed where possible.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // a node serves a million items before tiered compilation would optimize this
-    public static ItemRange Of(Tree<StoredItem> items, int start, int count, long maxBytes)
+    public static ItemRange Of(Tree<StoredItem> items, int start, int count, long maxBytes, List<StoredItem>? buffer = null)
     {
-        var (range, next, filled) = (new ItemRange(maxBytes), new StoredItem[ReadAhead + TreeNode.Capacity], 0);
+        var (range, next, filled) = (new ItemRange(maxBytes, buffer), new StoredItem[ReadAhead + TreeNode.Capacity], 0);
         var parts = next.AsSpan();
         for (var end = Math.Min(start + count, items.Count); start < end;)
         {

@@ -6,6 +6,8 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// <summary>A snapshot that is being served, in the order of the tree and, on demand, in the order of Rust members.</summary>
 internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
 {
+    // A list per chunk would cause garbage collections, which are slow on a node with a large state.
+    private readonly List<StoredItem> _chunk = [];
     private StoredItem[]? _forRust;
     private bool _isDivided;
 
@@ -36,12 +38,13 @@ internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
         return !_isDivided;
     }
 
-    /// <summary>Returns up to <paramref name="count"/> items within a byte limit, but at least one.</summary>
+    /// <summary>Returns up to <paramref name="count"/> items within a byte limit, but at least one. They are valid until the next call.</summary>
     public ItemRange Cut(int start, int count, long maxBytes, bool isForRust)
     {
+        _chunk.Clear();
         if (!isForRust || _forRust is null)
-            return ItemRange.Of(items, start, count, maxBytes);
-        var range = new ItemRange(maxBytes);
+            return ItemRange.Of(items, start, count, maxBytes, _chunk);
+        var range = new ItemRange(maxBytes, _chunk);
         range.TryAdd(_forRust.AsSpan(start, count));
         return range;
     }
