@@ -24,11 +24,12 @@ internal static class DiskWorkloads
         "D1", "groups, execute on the leader, every member flushes", "rate", ["n=3,inflight=1", "n=3,inflight=128", "n=3,inflight=1024"], 2,
         [Placement.Free])
     {
-        Ours = static variant => new ClusterSide("mosaik", "group-member", variant + ",disk", 3, "1/s", Catalog.CreateRole) { IsEncrypted = true },
+        Ours = static variant =>
+            new ClusterSide("mosaik", "group-member", variant + ",disk", 3, "1/s", Catalog.CreateRole) { IsEncrypted = true, HasLongWarmUp = true },
         Peers = static variant =>
         [
-            () => new ClusterSide(Etcd, "etcd-client", variant + ",disk", 1, "1/s", Catalog.CreateRole) { Missing = Brokers.WhyMissing(Etcd) },
-            () => new ClusterSide("dotnext-disk", "dotnext-member", variant + ",log,disk", 3, "1/s", Catalog.CreateRole),
+            () => new ClusterSide(Etcd, "etcd-client", variant + ",disk", 1, "1/s", Catalog.CreateRole) { Missing = Brokers.WhyMissing(Etcd), HasLongWarmUp = true },
+            () => new ClusterSide("dotnext-disk", "dotnext-member", variant + ",log,disk", 3, "1/s", Catalog.CreateRole) { HasLongWarmUp = true },
         ],
         Targets = static (variant, peer) => (variant, peer) is ("n=3,inflight=128", Etcd) ? new Target(3, null) : null,
     };

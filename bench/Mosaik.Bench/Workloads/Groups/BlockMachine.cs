@@ -15,8 +15,8 @@ internal sealed class BlockMachine : IStateMachine<ulong, Unit, long>, ISnapshot
 
     public BlockMachine(int megabytes)
     {
-        _blocks = [.. Enumerable.Range(0, megabytes).Select(static _ => new byte[BlockBytes])];
-        _isShared = new bool[megabytes];
+        _blocks = [.. Enumerable.Repeat(new byte[BlockBytes], megabytes)];
+        _isShared = [.. Enumerable.Repeat(true, megabytes)];
     }
 
     public UniqueId Signature => UniqueId.From("bench blocks 1").Derive(_blocks.Length.ToString(System.Globalization.CultureInfo.InvariantCulture));
@@ -40,10 +40,12 @@ internal sealed class BlockMachine : IStateMachine<ulong, Unit, long>, ISnapshot
         return Array.ConvertAll(_blocks, static b => (ReadOnlyMemory<byte>)b);
     }
 
-    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+    public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
+
+    public void Consume(Queue<ReadOnlyMemory<byte>> pieces)
     {
         _isShared.AsSpan().Clear();
         for (var i = 0; i < _blocks.Length; i++)
-            pieces[i].Span.CopyTo(_blocks[i]);
+            _blocks[i] = pieces.Dequeue().ToArray();
     }
 }
