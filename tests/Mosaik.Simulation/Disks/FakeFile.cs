@@ -15,6 +15,9 @@ internal sealed class FakeFile(FakeDisk disk) : IDiskFile
     /// <inheritdoc/>
     public long Length => _cache.Length;
 
+    /// <summary>The space that the file occupies, which excludes a sparse end.</summary>
+    public long Allocated { get => Math.Min(field, Length); private set; }
+
     /// <inheritdoc/>
     public void Read(long at, Span<byte> into)
     {
@@ -28,12 +31,20 @@ internal sealed class FakeFile(FakeDisk disk) : IDiskFile
     {
         disk.Step();
         var end = at + bytes.Length;
-        disk.Grow(end - _cache.Length);
+        disk.Grow(end - Allocated);
+        Allocated = Math.Max(end, Allocated);
         if (end > _cache.Length)
             Array.Resize(ref _cache, (int)end);
         bytes.CopyTo(_cache.AsSpan((int)at));
         for (var sector = at / Sector; sector * Sector < end; sector++)
             _dirty.Add(sector);
+    }
+
+    /// <inheritdoc/>
+    public void Extend(long length)
+    {
+        disk.Step();
+        Array.Resize(ref _cache, (int)length);
     }
 
     /// <inheritdoc/>

@@ -15,7 +15,7 @@ internal sealed class FakeFolder(FakeDisk disk, string path) : IDisk
     public string Path => path;
 
     /// <summary>Bytes of its files.</summary>
-    public long Used => _names.Values.Sum(file => file.Length);
+    public long Used => _names.Values.Sum(file => file.Allocated);
 
     /// <inheritdoc/>
     public IReadOnlyList<string> List() => [.. _names.Keys.Order(StringComparer.Ordinal)];

@@ -16,7 +16,7 @@ internal sealed class JournalWorld
     private const int Lives = 6;
 
     private static readonly GroupId Group = GroupId.From("journal");
-    private static readonly SegmentSizes Sizes = new(5 * JournalBlock.Size, 12 * JournalBlock.Size);
+    private static readonly SegmentSizes Sizes = new(5 * JournalBlock.Size, 12 * JournalBlock.Size) { LargeBatch = JournalBlock.Size };
 
     private readonly EventLoop _loop;
     private readonly RandomSource _plan;

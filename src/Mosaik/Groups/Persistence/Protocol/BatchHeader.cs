@@ -33,7 +33,18 @@ internal readonly record struct BatchHeader(
     /// <summary>Writes the header and the checksum. The body must already be in the buffer.</summary>
     public void Write(Span<byte> batch)
     {
-        var head = batch[..Length];
+        var checksum = WriteFields(batch[..Length]);
+        checksum.Append(batch.Slice(Length, BodyLength));
+        WriteChecksum(batch, checksum);
+    }
+
+    /// <summary>Completes a header with the checksum that <see cref="WriteFields"/> has started.</summary>
+    public static void WriteChecksum(Span<byte> head, XxHash3 checksum) =>
+        BinaryPrimitives.WriteUInt64LittleEndian(head[SumAt..], checksum.GetCurrentHashAsUInt64());
+
+    /// <summary>Writes all fields but the checksum. Returns the checksum so far, to which the caller appends the body.</summary>
+    public XxHash3 WriteFields(Span<byte> head)
+    {
         head.Clear();
         Magic.CopyTo(head);
         BinaryPrimitives.WriteUInt64LittleEndian(head[8..], Salt);
@@ -48,7 +59,9 @@ internal readonly record struct BatchHeader(
         }
 
         BinaryPrimitives.WriteUInt64LittleEndian(head[88..], Committed.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(head[SumAt..], SumOf(batch, BodyLength));
+        var checksum = new XxHash3();
+        checksum.Append(head[..SumAt]);
+        return checksum;
     }
 
     /// <summary>Reads a header. Returns false unless the bytes start with a complete batch that has this salt and a valid checksum.</summary>

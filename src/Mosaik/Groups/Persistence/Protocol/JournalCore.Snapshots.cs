@@ -17,6 +17,13 @@ internal sealed partial class JournalCore
 
     private bool MustSnapshot => _pending.NeedsSnapshot && _machine?.NeedsOldLog != true;
 
+    /// <summary>The size of the log at which a snapshot is due.</summary>
+    /// <remarks>
+    /// The log must have grown by the size of the last snapshot, which bounds write amplification. A snapshot that consists of the entries is
+    /// worthwhile only if most of the log is the padding of small batches.
+    /// </remarks>
+    private long CompactionThreshold => Math.Max(Math.Max(_limits.SnapshotAfterBytes, _usage.SnapshotBytes), _machine is null ? 2 * _entryBytes : 0);
+
     /// <summary>Returns, once, the error of a snapshot that will be retried.</summary>
     public Exception? TakeSnapshotError()
     {
@@ -52,16 +59,8 @@ internal sealed partial class JournalCore
             Jobs.Enqueue(job);
     }
 
-    /// <remarks>
-    /// The log must have grown by the size of the last snapshot, which bounds write amplification. A snapshot that consists of the entries is
-    /// worthwhile only if most of the log is the padding of small batches.
-    /// </remarks>
-    private bool IsCompactionDue(TimeSpan now)
-    {
-        var cost = _machine is null ? Math.Max(_usage.SnapshotBytes, 2 * _entryBytes) : _usage.SnapshotBytes;
-        return _usage.LogBytes >= Math.Max(_limits.SnapshotAfterBytes, cost) && !_isClosing && now >= _snapshotRetryAt
-            && _applied.IsConsistent && !_applied.Cursor.Index.IsZero && _applied.Cursor != _lastSnapshot;
-    }
+    private bool IsCompactionDue(TimeSpan now) => _usage.LogBytes >= CompactionThreshold && !_isClosing && now >= _snapshotRetryAt
+        && _applied.IsConsistent && !_applied.Cursor.Index.IsZero && _applied.Cursor != _lastSnapshot;
 
     private SnapshotSaver BeginSnapshot()
     {

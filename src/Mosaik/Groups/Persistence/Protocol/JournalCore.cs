@@ -194,6 +194,9 @@ internal sealed partial class JournalCore
             return;
         _preallocatedAfter = _usage.Segment;
         _isPreallocating = true;
-        Jobs.Enqueue(new JournalJob.Preallocate(bytes));
+
+        // A checkpoint abandons the rest of its segment, so segments near the compaction threshold are small. They grow again if the snapshot is slow.
+        var distance = Math.Min(bytes, Math.Abs(CompactionThreshold - _usage.LogBytes - _usage.FreeBytes));
+        Jobs.Enqueue(new JournalJob.Preallocate(Math.Min(bytes, JournalBlock.RoundUp(distance) + _limits.Segments.Smallest)));
     }
 }

@@ -1,6 +1,4 @@
-using System.Buffers;
 using System.Globalization;
-using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Storage;
@@ -22,10 +20,6 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// </remarks>
 internal sealed partial class JournalFiles : IDisposable
 {
-    /// <summary>The name of the next segment while it is being preallocated.</summary>
-    public const string Prepared = "next" + Unfinished;
-
-    private const int ZerosAtOnce = 1 << 20;
     private const string SegmentExtension = ".log";
     private const string SnapshotExtension = ".state";
     private const string Unfinished = ".tmp";
@@ -56,7 +50,7 @@ internal sealed partial class JournalFiles : IDisposable
     /// <summary>The number of the current segment, or 0 before the first batch.</summary>
     public ulong SegmentNumber => _segment.Number;
 
-    /// <summary>The size with which to preallocate the next segment, or null until the current segment is half full.</summary>
+    /// <summary>The size with which to preallocate the next segment, or null until the current one is half full, and while batches are large.</summary>
     public long? NextSegmentBytes { get; private set; }
 
     /// <summary>The bytes of segments that a restart has to replay.</summary>
@@ -69,23 +63,6 @@ internal sealed partial class JournalFiles : IDisposable
     public (string Name, int Block) End => (NameOf(_segment.Number, SegmentExtension), (int)(_position / JournalBlock.Size));
 
     private long FreeBytes => _file is null ? 0 : _length - _position;
-
-    /// <summary>
-    /// Preallocates the next segment by filling it with zeros. Later writes then do not change the file's length, which makes their fsyncs faster. It
-    /// may run concurrently with a batch that fits into the current segment.
-    /// </summary>
-    public static void PrepareSegment(IDisk disk, long length)
-    {
-        try
-        {
-            FillWithZeros(disk, length);
-        }
-        catch (IOException)
-        {
-            disk.Delete(Prepared); // it occupies scarce space, and its content is unknown
-            throw;
-        }
-    }
 
     public static bool IsSegment(string name) => NumberOf(name, SegmentExtension) is not null;
 
@@ -108,25 +85,6 @@ internal sealed partial class JournalFiles : IDisposable
         disk.FlushNames();
     }
 
-    private static void FillWithZeros(IDisk disk, long length)
-    {
-        using var file = disk.CreateFile(Prepared);
-        var chunk = ArrayPool<byte>.Shared.Rent((int)Math.Min(length, ZerosAtOnce));
-        try
-        {
-            var empty = chunk.AsSpan(0, (int)Math.Min(length, ZerosAtOnce));
-            empty.Clear();
-            for (long at = 0; at < length; at += empty.Length)
-                file.Write(at, empty[..(int)Math.Min(empty.Length, length - at)]);
-        }
-        finally
-        {
-            ArrayPool<byte>.Shared.Return(chunk);
-        }
-
-        file.Flush();
-    }
-
     /// <summary>The current sizes, given that of the newest snapshot.</summary>
     public JournalUsage UsageWith(long snapshotBytes) => new(SegmentNumber, FreeBytes, NextSegmentBytes, Size, snapshotBytes);
 
@@ -134,20 +92,17 @@ internal sealed partial class JournalFiles : IDisposable
     public void Write(JournalBatch batch, Term term, GroupMember? vote, LogIndex committed)
     {
         var most = BatchHeader.SizeOfBatch(batch.MaxBytes);
+        _meanBatch += (most - _meanBatch) / BatchesInMean;
         if (most > FreeBytes)
             BeginSegment(most);
-        var buffer = ArrayPool<byte>.Shared.Rent(checked((int)most));
-        try
-        {
-            _file!.Write(_position, Encode(buffer, batch, term, vote, committed)); // a segment has begun
-            _file.Flush();
-        }
-        finally
-        {
-            ArrayPool<byte>.Shared.Return(buffer);
-        }
-
-        if (_position > _length / 2)
+        var file = _file!; // a segment has begun
+        var header = new BatchHeader(_segment.Salt, _nextBatch, Covers: 1, BodyLength: 0, term, vote, committed);
+        var size = most <= _sizes.MaxSingleWrite
+            ? BatchWriter.Write(file, _position, batch, header)
+            : BatchWriter.WriteInChunks(file, _position, batch, header, _sizes.ChunkBytes);
+        file.Flush();
+        (_position, Size, _nextBatch) = (_position + size, Size + size, header.Next);
+        if (_position > _length / 2 && !HasLargeBatches)
             NextSegmentBytes ??= _sizes.After(_length);
     }
 
@@ -191,68 +146,4 @@ internal sealed partial class JournalFiles : IDisposable
         && ulong.TryParse(name.AsSpan(0, 16), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number)
             ? number
             : null;
-
-    private ReadOnlySpan<byte> Encode(byte[] buffer, JournalBatch batch, Term term, GroupMember? vote, LogIndex committed)
-    {
-        var writer = new PostcardWriter(buffer.AsSpan(BatchHeader.Length));
-        batch.Write(ref writer);
-        var length = writer.Position;
-        var header = new BatchHeader(_segment.Salt, _nextBatch, 1, length, term, vote, committed);
-        var size = (int)BatchHeader.SizeOfBatch(length);
-        buffer.AsSpan(BatchHeader.Length + length, size - BatchHeader.Length - length).Clear();
-        header.Write(buffer);
-        _position += size;
-        Size += size;
-        _nextBatch = header.Next;
-        return buffer.AsSpan(0, size);
-    }
-
-    private void BeginSegment(long batch)
-    {
-        var least = JournalBlock.Size + batch;
-        if (!_disk.List().Contains(Prepared, StringComparer.Ordinal) || LengthOf(Prepared) < least)
-            PrepareNow(Math.Max(NextSegmentBytes ?? _sizes.Smallest, least), Math.Max(_sizes.Smallest, least));
-        _file?.Dispose();
-        _file = null;
-        var segment = new SegmentHeader(_group, Incarnation, _segment.Number + 1, _nextBatch, NewSalt(), checked((int)LengthOf(Prepared)));
-        var block = new byte[JournalBlock.Size];
-        segment.Write(block);
-        using (var file = _disk.OpenFile(Prepared))
-        {
-            file.Write(0, block);
-            file.Flush();
-        }
-
-        var name = NameOf(segment.Number, SegmentExtension);
-        _disk.Rename(Prepared, name);
-        _disk.FlushNames();
-        _file = _disk.OpenFile(name);
-        (_segment, _position, _length, NextSegmentBytes) = (segment, JournalBlock.Size, _file.Length, null);
-    }
-
-    /// <summary>Preallocates a segment. On a full disk it tries a smaller one, which may last until a checkpoint frees up space.</summary>
-    private void PrepareNow(long wanted, long least)
-    {
-        try
-        {
-            PrepareSegment(_disk, wanted);
-        }
-        catch (IOException error) when (wanted > least && _disk.IsFull(error))
-        {
-            PrepareSegment(_disk, least);
-        }
-    }
-
-    private long LengthOf(string name)
-    {
-        using var file = _disk.OpenFile(name);
-        return file.Length;
-    }
-
-    private ulong NewSalt()
-    {
-        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
-        _random.Fill(bytes);
-        return BitConverter.ToUInt64(bytes);
-    }
 }

@@ -2,9 +2,20 @@ namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>The sizes of a journal's segments. Each segment is twice as large as the previous one, up to a limit.</summary>
 /// <param name="Smallest">The size of the first segment in bytes.</param>
-/// <param name="Largest">The limit, which a segment exceeds only if a single batch does.</param>
+/// <param name="Largest">The limit, which a segment exceeds only for a very large first batch.</param>
 internal sealed record SegmentSizes(long Smallest = 1 << 20, long Largest = 16 << 20)
 {
+    /// <summary>
+    /// The mean batch size from which segments are sparse. Filling a segment with zeros saves a metadata write per fsync, but writes every block twice.
+    /// </summary>
+    public long LargeBatch { get; init; } = 128 << 10;
+
+    /// <summary>A larger batch is written in chunks.</summary>
+    public long MaxSingleWrite => Largest / 4;
+
+    /// <summary>The size of those chunks.</summary>
+    public int ChunkBytes => (int)(Smallest / 4);
+
     /// <summary>The length of the segment that follows one of the given length.</summary>
     public long After(long length) => Math.Min(length * 2, Largest);
 }

@@ -1,0 +1,53 @@
+using System.Buffers;
+using Mosaik.Postcard;
+using Mosaik.Storage;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+/// <summary>Writes a batch into a segment, padded to whole blocks and without an fsync. Both methods fill in the header's body length.</summary>
+internal static class BatchWriter
+{
+    /// <summary>Writes with one system call, and returns the size of the batch.</summary>
+    public static long Write(IDiskFile file, long position, JournalBatch batch, BatchHeader header)
+    {
+        var buffer = ArrayPool<byte>.Shared.Rent(checked((int)BatchHeader.SizeOfBatch(batch.MaxBytes)));
+        try
+        {
+            var writer = new PostcardWriter(buffer.AsSpan(BatchHeader.Length));
+            batch.Write(ref writer);
+            var bytes = buffer.AsSpan(0, (int)BatchHeader.SizeOfBatch(writer.Position));
+            bytes[(BatchHeader.Length + writer.Position)..].Clear();
+            (header with { BodyLength = writer.Position }).Write(bytes);
+            file.Write(position, bytes);
+            return bytes.Length;
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(buffer);
+        }
+    }
+
+    /// <summary>Writes the same bytes as <see cref="Write"/> through a buffer of about <paramref name="chunkBytes"/>.</summary>
+    /// <remarks>
+    /// The checksum starts with the header, which contains the body's length, so the body is serialized twice. That is faster than the page faults of
+    /// a buffer for the whole batch, which the array pool would also retain.
+    /// </remarks>
+    public static long WriteInChunks(IDiskFile file, long position, JournalBatch batch, BatchHeader header, int chunkBytes)
+    {
+        var (body, length) = (position + BatchHeader.Length, 0);
+        batch.WriteChunks(chunkBytes, chunk =>
+        {
+            file.Write(body + length, chunk);
+            length += chunk.Length;
+        });
+        var size = BatchHeader.SizeOfBatch(length);
+        file.Write(body + length, new byte[size - BatchHeader.Length - length]);
+
+        Span<byte> head = stackalloc byte[BatchHeader.Length];
+        var checksum = (header with { BodyLength = length }).WriteFields(head);
+        batch.WriteChunks(chunkBytes, checksum.Append);
+        BatchHeader.WriteChecksum(head, checksum);
+        file.Write(position, head);
+        return size;
+    }
+}

@@ -1,0 +1,113 @@
+using Mosaik.Groups.Protocol.Raft.Durability;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+// Parses the body of a stored batch.
+internal sealed partial class JournalBatch
+{
+    /// <summary>Replays the records of a body whose checksum is valid. Returns false if this version does not know their format.</summary>
+    public static bool TryRead(ReadOnlySpan<byte> body, IJournalReader target)
+    {
+        var reader = new PostcardReader(body);
+        while (!reader.IsAtEnd)
+        {
+            if (!reader.TryReadByte(out var kind) || !TryReadRecord((Kind)kind, ref reader, target))
+                return false;
+        }
+
+        return true;
+    }
+
+    private static bool TryReadRecord(Kind kind, ref PostcardReader reader, IJournalReader target)
+    {
+        if (kind == Kind.Resized)
+            return true;
+        if (kind == Kind.KnownPeers)
+            return TryReadKnownPeers(ref reader, target);
+        if (kind == Kind.Watermarks)
+            return TryReadWatermarks(ref reader, target);
+        if (kind == Kind.Lineage)
+            return TryReadLineage(ref reader, target);
+        if (kind is not (Kind.Entries or Kind.Truncate or Kind.Begin) || !LogIndex.TryRead(ref reader, out var index))
+            return false;
+        if (kind == Kind.Truncate)
+        {
+            target.Truncate(index);
+            return true;
+        }
+
+        if (!Term.TryRead(ref reader, out var term))
+            return false;
+        if (kind == Kind.Entries)
+            return TryReadEntries(index, term, ref reader, target);
+        target.StartAfterSnapshot(new LogCursor(term, index));
+        return true;
+    }
+
+    private static bool TryReadEntries(LogIndex index, Term term, ref PostcardReader reader, IJournalReader target)
+    {
+        if (!reader.TryReadCount(1, out var count))
+            return false;
+        for (var i = 0; i < count; i++, index = index.Next)
+        {
+            if (!reader.TryReadBytes(out var bytes))
+                return false;
+            target.Append(index, term, bytes);
+        }
+
+        return true;
+    }
+
+    private static bool TryReadLineage(ref PostcardReader reader, IJournalReader target)
+    {
+        UniqueId? lineage = null;
+        if (!reader.TryReadOption(out var isKnown))
+            return false;
+        if (isKnown)
+        {
+            if (!reader.TryReadRaw(UniqueId.Length, out var bytes))
+                return false;
+            lineage = UniqueId.FromRaw(bytes);
+        }
+
+        if (!reader.TryReadBool(out var isMixed))
+            return false;
+        target.Lineage(lineage, isMixed);
+        return true;
+    }
+
+    private static bool TryReadKnownPeers(ref PostcardReader reader, IJournalReader target)
+    {
+        if (!reader.TryReadCount(PeerId.Length, out var count))
+            return false;
+        var peers = new PeerId[count];
+        for (var i = 0; i < count; i++)
+        {
+            if (!reader.TryReadRaw(PeerId.Length, out var bytes))
+                return false;
+            peers[i] = PeerId.FromRawUnchecked(bytes);
+        }
+
+        target.KnownPeers(peers);
+        return true;
+    }
+
+    private static bool TryReadWatermarks(ref PostcardReader reader, IJournalReader target)
+    {
+        if (!reader.TryReadCount(GroupMember.Length, out var count))
+            return false;
+        var marks = new DurableWatermark[count];
+        for (var i = 0; i < count; i++)
+        {
+            if (!GroupMember.TryRead(ref reader, out var member) || !Term.TryRead(ref reader, out var term)
+                || !LogIndex.TryRead(ref reader, out var index))
+                return false;
+            marks[i] = new DurableWatermark(member, term, index);
+        }
+
+        target.Watermarks(marks);
+        return true;
+    }
+}

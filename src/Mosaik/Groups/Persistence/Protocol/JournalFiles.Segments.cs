@@ -1,0 +1,112 @@
+using System.Buffers;
+using Mosaik.Storage;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+// Creates segments: filled with zeros for small batches, and sparse for large ones (docs/protocol/storage.md#writing).
+internal sealed partial class JournalFiles
+{
+    /// <summary>The name of the next segment while it is being preallocated.</summary>
+    public const string Prepared = "next" + Unfinished;
+
+    private const int ZerosAtOnce = 1 << 20;
+    private const int BatchesInMean = 8;
+
+    // An exponential moving average, in bytes.
+    private long _meanBatch;
+
+    private bool HasLargeBatches => _meanBatch >= _sizes.LargeBatch;
+
+    /// <summary>
+    /// Preallocates the next segment by filling it with zeros. Later writes then do not change the file's length, which makes their fsyncs faster. It
+    /// may run concurrently with a batch that fits into the current segment.
+    /// </summary>
+    public static void PrepareSegment(IDisk disk, long length)
+    {
+        try
+        {
+            FillWithZeros(disk, length);
+        }
+        catch (IOException)
+        {
+            disk.Delete(Prepared); // it occupies scarce space, and its content is unknown
+            throw;
+        }
+    }
+
+    private static void FillWithZeros(IDisk disk, long length)
+    {
+        using var file = disk.CreateFile(Prepared);
+        var chunk = ArrayPool<byte>.Shared.Rent((int)Math.Min(length, ZerosAtOnce));
+        try
+        {
+            var empty = chunk.AsSpan(0, (int)Math.Min(length, ZerosAtOnce));
+            empty.Clear();
+            for (long at = 0; at < length; at += empty.Length)
+                file.Write(at, empty[..(int)Math.Min(empty.Length, length - at)]);
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(chunk);
+        }
+
+        file.Flush();
+    }
+
+    private void BeginSegment(long batch)
+    {
+        var least = JournalBlock.Size + batch;
+        if (!_disk.List().Contains(Prepared, StringComparer.Ordinal) || LengthOf(Prepared) < least)
+            PrepareNow(Math.Max(_sizes.Smallest, least));
+        _file?.Dispose();
+        _file = null;
+        var segment = new SegmentHeader(_group, Incarnation, _segment.Number + 1, _nextBatch, NewSalt(), checked((int)LengthOf(Prepared)));
+        var block = new byte[JournalBlock.Size];
+        segment.Write(block);
+        using (var file = _disk.OpenFile(Prepared))
+        {
+            file.Write(0, block);
+            file.Flush();
+        }
+
+        var name = NameOf(segment.Number, SegmentExtension);
+        _disk.Rename(Prepared, name);
+        _disk.FlushNames();
+        _file = _disk.OpenFile(name);
+        (_segment, _position, _length, NextSegmentBytes) = (segment, JournalBlock.Size, _file.Length, null);
+    }
+
+    /// <summary>Creates the next segment while a batch waits.</summary>
+    private void PrepareNow(long least)
+    {
+        if (HasLargeBatches)
+        {
+            using var file = _disk.CreateFile(Prepared);
+            file.Extend(Math.Max(_sizes.Largest, least + _sizes.Smallest)); // the writes that have waited for a huge batch also fit
+            return;
+        }
+
+        var wanted = Math.Max(NextSegmentBytes ?? 0, least);
+        try
+        {
+            PrepareSegment(_disk, wanted);
+        }
+        catch (IOException error) when (wanted > least && _disk.IsFull(error))
+        {
+            PrepareSegment(_disk, least); // a smaller segment may last until a checkpoint frees up space
+        }
+    }
+
+    private long LengthOf(string name)
+    {
+        using var file = _disk.OpenFile(name);
+        return file.Length;
+    }
+
+    private ulong NewSalt()
+    {
+        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
+        _random.Fill(bytes);
+        return BitConverter.ToUInt64(bytes);
+    }
+}
