@@ -6,56 +6,77 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Protocol;
 
 /// <summary>
-/// A group of three that exists in memory only: it elects a leader, the leader hands over, and a call ends under both.
+/// Runs one step of a rolling update on a group in memory: the leader leaves while a write is in flight, and a new member replaces it.
 /// </summary>
 /// <remarks>
-/// For processes that compile code when it first runs. For a leader's that would be the moment in which a member that was started a
-/// short time ago takes over: some two hundred methods, while all calls of the group wait.
+/// This makes the JIT compiler compile several hundred methods in advance. Otherwise it would do so during the first leadership
+/// transfer, while all writes of the group wait.
 /// </remarks>
 internal sealed class Rehearsal
 {
-    private readonly Actor[] _cast;
+    private const int Voters = 3;
+
+    private readonly List<Actor> _cast = [];
     private TimeSpan _now;
 
-    private Rehearsal(bool isMajority, RandomSource random) =>
-        _cast = [new(1, isMajority, random), new(2, isMajority, random), new(3, isMajority, random)];
+    /// <summary>Runs the rehearsal in Majority or Available. Returns whether the final members have applied each write once.</summary>
+    public static bool Play(bool isMajority, RandomSource random) => new Rehearsal().Run(isMajority, random);
 
-    /// <summary>Plays it once.</summary>
-    /// <param name="isMajority">Which of the two profiles.</param>
-    /// <param name="random">For timers and ids.</param>
-    /// <returns>Whether everything went as it should.</returns>
-    public static bool Play(bool isMajority, RandomSource random) => new Rehearsal(isMajority, random).Play();
-
-    private bool Play()
+    private bool Run(bool isMajority, RandomSource random)
     {
-        (var leader, var caller) = (_cast[0], _cast[2]);
-        foreach (var actor in _cast)
-        {
-            actor.Core.Start(_now, actor.Effects);
-            foreach (var other in _cast)
-            {
-                if (other != actor)
-                    actor.Core.BondUp(other.Name, other.Settings.Member, isExtended: true, isVoter: true, _now, actor.Effects);
-            }
-        }
-
+        for (byte name = 1; name <= Voters; name++)
+            Join(new Actor(name, isMajority, random));
+        var (leader, caller) = (_cast[0], _cast[^1]);
         _now = leader.Core.ElectionDeadline;
         leader.Core.Advance(_now, leader.Effects);
         Deliver();
-        Call(caller);
+        Write(caller);
+        leader.Core.BeginLeaving(_now, leader.Effects);
+        RunHeartbeats();
+
         leader.Core.HandOver(_now, leader.Effects);
+        Write(caller);
         Deliver();
-        Call(caller);
-        return leader.Core.Role == RaftRole.Follower && Array.TrueForAll(_cast, static a => a.Applied == 2);
+        _cast.Remove(leader);
+        foreach (var actor in _cast)
+            actor.Core.BondDown(leader.Settings.Self, departed: true, _now, actor.Effects);
+        Join(new Actor(Voters + 1, isMajority, random));
+        RunHeartbeats();
+        return _cast.TrueForAll(static actor => actor.Applied == 2 && actor.Core.IsVoterSetComplete);
     }
 
-    private void Call(Actor caller)
+    private void Join(Actor joining)
     {
-        caller.Core.Submit(caller, [new byte[1]], SubmitMode.Execute, _now, caller.Effects);
-        Deliver();
+        const BondTraits Traits = BondTraits.AnnouncesDeparture;
+        joining.Core.Start(_now, joining.Effects);
+        foreach (var other in _cast)
+        {
+            joining.Core.BondUp(other.Name, other.Settings.Member, isExtended: true, isVoter: true, _now, joining.Effects, Traits);
+            other.Core.BondUp(joining.Name, joining.Settings.Member, isExtended: true, isVoter: true, _now, other.Effects, Traits);
+        }
+
+        _cast.Add(joining);
     }
 
-    /// <summary>Until nobody has anything to say.</summary>
+    private void RunHeartbeats()
+    {
+        Deliver();
+        for (var i = 0; i < 3; i++)
+        {
+            _now += _cast[0].Settings.HeartbeatInterval;
+            foreach (var actor in _cast)
+            {
+                if (actor.Core.NextDeadline <= _now)
+                    actor.Core.Advance(_now, actor.Effects);
+            }
+
+            Deliver();
+        }
+    }
+
+    private void Write(Actor caller) => caller.Core.Submit(caller, [new byte[1]], SubmitMode.Execute, _now, caller.Effects);
+
+    /// <summary>Delivers messages until none are left, and resubmits redirected writes as the driver does.</summary>
     private void Deliver()
     {
         bool isQuiet;
@@ -71,7 +92,11 @@ internal sealed class Rehearsal
                     Deliver(actor, outgoing);
                 }
 
+                var isRedirected = actor.Effects.Commands is [var call] && call.Failure == CommandFailure.Redirected;
                 actor.Effects.Clear();
+                if (isRedirected)
+                    Write(actor);
+                isQuiet &= !isRedirected;
             }
         }
         while (!isQuiet);
@@ -81,7 +106,7 @@ internal sealed class Rehearsal
     {
         foreach (var to in _cast)
         {
-            // Behind the tag; a copy, because the receiver keeps parts of it.
+            // The copy omits the tag. The receiver keeps slices of it.
             if (to != from && outgoing.IsFor(to.Name))
                 to.Core.Receive(from.Settings.Self, outgoing.Frame.Payload[1..].ToArray(), _now, to.Effects);
         }
