@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol;
@@ -63,11 +64,21 @@ internal abstract partial class CollectionCore
     public virtual void Load(Tree<StoredItem> items) => Items.Reset(items);
 
     /// <summary>Reads one item and its rank, or returns null if it is malformed. A core without <see cref="PackedParts"/> must override this.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)] // a new node reads a whole snapshot before tiered compilation would optimize this
     public virtual StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {
         var (start, parts) = (reader.Position, PackedParts);
         rank = reader.Parts(Keys, parts, out var first, out var second);
         return reader.IsGood ? reader.Item(start, parts, first, second) : null;
+    }
+
+    /// <summary>Reads the item of a collection that holds at most one value, and therefore needs no rank.</summary>
+    protected static StoredItem? ReadSingleValue(ref CommandReader reader, out ulong rank)
+    {
+        rank = 0;
+        var start = reader.Position;
+        var value = reader.Value();
+        return reader.IsGood ? reader.Item(start, 1, value) : null;
     }
 
     /// <summary>Carries out one variant.</summary>

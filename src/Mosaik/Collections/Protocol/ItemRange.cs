@@ -4,15 +4,17 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>Consecutive items of a snapshot, for one message or one piece of a file. It has at least one item, whatever its size limit.</summary>
-/// <param name="maxBytes">The size limit.</param>
-/// <param name="buffer">An empty list to reuse for the parts.</param>
-internal sealed class ItemRange(long maxBytes, List<StoredItem>? buffer = null)
+/// <summary>
+/// Consecutive items of a snapshot, for one message or one piece of a file. It has at least one item, whatever its size limit.
+/// </summary>
+/// <remarks>One instance is refilled for all chunks, because garbage collections are slow on a node with a large state.</remarks>
+internal sealed class ItemRange
 {
     /// <summary>The items are scattered over the heap. The processor overlaps their cache misses if a short loop reads this many.</summary>
     private const int ReadAhead = 256;
 
-    private readonly List<StoredItem> _parts = buffer ?? [];
+    private readonly List<StoredItem> _parts = [];
+    private readonly StoredItem[] _next = new StoredItem[ReadAhead + TreeNode.Capacity];
 
     /// <summary>The items in order. A part is one item or the <see cref="PackedItems"/> of a whole leaf.</summary>
     public ReadOnlySpan<StoredItem> Parts => CollectionsMarshal.AsSpan(_parts);
@@ -21,12 +23,15 @@ internal sealed class ItemRange(long maxBytes, List<StoredItem>? buffer = null)
 
     public long Bytes { get; private set; }
 
-    /// <summary>Takes up to <paramref name="count"/> items of a tree, and leaves packed leaves packed where possible.</summary>
+    /// <summary>
+    /// Replaces the content by up to <paramref name="count"/> items of a tree, leaving leaves packed where possible. Returns itself.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // a node serves a million items before tiered compilation would optimize this
-    public static ItemRange Of(Tree<StoredItem> items, int start, int count, long maxBytes, List<StoredItem>? buffer = null)
+    public ItemRange Fill(Tree<StoredItem> items, int start, int count, long maxBytes)
     {
-        var (range, next, filled) = (new ItemRange(maxBytes, buffer), new StoredItem[ReadAhead + TreeNode.Capacity], 0);
-        var parts = next.AsSpan();
+        Clear();
+        var parts = _next.AsSpan();
+        var filled = 0;
         for (var end = Math.Min(start + count, items.Count); start < end;)
         {
             var at = start;
@@ -45,17 +50,31 @@ internal sealed class ItemRange(long maxBytes, List<StoredItem>? buffer = null)
 
             if (filled < ReadAhead && start < end)
                 continue;
-            if (!range.TryAdd(parts[..filled]))
+            if (!TryAdd(parts[..filled], maxBytes))
                 break;
             filled = 0;
         }
 
-        return range;
+        return this;
+    }
+
+    /// <summary>Replaces the content by the first items that fit. Returns itself.</summary>
+    public ItemRange Fill(ReadOnlySpan<StoredItem> items, long maxBytes)
+    {
+        Clear();
+        TryAdd(items, maxBytes);
+        return this;
+    }
+
+    private void Clear()
+    {
+        _parts.Clear();
+        (Count, Bytes) = (0, 0);
     }
 
     /// <summary>Appends the parts that fit, and returns whether all of them did.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public bool TryAdd(ReadOnlySpan<StoredItem> parts)
+    private bool TryAdd(ReadOnlySpan<StoredItem> parts, long maxBytes)
     {
         var (count, bytes, fitting) = (Count, Bytes, parts.Length);
         foreach (var part in parts)

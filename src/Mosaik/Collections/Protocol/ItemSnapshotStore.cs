@@ -43,6 +43,7 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
         private const int PieceBytes = 64 * 1024;
 
         private readonly ArrayBufferWriter<byte> _piece = new();
+        private readonly ItemRange _range = new();
         private int _next = -1;
 
         public SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece)
@@ -55,10 +56,10 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
             }
 
             _piece.ResetWrittenCount();
-            var range = ItemRange.Of(items, _next, items.Count - _next, PieceBytes);
-            foreach (var part in range.Parts)
+            _range.Fill(items, _next, items.Count - _next, PieceBytes);
+            foreach (var part in _range.Parts)
                 _piece.Write(part.Bytes);
-            _next += range.Count;
+            _next += _range.Count;
             piece = _piece.WrittenMemory;
             return piece.IsEmpty ? SnapshotPiece.End : SnapshotPiece.Piece;
         }

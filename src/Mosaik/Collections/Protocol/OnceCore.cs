@@ -17,13 +17,7 @@ internal sealed class OnceCore : CollectionCore
     public override uint SnapshotVariant => (uint)Command.TakeSnapshot;
 
     /// <inheritdoc/>
-    public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
-    {
-        rank = 0; // it has no neighbors
-        var start = reader.Position;
-        var value = reader.Value();
-        return reader.IsGood ? reader.Item(start, 1, value) : null;
-    }
+    public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank) => ReadSingleValue(ref reader, out rank);
 
     /// <inheritdoc/>
     public override bool CanReplace(StoredItem? item) => item is null;

@@ -25,13 +25,7 @@ internal sealed class RegisterCore(ValueForm? comparedValues) : CollectionCore
     public override uint SnapshotVariant => (uint)Command.TakeSnapshot;
 
     /// <inheritdoc/>
-    public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
-    {
-        rank = 0; // it has no neighbors
-        var start = reader.Position;
-        var value = reader.Value();
-        return reader.IsGood ? reader.Item(start, 1, value) : null;
-    }
+    public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank) => ReadSingleValue(ref reader, out rank);
 
     /// <inheritdoc/>
     public override byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>

@@ -11,18 +11,20 @@ namespace Mosaik.Tests.Collections.Protocol;
 public sealed class CatchUpTests
 {
     private readonly RaftCluster _cluster = new() { ChecksState = false };
+    private readonly Replica _replica = new(new VecCore(), default, static () => DateTimeOffset.UnixEpoch, TimeSpan.FromMinutes(1));
 
-    [Fact]
-    public void An_empty_state_that_was_second_choice_is_asked_for_again()
+    public CatchUpTests()
     {
         _cluster.Start("A");
         _cluster.TimeOut("A");
         _cluster.Execute("A", "one");
         _cluster.Settle();
-        var replica = new Replica(CollectionVectors.CoreOf("Vec<ulong>"), default, static () => DateTimeOffset.UnixEpoch, TimeSpan.FromMinutes(1));
-        _cluster.Start("B", sync: new SnapshotScheme(replica, new SnapshotSyncOptions()));
-        _cluster.Bond("A", "B");
-        Assert.Single(Asked<SnapshotMessage.Request>());
+    }
+
+    [Fact]
+    public void An_empty_state_that_was_second_choice_is_asked_for_again()
+    {
+        Join();
 
         var first = _cluster["A"].Core.LogPosition;
         var second = new LogCursor(first.Term, first.Index.Next);
@@ -47,16 +49,8 @@ public sealed class CatchUpTests
     [Fact]
     public void Who_has_dropped_a_state_is_not_asked_again_where_a_plain_member_has_the_same()
     {
-        _cluster.Start("A");
-        _cluster.TimeOut("A");
-        _cluster.Execute("A", "one");
-        _cluster.Settle();
         _cluster.Start("C", isPlain: true);
-        var replica = new Replica(CollectionVectors.CoreOf("Vec<ulong>"), default, static () => DateTimeOffset.UnixEpoch, TimeSpan.FromMinutes(1));
-        _cluster.Start("B", sync: new SnapshotScheme(replica, new SnapshotSyncOptions()));
-        _cluster.Bond("B", "C");
-        _cluster.Bond("A", "B");
-        Assert.Single(Asked<SnapshotMessage.Request>());
+        Join("C");
 
         var anchor = _cluster["A"].Core.LogPosition;
         Tell(SnapshotMessage.OfferFrame(anchor, 5, null), "C");
@@ -69,16 +63,8 @@ public sealed class CatchUpTests
     [Fact]
     public void A_malformed_chunk_is_discarded_whole_and_fetched_from_another_source()
     {
-        _cluster.Start("A");
-        _cluster.TimeOut("A");
-        _cluster.Execute("A", "one");
-        _cluster.Settle();
         _cluster.Start("C");
-        var replica = new Replica(new VecCore(), default, static () => DateTimeOffset.UnixEpoch, TimeSpan.FromMinutes(1));
-        _cluster.Start("B", sync: new SnapshotScheme(replica, new SnapshotSyncOptions()));
-        _cluster.Bond("B", "C");
-        _cluster.Bond("A", "B");
-        Assert.Single(Asked<SnapshotMessage.Request>());
+        Join("C");
         var anchor = _cluster["A"].Core.LogPosition;
         Tell(SnapshotMessage.OfferFrame(anchor, 2, null), "C");
         Tell(SnapshotMessage.OfferFrame(anchor, 2, null));
@@ -89,15 +75,21 @@ public sealed class CatchUpTests
         Tell(Chunk([1, 7], [1, 8]));
 
         Assert.True(_cluster["B"].Core.Online);
-        StoredItem[] items = [.. replica.Core.FreezeItems()];
+        StoredItem[] items = [.. _replica.Core.FreezeItems()];
         Assert.Equal([7, 8], items.Select(static item => (int)item.Bytes[1]));
 
-        SharedFrame Chunk(byte[] first, byte[] second)
-        {
-            var range = new ItemRange(long.MaxValue);
-            Assert.True(range.TryAdd([new ArrayItem(first), new ArrayItem(second)]));
-            return SnapshotMessage.ChunkFrame(anchor, 0, range);
-        }
+        SharedFrame Chunk(byte[] first, byte[] second) =>
+            SnapshotMessage.ChunkFrame(anchor, 0, new ItemRange().Fill([new ArrayItem(first), new ArrayItem(second)], long.MaxValue));
+    }
+
+    /// <summary>Starts B, which requests a snapshot from the leader A.</summary>
+    private void Join(string? secondSource = null)
+    {
+        _cluster.Start("B", sync: new SnapshotScheme(_replica, new SnapshotSyncOptions()));
+        if (secondSource is not null)
+            _cluster.Bond("B", secondSource);
+        _cluster.Bond("A", "B");
+        Assert.Single(Asked<SnapshotMessage.Request>());
     }
 
     private void Tell(SharedFrame frame, string from = "A")

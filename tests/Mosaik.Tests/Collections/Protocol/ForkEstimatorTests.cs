@@ -29,9 +29,21 @@ public sealed class ForkEstimatorTests
             cluster.Deliver($"{name}", "A");
         }
 
-        var estimator = new ForkEstimator();
-        foreach (var bond in leader.Bonds)
+        var (estimator, cutAt) = (new ForkEstimator(), leader.Now);
+        cluster.Pass("A", TimeSpan.FromMilliseconds(1));
+        foreach (var name in "EDCB")
+        {
+            var bond = leader.Bonds.Find(cluster[$"{name}"].Settings.Self);
+            Assert.NotNull(bond);
+            bond.LastHeardAt = cutAt;
             estimator.OnBondDown(leader, bond);
+
+            // Each loss shrinks the quorum, until the acknowledgement of B suffices.
+            if (name != 'B')
+                cluster.Unbond("A", $"{name}");
+        }
+
+        Assert.Equal(2UL, leader.Committed.Index.Value);
         var remote = CausalHistory.Since(new LogCursor(new Term(7), new LogIndex(9)));
         var (fork, _) = estimator.Estimate(leader, CausalHistory.Since(leader.Committed), remote, found: null, bound: null);
 

@@ -33,9 +33,9 @@ public sealed class PackedItemsTests
     public void Small_items_are_loaded_and_served_as_one_block_per_leaf_until_the_leaf_is_read()
     {
         var tree = Load(Filled(new Random(1), 100 * TreeNode.Capacity, 100).FreezeItems());
-        Assert.Equal(100, ItemRange.Of(tree, 0, tree.Count, long.MaxValue).Parts.Length);
+        Assert.Equal(100, new ItemRange().Fill(tree, 0, tree.Count, long.MaxValue).Parts.Length);
         Assert.Same(tree[70], tree[70]);
-        Assert.Equal(99 + TreeNode.Capacity, ItemRange.Of(tree, 0, tree.Count, long.MaxValue).Parts.Length);
+        Assert.Equal(99 + TreeNode.Capacity, new ItemRange().Fill(tree, 0, tree.Count, long.MaxValue).Parts.Length);
     }
 
     [Fact]
@@ -108,9 +108,11 @@ public sealed class PackedItemsTests
     private static byte[] Serve(Tree<StoredItem> tree, int maxCount, int maxBytes)
     {
         List<byte> bytes = [];
+        var range = new ItemRange();
         for (var start = 0; start < tree.Count;)
         {
-            var (range, before) = (ItemRange.Of(tree, start, maxCount, maxBytes), bytes.Count);
+            var before = bytes.Count;
+            range.Fill(tree, start, maxCount, maxBytes);
             foreach (var part in range.Parts)
                 bytes.AddRange(part.Bytes);
             Assert.InRange(range.Count, 1, range.Bytes > maxBytes ? 1 : maxCount);

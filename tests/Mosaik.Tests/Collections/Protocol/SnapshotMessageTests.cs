@@ -81,8 +81,7 @@ public sealed class SnapshotMessageTests
         var reader = new CommandReader(chunk.Items.ToArray(), isCheck: false);
         for (var i = 0; i < chunk.Count; i++)
             items.Add(Assert.IsAssignableFrom<StoredItem>(core.ReadItem(ref reader, out _)));
-        var range = new ItemRange(long.MaxValue);
-        Assert.True(range.TryAdd([.. items]));
+        var range = new ItemRange().Fill([.. items], long.MaxValue);
         return SnapshotMessage.ChunkFrame(chunk.Anchor, (int)chunk.Offset, range);
     }
 

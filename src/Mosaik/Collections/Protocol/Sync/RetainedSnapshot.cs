@@ -6,8 +6,7 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// <summary>A snapshot that is being served, in the order of the tree and, on demand, in the order of Rust members.</summary>
 internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
 {
-    // A list per chunk would cause garbage collections, which are slow on a node with a large state.
-    private readonly List<StoredItem> _chunk = [];
+    private readonly ItemRange _chunk = new();
     private StoredItem[]? _forRust;
     private bool _isDivided;
 
@@ -39,13 +38,6 @@ internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
     }
 
     /// <summary>Returns up to <paramref name="count"/> items within a byte limit, but at least one. They are valid until the next call.</summary>
-    public ItemRange Cut(int start, int count, long maxBytes, bool isForRust)
-    {
-        _chunk.Clear();
-        if (!isForRust || _forRust is null)
-            return ItemRange.Of(items, start, count, maxBytes, _chunk);
-        var range = new ItemRange(maxBytes, _chunk);
-        range.TryAdd(_forRust.AsSpan(start, count));
-        return range;
-    }
+    public ItemRange Cut(int start, int count, long maxBytes, bool isForRust) =>
+        isForRust && _forRust is not null ? _chunk.Fill(_forRust.AsSpan(start, count), maxBytes) : _chunk.Fill(items, start, count, maxBytes);
 }

@@ -91,7 +91,7 @@ internal abstract record SnapshotMessage
     }
 
     /// <summary>Items, as they are stored.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveOptimization)] // see ItemRange.Of
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)] // see ItemRange.Fill
     public static SharedFrame ChunkFrame(LogCursor anchor, int offset, ItemRange items)
     {
         var frame = SharedFrame.Rent(checked((int)(MaxSmall + items.Bytes)));
