@@ -11,7 +11,7 @@ internal sealed class TurnTimer : IDisposable
     /// <summary>An armed timer is moved only by at least this much, as when an idle connection's heartbeat has been acknowledged.</summary>
     private static readonly TimeSpan MinPostponement = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>A busy connection soon moves the timer back, which wakes the timer's thread. That must not happen for every packet.</summary>
+    /// <summary>The minimum interval between postponements, which limits wake-ups of the timer thread.</summary>
     private static readonly TimeSpan PostponementInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly TimeProvider _clock;

@@ -1,5 +1,6 @@
 using Mosaik.Groups;
 using Mosaik.Postcard;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Jobs.Protocol;
 
@@ -132,10 +133,6 @@ internal sealed partial class JobSessionCore
             (worker.IsStopping, worker.LeavesAt) = (true, TimeSpan.Zero);
         AdvanceWorkers(TimeSpan.MaxValue);
     }
-
-    private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
-
-    private static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;
 
     private void Track(ulong session, TimeSpan now)
     {

@@ -1,4 +1,5 @@
 using Mosaik.Primitives;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Discovery.Protocol.Syncing;
 
@@ -61,8 +62,6 @@ internal sealed partial class SyncTable
         peer.IsLost = true;
         Plan(id, peer, Max(peer.SyncedAt + LossInterval, now));
     }
-
-    private static TimeSpan Max(TimeSpan x, TimeSpan y) => x > y ? x : y;
 
     private void SetSynced(PeerId id, TimeSpan now)
     {

@@ -7,6 +7,7 @@ using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Quic;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
@@ -192,12 +193,12 @@ internal sealed partial class RaftCore
             if (State == RaftState.Terminated)
                 return TimeSpan.MaxValue;
             var next = _leading?.NextDeadline ?? _timer.Deadline;
-            next = IsQuiescent ? TimeSpan.MaxValue : Earlier(next, _earlyElection.Deadline);
-            next = Earlier(next, _pending.NextDeadline);
-            next = Earlier(next, Earlier(_carried.Deadline, _departure.Deadline));
-            next = Earlier(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
-            next = Earlier(next, _rollbackDetector.NextDeadline(_term));
-            return Earlier(next, _provider.NextDeadline);
+            next = IsQuiescent ? TimeSpan.MaxValue : Min(next, _earlyElection.Deadline);
+            next = Min(next, _pending.NextDeadline);
+            next = Min(next, Min(_carried.Deadline, _departure.Deadline));
+            next = Min(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
+            next = Min(next, _rollbackDetector.NextDeadline(_term));
+            return Min(next, _provider.NextDeadline);
         }
     }
 
@@ -309,8 +310,6 @@ internal sealed partial class RaftCore
         IssueWriteRequest();
         Leave();
     }
-
-    private static TimeSpan Earlier(TimeSpan one, TimeSpan other) => one < other ? one : other;
 
     private void DoWhatIsDue()
     {
