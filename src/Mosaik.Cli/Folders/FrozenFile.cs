@@ -57,8 +57,6 @@ internal sealed class FrozenFile : IDiskFile
         // A start writes the last batch once more, as it is.
     }
 
-    public void Extend(long length) => throw new NotSupportedException();
-
     public void Flush()
     {
         // Nothing was written.

@@ -85,6 +85,8 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
 
     public IDiskFile CreateFile(string name) => throw new NotSupportedException();
 
+    public bool TryReserveFile(string name, long length) => throw new NotSupportedException();
+
     public void Rename(string from, string to) => throw new NotSupportedException();
 
     public void Dispose()

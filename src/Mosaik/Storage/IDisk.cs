@@ -35,6 +35,10 @@ internal interface IDisk
     /// <summary>Makes an empty file, in place of one that has the name already.</summary>
     IDiskFile CreateFile(string name);
 
+    /// <summary>Creates or replaces a file that reads as zeros, and reserves its space without writing it, if the file system supports that.</summary>
+    /// <returns>False if the reservation has failed. Writing the file instead then reports the cause.</returns>
+    bool TryReserveFile(string name, long length);
+
     /// <summary>Gives a file another name. One that has it already is replaced at once, never seen in part.</summary>
     void Rename(string from, string to);
 

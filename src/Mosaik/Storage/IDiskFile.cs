@@ -12,9 +12,6 @@ internal interface IDiskFile : IDisposable
     /// <summary>Writes, behind the end too.</summary>
     void Write(long at, ReadOnlySpan<byte> bytes);
 
-    /// <summary>Extends the file with zeros without writing them. It may reserve no space, so a write there can still find the disk full.</summary>
-    void Extend(long length);
-
     /// <summary>Puts everything that was written on the disk.</summary>
     /// <exception cref="IOException">It is not there, and the file must not be relied on any more.</exception>
     void Flush();

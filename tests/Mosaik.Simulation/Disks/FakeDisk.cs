@@ -29,6 +29,9 @@ internal sealed class FakeDisk(RandomSource random)
     /// <summary>What fits on it, in bytes.</summary>
     public long Capacity { get; set; } = long.MaxValue;
 
+    /// <summary>The total size of all writes.</summary>
+    public long BytesWritten { get; set; }
+
     /// <summary>Bytes of all files.</summary>
     public long Used => _folders.Sum(folder => folder.Used);
 

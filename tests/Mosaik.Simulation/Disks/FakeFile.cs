@@ -15,9 +15,6 @@ internal sealed class FakeFile(FakeDisk disk) : IDiskFile
     /// <inheritdoc/>
     public long Length => _cache.Length;
 
-    /// <summary>The space that the file occupies, which excludes a sparse end.</summary>
-    public long Allocated { get => Math.Min(field, Length); private set; }
-
     /// <inheritdoc/>
     public void Read(long at, Span<byte> into)
     {
@@ -31,20 +28,13 @@ internal sealed class FakeFile(FakeDisk disk) : IDiskFile
     {
         disk.Step();
         var end = at + bytes.Length;
-        disk.Grow(end - Allocated);
-        Allocated = Math.Max(end, Allocated);
+        disk.Grow(end - _cache.Length);
         if (end > _cache.Length)
             Array.Resize(ref _cache, (int)end);
         bytes.CopyTo(_cache.AsSpan((int)at));
+        disk.BytesWritten += bytes.Length;
         for (var sector = at / Sector; sector * Sector < end; sector++)
             _dirty.Add(sector);
-    }
-
-    /// <inheritdoc/>
-    public void Extend(long length)
-    {
-        disk.Step();
-        Array.Resize(ref _cache, (int)length);
     }
 
     /// <inheritdoc/>
@@ -69,6 +59,16 @@ internal sealed class FakeFile(FakeDisk disk) : IDiskFile
     public void Dispose()
     {
         // What was written stays, as with files of an operating system.
+    }
+
+    /// <summary>Extends an empty file if the disk has space. The new length is not durable until the next flush.</summary>
+    public bool TryReserve(long length)
+    {
+        disk.Step();
+        if (disk.Used + length > disk.Capacity)
+            return false;
+        _cache = new byte[length];
+        return true;
     }
 
     /// <summary>Loses power: of the unflushed sectors some are there, some are not, a few in part.</summary>

@@ -15,7 +15,7 @@ internal sealed class FakeFolder(FakeDisk disk, string path) : IDisk
     public string Path => path;
 
     /// <summary>Bytes of its files.</summary>
-    public long Used => _names.Values.Sum(file => file.Allocated);
+    public long Used => _names.Values.Sum(file => file.Length);
 
     /// <inheritdoc/>
     public IReadOnlyList<string> List() => [.. _names.Keys.Order(StringComparer.Ordinal)];
@@ -47,6 +47,13 @@ internal sealed class FakeFolder(FakeDisk disk, string path) : IDisk
         var file = new FakeFile(disk);
         Change(names => names[name] = file);
         return file;
+    }
+
+    /// <inheritdoc/>
+    public bool TryReserveFile(string name, long length)
+    {
+        using var file = (FakeFile)CreateFile(name);
+        return file.TryReserve(length);
     }
 
     /// <inheritdoc/>

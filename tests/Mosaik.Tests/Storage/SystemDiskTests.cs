@@ -29,6 +29,20 @@ public sealed class SystemDiskTests : IDisposable
     }
 
     [Fact]
+    public void A_reserved_file_replaces_the_old_content_with_zeros_and_stays_private()
+    {
+        var (disk, path) = (new SystemDisk(_folder), Path.Combine(_folder, "segment"));
+        using (var file = disk.CreateFile("segment"))
+            file.Write(0, [1, 2, 3]);
+
+        Assert.True(disk.TryReserveFile("segment", 8192));
+
+        Assert.Equal(new byte[8192], File.ReadAllBytes(path));
+        if (!OperatingSystem.IsWindows())
+            Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(path));
+    }
+
+    [Fact]
     public void A_renamed_file_takes_the_place_of_another_while_it_is_open()
     {
         var disk = new SystemDisk(_folder);

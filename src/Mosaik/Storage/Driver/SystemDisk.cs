@@ -41,6 +41,22 @@ internal sealed class SystemDisk : IDisk
     }
 
     /// <inheritdoc/>
+    public bool TryReserveFile(string name, long length)
+    {
+        SystemFiles.Calls.CreateFile(Of(name)); // sets the permissions
+        try
+        {
+            using var handle = File.OpenHandle(Of(name), FileMode.Create, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, preallocationSize: length);
+            RandomAccess.SetLength(handle, length);
+            return true;
+        }
+        catch (IOException)
+        {
+            return false; // the runtime's exception for a failed preallocation has no error code that IsFull could recognize
+        }
+    }
+
+    /// <inheritdoc/>
     public void Rename(string from, string to) => SystemFiles.Calls.Rename(Of(from), Of(to));
 
     /// <inheritdoc/>

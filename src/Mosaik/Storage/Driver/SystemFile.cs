@@ -32,9 +32,6 @@ internal sealed class SystemFile(string path, FileAccess access) : IDiskFile
     public void Write(long at, ReadOnlySpan<byte> bytes) => RandomAccess.Write(_handle, bytes, at);
 
     /// <inheritdoc/>
-    public void Extend(long length) => RandomAccess.SetLength(_handle, length);
-
-    /// <inheritdoc/>
     public void Flush() => SystemFiles.Calls.Flush(_handle, path);
 
     /// <inheritdoc/>

@@ -59,9 +59,7 @@ internal readonly record struct BatchHeader(
         }
 
         BinaryPrimitives.WriteUInt64LittleEndian(head[88..], Committed.Value);
-        var checksum = new XxHash3();
-        checksum.Append(head[..SumAt]);
-        return checksum;
+        return StartChecksum(head);
     }
 
     /// <summary>Reads a header. Returns false unless the bytes start with a complete batch that has this salt and a valid checksum.</summary>
@@ -97,10 +95,16 @@ internal readonly record struct BatchHeader(
             Incarnation.FromRaw(bytes[Primitives.PeerId.Length..]))
         : null;
 
+    private static XxHash3 StartChecksum(ReadOnlySpan<byte> head)
+    {
+        var checksum = new XxHash3();
+        checksum.Append(head[..SumAt]);
+        return checksum;
+    }
+
     private static ulong SumOf(ReadOnlySpan<byte> batch, int bodyLength)
     {
-        var sum = new XxHash3();
-        sum.Append(batch[..SumAt]);
+        var sum = StartChecksum(batch);
         sum.Append(batch.Slice(Length, bodyLength));
         return sum.GetCurrentHashAsUInt64();
     }

@@ -3,7 +3,7 @@ using Mosaik.Storage;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// Creates segments: filled with zeros for small batches, and sparse for large ones (docs/protocol/storage.md#writing).
+// Creates segments: filled with zeros for small batches, and only reserved for large ones (docs/protocol/storage.md#writing).
 internal sealed partial class JournalFiles
 {
     /// <summary>The name of the next segment while it is being preallocated.</summary>
@@ -18,8 +18,8 @@ internal sealed partial class JournalFiles
     private bool HasLargeBatches => _meanBatch >= _sizes.LargeBatch;
 
     /// <summary>
-    /// Preallocates the next segment by filling it with zeros. Later writes then do not change the file's length, which makes their fsyncs faster. It
-    /// may run concurrently with a batch that fits into the current segment.
+    /// Preallocates the next segment by filling it with zeros, so that later fsyncs write no file system metadata. It may run concurrently
+    /// with a batch that fits into the current segment.
     /// </summary>
     public static void PrepareSegment(IDisk disk, long length)
     {
@@ -53,6 +53,9 @@ internal sealed partial class JournalFiles
         file.Flush();
     }
 
+    /// <summary>Limits each sample, so that one huge batch among small ones does not reach the threshold.</summary>
+    private void AddToMean(long batch) => _meanBatch += (Math.Min(batch, _sizes.LargeBatch * BatchesInMean / 2) - _meanBatch) / BatchesInMean;
+
     private void BeginSegment(long batch)
     {
         var least = JournalBlock.Size + batch;
@@ -79,13 +82,10 @@ internal sealed partial class JournalFiles
     /// <summary>Creates the next segment while a batch waits.</summary>
     private void PrepareNow(long least)
     {
-        if (HasLargeBatches)
-        {
-            using var file = _disk.CreateFile(Prepared);
-            file.Extend(Math.Max(_sizes.Largest, least + _sizes.Smallest)); // the writes that have waited for a huge batch also fit
+        // A single huge batch, such as the first after a snapshot, gets extra space for the writes that wait for it.
+        var reserved = Math.Max(HasLargeBatches ? _sizes.Largest : 0, least + _sizes.Smallest);
+        if ((HasLargeBatches || least > _sizes.Smallest) && _disk.TryReserveFile(Prepared, reserved))
             return;
-        }
-
         var wanted = Math.Max(NextSegmentBytes ?? 0, least);
         try
         {

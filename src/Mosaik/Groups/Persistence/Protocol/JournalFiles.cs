@@ -50,7 +50,7 @@ internal sealed partial class JournalFiles : IDisposable
     /// <summary>The number of the current segment, or 0 before the first batch.</summary>
     public ulong SegmentNumber => _segment.Number;
 
-    /// <summary>The size with which to preallocate the next segment, or null until the current one is half full, and while batches are large.</summary>
+    /// <summary>The largest size for the next segment. A small batch in the second half of the current segment sets it.</summary>
     public long? NextSegmentBytes { get; private set; }
 
     /// <summary>The bytes of segments that a restart has to replay.</summary>
@@ -92,7 +92,7 @@ internal sealed partial class JournalFiles : IDisposable
     public void Write(JournalBatch batch, Term term, GroupMember? vote, LogIndex committed)
     {
         var most = BatchHeader.SizeOfBatch(batch.MaxBytes);
-        _meanBatch += (most - _meanBatch) / BatchesInMean;
+        AddToMean(most);
         if (most > FreeBytes)
             BeginSegment(most);
         var file = _file!; // a segment has begun

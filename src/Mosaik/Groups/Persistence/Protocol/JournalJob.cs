@@ -24,7 +24,7 @@ internal abstract record JournalJob
     public sealed record Checkpoint(JournalBatch Changes, HardState HardState, SnapshotPoint Point, JournalBatch Suffix, bool IsEntries)
         : Batch(Changes, HardState);
 
-    /// <summary>Fills the next segment with zeros, so that later fsyncs do not change the length of a file.</summary>
+    /// <summary>Fills the next segment with zeros, so that later fsyncs write no file system metadata.</summary>
     public sealed record Preallocate(long Bytes) : JournalJob;
 
     /// <summary>Deletes the files that the last checkpoint has made obsolete, which takes too long for a batch to wait for it.</summary>

@@ -1,12 +1,13 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The sizes of a journal's segments. Each segment is twice as large as the previous one, up to a limit.</summary>
+/// <summary>The sizes of a journal's segments. Zero-filled segments at most double in size, up to a limit.</summary>
 /// <param name="Smallest">The size of the first segment in bytes.</param>
 /// <param name="Largest">The limit, which a segment exceeds only for a very large first batch.</param>
 internal sealed record SegmentSizes(long Smallest = 1 << 20, long Largest = 16 << 20)
 {
     /// <summary>
-    /// The mean batch size from which segments are sparse. Filling a segment with zeros saves a metadata write per fsync, but writes every block twice.
+    /// The mean batch size from which segments are only reserved. Filling them with zeros saves a metadata write per fsync, but writes
+    /// every block twice.
     /// </summary>
     public long LargeBatch { get; init; } = 128 << 10;
 

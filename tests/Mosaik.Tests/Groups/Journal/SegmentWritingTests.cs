@@ -7,11 +7,12 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Groups.Journal;
 
-/// <summary>Sparse segments, and batches that are written in chunks.</summary>
-public sealed class LargeBatchTests
+/// <summary>How segments are sized and allocated, and how batches are written into them.</summary>
+public sealed class SegmentWritingTests
 {
     private const int Block = JournalBlock.Size, Large = 30 * Block;
 
+    private static readonly GroupId Group = GroupId.From("journal");
     private static readonly SegmentSizes Sizes = new(16 * Block, 256 * Block) { LargeBatch = 2 * Block };
 
     private readonly SimulationRandom _random = new(1);
@@ -40,44 +41,67 @@ public sealed class LargeBatchTests
     {
         var (disk, log) = (new FakeDisk(_random), new InMemoryLogStore());
         using var files = Open(disk, log);
-        while (files.SegmentNumber < 3)
-        {
+        while (files.SegmentNumber < 5)
             Append(files, log, Large);
-            Assert.Null(files.NextSegmentBytes);
-        }
+        Append(files, log, 200 * Block);
+        Assert.Null(files.NextSegmentBytes);
+        Assert.Equal(0, ZerosWritten(disk, files));
 
-        Assert.Equal(files.Size + (3 * Block), disk.Used);
-        while (files.SegmentNumber < 4)
+        while (files.SegmentNumber < 6)
             Append(files, log, 10);
-        Assert.Equal(files.Size + (2 * Block) + Sizes.Largest, disk.Used);
+        Assert.Equal(Sizes.Largest, ZerosWritten(disk, files));
+    }
+
+    [Fact]
+    public void One_huge_batch_reserves_little_more_than_it_needs()
+    {
+        var (disk, log) = (new FakeDisk(_random), new InMemoryLogStore());
+        using var files = Open(disk, log);
+        Append(files, log, 100 * Block);
+
+        Assert.Equal(0, ZerosWritten(disk, files));
+        Assert.Equal(Sizes.Smallest, files.UsageWith(0).FreeBytes);
+        Assert.NotNull(files.NextSegmentBytes);
     }
 
     [Theory]
-    [InlineData(Large), InlineData(300 * Block)]
-    public void A_full_disk_inside_a_sparse_segment_loses_only_the_failed_batch(int batchBytes)
+    [InlineData(1, 16), InlineData(15, 2), InlineData(17, 2), InlineData(23, 8), InlineData(40, 16)]
+    public void Few_zeros_are_written_shortly_before_a_checkpoint(long mebibytesAtSegmentEnd, long expectedMebibytes)
     {
-        var (disk, log) = (new FakeDisk(_random), new InMemoryLogStore());
+        var limits = new JournalLimits();
+        var opened = new GroupFolder(new FakeDisk(_random).Root, Group, new GroupFile("journal", "majority:1", "test"), voters: 1)
+            .Open(new InMemoryLogStore(), mayQuarantine: false, _random, limits.Segments);
+        using var files = opened.Files;
+        var core = new JournalCore(opened, machine: null, isSynchronous: true, limits);
+        core.Plan(limits.IdleAfter);
+        var usage = new JournalUsage(Segment: 9, FreeBytes: Large, limits.Segments.Largest, (mebibytesAtSegmentEnd << 20) - Large, SnapshotBytes: 0);
+        core.Complete(core.Jobs.Dequeue(), error: null, usage);
+
+        core.Plan(limits.IdleAfter);
+
+        Assert.Equal(new JournalJob.Preallocate(expectedMebibytes << 20), Assert.Single(core.Jobs));
+    }
+
+    [Fact]
+    public void Large_batches_use_the_last_free_space_and_a_failed_one_occupies_none()
+    {
+        var (disk, log) = (new FakeDisk(_random) { Capacity = 2 * Sizes.Largest }, new InMemoryLogStore());
         using (var files = Open(disk, log))
         {
-            Append(files, log, Large);
-            disk.Capacity = disk.Used + (batchBytes / 2);
-            Assert.True(disk.Root.IsFull(Assert.Throws<IOException>(() => Append(files, new InMemoryLogStore(), batchBytes))));
-        }
-
-        var reopened = new InMemoryLogStore();
-        using (var files = Open(disk, reopened))
-        {
-            Assert.Equal(EntriesOf(log), EntriesOf(reopened));
-            disk.Capacity = long.MaxValue;
-            Append(files, log, 10);
-            Append(files, log, batchBytes);
+            while (disk.Capacity - disk.Used >= Large + (2 * Block))
+                Append(files, log, Large);
+            var used = disk.Used;
+            Assert.True(disk.Root.IsFull(Assert.Throws<IOException>(() => Append(files, new InMemoryLogStore(), Large))));
+            Assert.Equal(used, disk.Used);
         }
 
         disk.Cut();
-        reopened = new InMemoryLogStore();
+        var reopened = new InMemoryLogStore();
         Open(disk, reopened).Dispose();
         Assert.Equal(EntriesOf(log), EntriesOf(reopened));
     }
+
+    private static long ZerosWritten(FakeDisk disk, JournalFiles files) => disk.BytesWritten - files.Size - ((long)files.SegmentNumber * Block);
 
     private static string[] EntriesOf(InMemoryLogStore log) => [.. log.GetRange(log.Available).Select(static entry => Convert.ToHexString(entry.Bytes.Span))];
 
@@ -107,5 +131,5 @@ public sealed class LargeBatchTests
     }
 
     private JournalFiles Open(FakeDisk disk, ILogStore log) =>
-        JournalFiles.Open(disk.Root, GroupId.From("journal"), Incarnation.Random(_random), _random, log, out _, Sizes);
+        JournalFiles.Open(disk.Root, Group, Incarnation.Random(_random), _random, log, out _, Sizes);
 }
