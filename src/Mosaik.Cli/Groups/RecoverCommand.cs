@@ -8,7 +8,7 @@ namespace Mosaik.Cli.Groups;
 internal static class RecoverCommand
 {
     public const string NextSteps =
-        "Next, delete this group's directory on all other members. Then start this member, followed by the others, "
+        "Next, move this group's directory out of the data directory on all other members. Then start this member, followed by the others, "
         + "which fetch the data from it.";
 
     private static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Skips the confirmation prompt." };

@@ -111,5 +111,6 @@ public sealed record ConsensusOptions
 
     /// <summary>Checks the timeout of a node or collection against the default heartbeat interval and voter replacement delay.</summary>
     internal static void ValidateInherited(TimeSpan? electionTimeout) => OptionCheck.Require(
-        electionTimeout is null or { TotalSeconds: > 0.5 and <= 30 }, nameof(ElectionTimeout), "must be longer than 500 ms and at most 30 s");
+        electionTimeout is null or { TotalSeconds: > 0.5 and <= 30 }, nameof(ElectionTimeout),
+        FormattableString.Invariant($"must be longer than 500 ms and at most 30 s, but is {electionTimeout?.TotalSeconds} s"));
 }
