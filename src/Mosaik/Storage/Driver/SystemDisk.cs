@@ -46,7 +46,8 @@ internal sealed class SystemDisk : IDisk
         SystemFiles.Calls.CreateFile(Of(name)); // sets the permissions
         try
         {
-            using var handle = File.OpenHandle(Of(name), FileMode.Create, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, preallocationSize: length);
+            using var handle = File.OpenHandle(
+                Of(name), FileMode.Create, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, preallocationSize: length);
             RandomAccess.SetLength(handle, length);
             return true;
         }

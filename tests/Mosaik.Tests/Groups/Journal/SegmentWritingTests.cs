@@ -103,7 +103,8 @@ public sealed class SegmentWritingTests
 
     private static long ZerosWritten(FakeDisk disk, JournalFiles files) => disk.BytesWritten - files.Size - ((long)files.SegmentNumber * Block);
 
-    private static string[] EntriesOf(InMemoryLogStore log) => [.. log.GetRange(log.Available).Select(static entry => Convert.ToHexString(entry.Bytes.Span))];
+    private static string[] EntriesOf(InMemoryLogStore log) =>
+        [.. log.GetRange(log.Available).Select(static entry => Convert.ToHexString(entry.Bytes.Span))];
 
     private (long Size, string Content) Overwrite(byte[] before, Func<IDiskFile, long> write)
     {
