@@ -28,7 +28,7 @@ public sealed class SettingsTests
     [InlineData("CongestionControl=fast", "Mosaik:CongestionControl cannot be read: the value must be Cubic or Bbr")]
     [InlineData("ShutdownTimeout=soon", "Mosaik:ShutdownTimeout cannot be read")]
     [InlineData("ElectionTimeout=100ms", "ElectionTimeout must be longer than 500 ms")]
-    [InlineData("ElectionTimeout=3000", "at most 30 s, but is 3000 s")]
+    [InlineData("ElectionTimeout=3000", "ElectionTimeout must be longer than 500 ms and at most 30 s, but is 3000 s")]
     [InlineData("Peer=x", "Mosaik:Peer is not a known setting. Valid settings: Network, Secret, Listen, Peers")]
     [InlineData("Network:Name=x", "Mosaik:Network is a list or an object")]
     [InlineData("Groups:counter:Safety=Majority", "Mosaik:Groups:counter:Safety cannot be read: \"Majority\" is not a safety mode. Use Available, Majority:VOTERS")]
