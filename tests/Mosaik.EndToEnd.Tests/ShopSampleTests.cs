@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.WebSockets;
 using System.Text;
@@ -10,7 +11,7 @@ public sealed class ShopSampleTests : IAsyncDisposable
 {
     private readonly HttpClient _client = new() { Timeout = BusyMachine.Patience };
     private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory();
-    private readonly Dictionary<int, ToolProcess> _replicas = [];
+    private readonly ConcurrentDictionary<int, ToolProcess> _replicas = []; // one start polls while the next adds its process
     private readonly int _http = FreePorts.Tcp(3), _udp = FreePorts.Udp(3);
 
     public async ValueTask DisposeAsync()
@@ -45,7 +46,7 @@ public sealed class ShopSampleTests : IAsyncDisposable
         const int killed = 2;
         _replicas[killed].Kill();
         await _replicas[killed].DisposeAsync();
-        _replicas.Remove(killed);
+        _replicas.TryRemove(killed, out _);
         await StartAsync(killed);
 
         foreach (var replica in Enumerable.Range(1, 3).Where(replica => replica != killed))
