@@ -194,9 +194,7 @@ internal sealed partial class JournalCore
             return;
         _preallocatedAfter = _usage.Segment;
         _isPreallocating = true;
-
-        // A checkpoint abandons the rest of its segment, so segments near the compaction threshold are small. They grow again if the snapshot is slow.
-        var distance = Math.Min(bytes, Math.Abs(CompactionThreshold - _usage.LogBytes - _usage.FreeBytes));
-        Jobs.Enqueue(new JournalJob.Preallocate(Math.Min(bytes, JournalBlock.RoundUp(distance) + _limits.Segments.Smallest)));
+        var distance = Math.Abs(CompactionThreshold - _usage.LogBytes - _usage.FreeBytes);
+        Jobs.Enqueue(new JournalJob.Preallocate(_limits.Segments.LimitNearCheckpoint(bytes, distance)));
     }
 }

@@ -82,9 +82,7 @@ internal sealed partial class JournalFiles
     /// <summary>Creates the next segment while a batch waits.</summary>
     private void PrepareNow(long least)
     {
-        // A single huge batch, such as the first after a snapshot, gets extra space for the writes that wait for it.
-        var reserved = Math.Max(HasLargeBatches ? _sizes.Largest : 0, least + _sizes.Smallest);
-        if ((HasLargeBatches || least > _sizes.Smallest) && _disk.TryReserveFile(Prepared, reserved))
+        if (_sizes.ReservedLength(least, HasLargeBatches) is { } reserved && _disk.TryReserveFile(Prepared, reserved))
             return;
         var wanted = Math.Max(NextSegmentBytes ?? 0, least);
         try

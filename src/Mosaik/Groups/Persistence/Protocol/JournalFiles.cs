@@ -50,7 +50,7 @@ internal sealed partial class JournalFiles : IDisposable
     /// <summary>The number of the current segment, or 0 before the first batch.</summary>
     public ulong SegmentNumber => _segment.Number;
 
-    /// <summary>The largest size for the next segment. A small batch in the second half of the current segment sets it.</summary>
+    /// <summary>The largest size for the next segment. It is set once the current one is half full, if the mean batch size is small.</summary>
     public long? NextSegmentBytes { get; private set; }
 
     /// <summary>The bytes of segments that a restart has to replay.</summary>

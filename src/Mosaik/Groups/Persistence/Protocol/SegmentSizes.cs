@@ -19,4 +19,18 @@ internal sealed record SegmentSizes(long Smallest = 1 << 20, long Largest = 16 <
 
     /// <summary>The length of the segment that follows one of the given length.</summary>
     public long After(long length) => Math.Min(length * 2, Largest);
+
+    /// <summary>Limits the length of a segment that starts <paramref name="distance"/> bytes before or after the compaction threshold.</summary>
+    /// <remarks>A checkpoint abandons the rest of its segment. Segments grow again if the snapshot is slow.</remarks>
+    public long LimitNearCheckpoint(long length, long distance) =>
+        distance >= length ? length : Math.Min(length, JournalBlock.RoundUp(distance) + Smallest);
+
+    /// <summary>The length to reserve for a segment of at least <paramref name="minimum"/> bytes, or null if it should be filled with zeros.</summary>
+    /// <remarks>A single huge batch, such as the first after a snapshot, gets extra space for the writes that wait for it.</remarks>
+    public long? ReservedLength(long minimum, bool hasLargeBatches)
+    {
+        if (hasLargeBatches)
+            return Math.Max(Largest, minimum + Smallest);
+        return minimum > Smallest ? minimum + Smallest : null;
+    }
 }
