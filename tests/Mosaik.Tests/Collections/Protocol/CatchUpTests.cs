@@ -78,8 +78,12 @@ public sealed class CatchUpTests
         StoredItem[] items = [.. _replica.Core.FreezeItems()];
         Assert.Equal([7, 8], items.Select(static item => (int)item.Bytes[1]));
 
-        SharedFrame Chunk(byte[] first, byte[] second) =>
-            SnapshotMessage.ChunkFrame(anchor, 0, new ItemRange().Fill([new ArrayItem(first), new ArrayItem(second)], long.MaxValue));
+        SharedFrame Chunk(byte[] first, byte[] second)
+        {
+            var range = new ItemRange().Fill([new ArrayItem(first), new ArrayItem(second)], long.MaxValue);
+            Assert.Equal(2, range.Count);
+            return SnapshotMessage.ChunkFrame(anchor, 0, range);
+        }
     }
 
     /// <summary>Starts B, which requests a snapshot from the leader A.</summary>

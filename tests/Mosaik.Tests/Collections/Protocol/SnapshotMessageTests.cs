@@ -82,6 +82,7 @@ public sealed class SnapshotMessageTests
         for (var i = 0; i < chunk.Count; i++)
             items.Add(Assert.IsAssignableFrom<StoredItem>(core.ReadItem(ref reader, out _)));
         var range = new ItemRange().Fill([.. items], long.MaxValue);
+        Assert.Equal(items.Count, range.Count);
         return SnapshotMessage.ChunkFrame(chunk.Anchor, (int)chunk.Offset, range);
     }
 
