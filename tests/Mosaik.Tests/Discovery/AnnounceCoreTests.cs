@@ -412,6 +412,23 @@ public sealed class AnnounceCoreTests
         Assert.True(_core.IsAlone);
         Assert.Equal("join 2", Take());
         _core.OnNeighborUp(Id(1), true, Now);
-        Assert.Equal("announce", Take());
+        Assert.Equal("announce, refresh 1", Take());
+    }
+
+    [Fact]
+    public void A_node_that_has_lost_all_neighbors_syncs_with_the_first_new_one()
+    {
+        Online();
+        At(1000);
+        _core.OnNeighborDown(Id(1), Now);
+        At(1150);
+        _core.OnNeighborUp(Id(2), true, Now);
+        _core.OnNeighborUp(Id(3), true, Now);
+        Assert.Equal([Id(2)], _core.Effects.Refreshes);
+        Take();
+
+        _core.OnNeighborDown(Id(2), Now);
+        _core.OnNeighborUp(Id(4), true, Now);
+        Assert.Empty(_core.Effects.Refreshes); // neighbor 3 has delivered the announcements
     }
 }

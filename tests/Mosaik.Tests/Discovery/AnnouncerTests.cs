@@ -375,7 +375,7 @@ public sealed class AnnouncerTests
     });
 
     [Fact]
-    public void A_neighbor_without_entry_is_synced_with_and_a_known_one_is_not() => Run(async world =>
+    public void A_node_syncs_with_a_new_neighbor_only_if_it_lacks_its_entry_or_was_isolated() => Run(async world =>
     {
         (var node, var gossip) = await StartAsync(world);
         var other = await world.StartAsync(gossip: _ => null);
@@ -383,12 +383,21 @@ public sealed class AnnouncerTests
         gossip.Up(other.Local.Id);
         await world.UntilAsync(() => node.Discovery.Catalog.SignedPeersCount == 1, Second, "the sync");
         Assert.Equal(1, other.Discovery.Catalog.SignedPeersCount);
+
+        var remaining = await world.StartAsync(gossip: _ => null);
+        gossip.Up(remaining.Local.Id);
         gossip.Down(other.Local.Id);
         await world.DelayAsync(Second);
-        other.Discovery.AddTags("not asked for");
+        other.Discovery.AddTags("not announced");
         gossip.Up(other.Local.Id);
         await world.DelayAsync(Second);
         Assert.Empty(node.Discovery.Catalog.Get(other.Local.Id)!.Tags);
+
+        gossip.Down(remaining.Local.Id);
+        gossip.Down(other.Local.Id);
+        gossip.Up(other.Local.Id);
+        await world.DelayAsync(Second);
+        Assert.Single(node.Discovery.Catalog.Get(other.Local.Id)!.Tags);
     });
 
     [Fact]

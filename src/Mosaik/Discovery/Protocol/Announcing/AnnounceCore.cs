@@ -70,6 +70,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     private TimeSpan _rejoinAt;
     private TimeSpan _attemptEnds;
     private double _backoffSeconds = FirstBackoffSeconds;
+    private bool _wasIsolated; // gossip does not replay the announcements that a node misses between two neighbors
     private bool _started;
     private bool _restamping;
     private bool _left;
@@ -101,6 +102,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     public void OnSubscribed(DiscoveryTime now)
     {
         _started = true;
+        _wasIsolated |= !IsAlone;
         _neighbors.Clear();
         _awaited.Clear();
         RestartBackoff(now.Monotonic);
@@ -130,18 +132,21 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         _awaited.Remove(id);
         _next.Clear();
         _shareAt ??= _announcedAt is { } last && now.Monotonic - last < Window ? last + Window : now.Monotonic;
-        if (IsOversized)
+        if (IsOversized || _wasIsolated)
             Effects.Refreshes.Add(id);
         else if (!isKnown)
             Effects.Observed.Add(id);
+        _wasIsolated = false;
         ShareIfDue(now);
     }
 
     /// <summary>Gossip has lost a neighbor.</summary>
     public void OnNeighborDown(PeerId id, DiscoveryTime now)
     {
-        if (_neighbors.Remove(id) && IsAlone)
-            RestartBackoff(now.Monotonic + AttemptTime);
+        if (!_neighbors.Remove(id) || !IsAlone)
+            return;
+        _wasIsolated = true;
+        RestartBackoff(now.Monotonic + AttemptTime);
     }
 
     /// <summary>Messages and ups and downs were missed: this is the exact set of neighbors.</summary>
