@@ -2,12 +2,12 @@ using Mosaik.Groups.Protocol;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>The rehearsal reaches the code that it is meant to compile.</summary>
+/// <summary>What a node plays before it may have to lead is the real thing.</summary>
 public sealed class RehearsalTests
 {
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void A_write_survives_the_replacement_of_the_leader(bool isMajority)
+    public void Two_members_lead_and_both_commit(bool isMajority)
     {
         for (ulong seed = 0; seed < 50; seed++)
             Assert.True(Rehearsal.Play(isMajority, new SeededRandom(seed)), $"seed {seed}");

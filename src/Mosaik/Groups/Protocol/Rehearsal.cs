@@ -5,78 +5,52 @@ using Mosaik.Quic;
 
 namespace Mosaik.Groups.Protocol;
 
-/// <summary>
-/// Runs one step of a rolling update on a group in memory: the leader leaves while a write is in flight, and a new member replaces it.
-/// </summary>
+/// <summary>Runs an election and a leadership transfer on a group in memory, with one write after each.</summary>
 /// <remarks>
-/// This makes the JIT compiler compile several hundred methods in advance. Otherwise it would do so during the first leadership
+/// This makes the JIT compiler compile about two hundred methods in advance. Otherwise it would do so during the first leadership
 /// transfer, while all writes of the group wait.
 /// </remarks>
 internal sealed class Rehearsal
 {
-    private const int Voters = 3;
-
-    private readonly List<Actor> _cast = [];
+    private readonly Actor[] _cast;
     private TimeSpan _now;
 
-    /// <summary>Runs the rehearsal in Majority or Available. Returns whether the final members have applied each write once.</summary>
-    public static bool Play(bool isMajority, RandomSource random) => new Rehearsal().Run(isMajority, random);
+    private Rehearsal(bool isMajority, RandomSource random) =>
+        _cast = [new(1, isMajority, random), new(2, isMajority, random), new(3, isMajority, random)];
 
-    private bool Run(bool isMajority, RandomSource random)
+    /// <summary>Runs the rehearsal in Majority or Available. Returns whether the leader has changed and all members have both writes.</summary>
+    public static bool Play(bool isMajority, RandomSource random) => new Rehearsal(isMajority, random).Play();
+
+    private bool Play()
     {
-        for (byte name = 1; name <= Voters; name++)
-            Join(new Actor(name, isMajority, random));
-        var (leader, caller) = (_cast[0], _cast[^1]);
+        (var leader, var caller) = (_cast[0], _cast[2]);
+        foreach (var actor in _cast)
+        {
+            actor.Core.Start(_now, actor.Effects);
+            foreach (var other in _cast)
+            {
+                if (other != actor)
+                    actor.Core.BondUp(other.Name, other.Settings.Member, isExtended: true, isVoter: true, _now, actor.Effects);
+            }
+        }
+
         _now = leader.Core.ElectionDeadline;
         leader.Core.Advance(_now, leader.Effects);
         Deliver();
-        Write(caller);
-        leader.Core.BeginLeaving(_now, leader.Effects);
-        RunHeartbeats();
-
+        Call(caller);
         leader.Core.HandOver(_now, leader.Effects);
-        Write(caller);
         Deliver();
-        _cast.Remove(leader);
-        foreach (var actor in _cast)
-            actor.Core.BondDown(leader.Settings.Self, departed: true, _now, actor.Effects);
-        Join(new Actor(Voters + 1, isMajority, random));
-        RunHeartbeats();
-        return _cast.TrueForAll(static actor => actor.Applied == 2 && actor.Core.IsVoterSetComplete);
+        Call(caller);
+        return leader.Core.Role == RaftRole.Follower && Array.TrueForAll(_cast, static a => a.Applied == 2);
     }
 
-    private void Join(Actor joining)
+    private void Call(Actor caller)
     {
-        const BondTraits Traits = BondTraits.AnnouncesDeparture;
-        joining.Core.Start(_now, joining.Effects);
-        foreach (var other in _cast)
-        {
-            joining.Core.BondUp(other.Name, other.Settings.Member, isExtended: true, isVoter: true, _now, joining.Effects, Traits);
-            other.Core.BondUp(joining.Name, joining.Settings.Member, isExtended: true, isVoter: true, _now, other.Effects, Traits);
-        }
-
-        _cast.Add(joining);
-    }
-
-    private void RunHeartbeats()
-    {
+        caller.Core.Submit(caller, [new byte[1]], SubmitMode.Execute, _now, caller.Effects);
         Deliver();
-        for (var i = 0; i < 3; i++)
-        {
-            _now += _cast[0].Settings.HeartbeatInterval;
-            foreach (var actor in _cast)
-            {
-                if (actor.Core.NextDeadline <= _now)
-                    actor.Core.Advance(_now, actor.Effects);
-            }
-
-            Deliver();
-        }
     }
 
-    private void Write(Actor caller) => caller.Core.Submit(caller, [new byte[1]], SubmitMode.Execute, _now, caller.Effects);
-
-    /// <summary>Delivers messages until none are left, and resubmits redirected writes as the driver does.</summary>
+    /// <summary>Delivers messages until none are left.</summary>
     private void Deliver()
     {
         bool isQuiet;
@@ -92,11 +66,7 @@ internal sealed class Rehearsal
                     Deliver(actor, outgoing);
                 }
 
-                var isRedirected = actor.Effects.Commands is [var call] && call.Failure == CommandFailure.Redirected;
                 actor.Effects.Clear();
-                if (isRedirected)
-                    Write(actor);
-                isQuiet &= !isRedirected;
             }
         }
         while (!isQuiet);
