@@ -70,7 +70,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     private TimeSpan _rejoinAt;
     private TimeSpan _attemptEnds;
     private double _backoffSeconds = FirstBackoffSeconds;
-    private bool _wasIsolated; // gossip does not replay the announcements that a node misses between two neighbors
+    private bool _hasHadNeighbor;
     private bool _started;
     private bool _restamping;
     private bool _left;
@@ -102,7 +102,6 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     public void OnSubscribed(DiscoveryTime now)
     {
         _started = true;
-        _wasIsolated |= !IsAlone;
         _neighbors.Clear();
         _awaited.Clear();
         RestartBackoff(now.Monotonic);
@@ -127,26 +126,26 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// <param name="now">Both clocks.</param>
     public void OnNeighborUp(PeerId id, bool isKnown, DiscoveryTime now)
     {
+        // Gossip does not replay the announcements that a node misses between two neighbors.
+        var wasIsolated = IsAlone && _hasHadNeighbor;
         if (!_neighbors.Add(id))
             return;
+        _hasHadNeighbor = true;
         _awaited.Remove(id);
         _next.Clear();
         _shareAt ??= _announcedAt is { } last && now.Monotonic - last < Window ? last + Window : now.Monotonic;
-        if (IsOversized || _wasIsolated)
+        if (IsOversized || wasIsolated)
             Effects.Refreshes.Add(id);
         else if (!isKnown)
             Effects.Observed.Add(id);
-        _wasIsolated = false;
         ShareIfDue(now);
     }
 
     /// <summary>Gossip has lost a neighbor.</summary>
     public void OnNeighborDown(PeerId id, DiscoveryTime now)
     {
-        if (!_neighbors.Remove(id) || !IsAlone)
-            return;
-        _wasIsolated = true;
-        RestartBackoff(now.Monotonic + AttemptTime);
+        if (_neighbors.Remove(id) && IsAlone)
+            RestartBackoff(now.Monotonic + AttemptTime);
     }
 
     /// <summary>Messages and ups and downs were missed: this is the exact set of neighbors.</summary>
