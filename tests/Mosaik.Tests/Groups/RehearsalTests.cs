@@ -2,7 +2,7 @@ using Mosaik.Groups.Protocol;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>What a node plays before it may have to lead is the real thing.</summary>
+/// <summary>The rehearsal reaches the code that it is meant to compile.</summary>
 public sealed class RehearsalTests
 {
     [Theory]
