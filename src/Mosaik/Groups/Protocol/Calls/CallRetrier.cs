@@ -50,8 +50,11 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
 
     private bool HasLeader => _core.Online && !_core.HoldsCalls;
 
-    private bool CanResumeCommands => _commands.Count > 0 && _submitted == 0 && HasLeader
+    private bool CanResumeCommands => _commands.Count > 0 && _submitted == 0 && HasLeader && HasAppliedEarlierTerms
         && (_inDoubt == 0 || IsSameLeaderAlive || _core.SurvivorsOf(_submittedIn) is not null);
+
+    // A deduplicated call that survived its leader is then known to be applied. Sent earlier, its retry could arrive after its id was evicted.
+    private bool HasAppliedEarlierTerms => !isCommitFinal || _core.Committed.Term == _core.Term;
 
     // That leader may still append what it has received, so the doubt cannot be resolved.
     private bool IsSameLeaderAlive => _core.Term == _submittedIn && _core.LeaderHeardAt > _doubtedAt;
