@@ -63,10 +63,13 @@ internal static class Recovery
 
     private static void GoOnAlone(IDisk folder, StoredGroup group, GroupFile about, PeerId peer)
     {
-        var journal = new GroupFolder(folder, group.Id, about, group.Safety.RosterSize)
-            .Open(new InMemoryLogStore(), mayQuarantine: false, RandomSource.Cryptographic, new SegmentSizes());
+        var directory = new GroupFolder(folder, group.Id, about, group.Safety.RosterSize);
+        var journal = directory.Open(new InMemoryLogStore(), mayQuarantine: false, RandomSource.Cryptographic, new SegmentSizes());
         using (journal.Files)
+        {
+            directory.StartHistory(journal, RandomSource.Cryptographic, DateTimeOffset.UtcNow);
             GroupFolder.Recover(journal, peer);
+        }
     }
 
     private static void Copy(FrozenFile source, IDisk folder, string name, Incarnation incarnation, CancellationToken cancellation)

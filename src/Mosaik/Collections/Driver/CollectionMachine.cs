@@ -13,7 +13,7 @@ namespace Mosaik.Collections.Driver;
 [WireName("mosaik::collections::Machine")]
 internal sealed class CollectionMachine(
     UniqueId signature, CollectionSync sync, Replica replica, bool requiresExtendedPeers, Func<LeadershipPreference> preference)
-    : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable
+    : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable, IHousekeeping
 {
     /// <inheritdoc/>
     public UniqueId Signature => signature;
@@ -43,8 +43,11 @@ internal sealed class CollectionMachine(
         replica.Apply(commands, new LogCursor(context.Term, context.Committed.Index.Next), replies);
 
     /// <inheritdoc/>
-    /// <remarks>Only a reader of a collection with a quorum is reset, when the collection was bootstrapped again.</remarks>
+    /// <remarks>Only a collection with a quorum is reset, when its history yields to another one.</remarks>
     public void Reset() => replica.Install(default, LogCursor.Zero, new Installation(default, []));
+
+    /// <inheritdoc/>
+    public bool IsHousekeeping(ReadOnlySpan<byte> command) => command is [var variant, ..] && variant == replica.Core.SnapshotVariant;
 
     /// <inheritdoc/>
     public Unit Query(Unit query) => query; // readers look at the published state

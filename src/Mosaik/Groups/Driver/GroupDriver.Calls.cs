@@ -35,10 +35,10 @@ internal sealed partial class GroupDriver
         _core.Query(call, call.Query, isStrong: true, _context.Now, _batches.Filling);
     }
 
-    /// <summary>Holds back a weak query if the node has never been online, and returns whether it did.</summary>
+    /// <summary>Holds back a weak query if the node does not have the group's state yet, and returns whether it did.</summary>
     public bool MustWait(GroupCall query)
     {
-        if (_context.Options.AnswersBeforeOnline || Status.Current.Arrivals > 0)
+        if (_context.Options.AnswersBeforeOnline || Status.Current.HasState)
             return false;
         _calls.AddEarly(query);
         return true;

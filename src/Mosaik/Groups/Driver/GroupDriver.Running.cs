@@ -1,5 +1,6 @@
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Driver;
@@ -66,6 +67,8 @@ internal sealed partial class GroupDriver
         {
             _context.Prepare?.Invoke();
             _context.Prepare = null;
+            if (Gate?.Yield is { } yield)
+                DiscardState(yield);
             _core = new RaftCore(settings, _parts.Log, _parts.Machine, _context.Random, _parts.Sync);
             _calls.Attach(_core);
             opened?.Load(_parts.Sync?.State);
@@ -73,6 +76,8 @@ internal sealed partial class GroupDriver
                 _core.Start(_context.Now, _batches.Filling);
             else
                 _core.Start(opened.HardState, opened.VoterSet, _context.Now, _batches.Filling);
+            _membership.Gate = settings.IsMajority ? new HistoryGate(_core, settings.Member, _parts.Log, _parts.Machine, opened?.History) : null;
+            Gate?.Refresh(_context.Now, _batches.Filling);
 
             // A node does not participate until its own tickets have been validated.
             if (_context.Options.Tickets.Count > 0)
@@ -89,19 +94,10 @@ internal sealed partial class GroupDriver
     /// <summary>Runs before a step's effects are carried out, because a suspended or replaced member must not send any of them.</summary>
     private void EndMemberStep()
     {
-        // A learner without a disk has cast no votes and is never the only copy of any data, so it can start over.
-        var effects = _batches.Filling;
-        if (!_core.IsVoter && Journal is null && (effects.OtherHistoryOf ?? _membership.FindSecondLeader(_core, _bonds)) is { } leader
-            && _parts.Machine.TryReset())
-        {
-            effects.Termination = null;
-            effects.Divergences.Add(new RaftDivergence(_core.Committed, LogCursor.Zero, leader, [], IsRebuilt: true));
-            _membership.Rejoin();
-        }
-
+        _membership.ApplyHistory();
         _membership.Apply(_bonds);
         if (_membership.MustRestart)
-            _core.Retire(_context.Now, effects);
+            _core.Retire(_context.Now, _batches.Filling);
     }
 
     private bool TrySettle(JournalDriver journal)

@@ -7,6 +7,7 @@ using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Networking;
@@ -116,6 +117,9 @@ internal sealed partial class GroupDriver : IBondObserver
     MemberProfile IBondObserver.Profile => _core.Profile;
 
     /// <inheritdoc/>
+    HistoryClaim? IBondObserver.History => Gate?.Claim;
+
+    /// <inheritdoc/>
     LocalProgress IBondObserver.Progress => DefinitionDriver.ProgressOf(_core, _context);
 
     /// <inheritdoc/>
@@ -153,6 +157,8 @@ internal sealed partial class GroupDriver : IBondObserver
     {
         Invariant.Holds(_loop.IsCurrent);
         var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.Admits(bond.PeerId);
+        if (Gate?.Admit(bond.Number, bond.Member, isVoter, bond.Extension?.History, _context.Now, _batches.Filling) == false)
+            return;
         var traits = (bond.Extension?.Traits ?? BondTraits.None) | (bond.Pulse is null ? BondTraits.None : BondTraits.Pulsed);
         _core.BondUp(bond.Number, bond.Member, bond.IsExtended, isVoter, _context.Now, _batches.Filling, traits, bond.Extension?.Profile ?? default);
     }
@@ -166,6 +172,7 @@ internal sealed partial class GroupDriver : IBondObserver
         while (bond.TryTake(out var message))
             Receive(bond, message);
         _core.BondDown(bond.PeerId, bond.HasDeparted, _context.Now, _batches.Filling, bond.HeardAt);
+        Gate?.BondDown(bond.PeerId, _context.Now, _batches.Filling);
     }
 
     /// <inheritdoc/>
@@ -198,6 +205,7 @@ internal sealed partial class GroupDriver : IBondObserver
             _core.Flush(_context.Now, _batches.Filling, moreFollows: Calls.HasCommandNext);
             if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > before)
                 _calls.OnBatch(_core.LogPosition.Index);
+            UpdateHistory();
 
             // This is the only place where effects are made to wait for the disk.
             Journal?.Persist(_batches.Filling.Write);
@@ -254,7 +262,9 @@ internal sealed partial class GroupDriver : IBondObserver
     {
         // 1. Send the messages, because peers are waiting for them. Callers tend to write again when their call completes, so a step that
         // completes calls lets their next entries share a packet with the commit index.
-        _bonds.Enqueue(batch.Frames);
+        if (Gate?.TakeClaims() is { } claims)
+            _bonds.Enqueue(claims, gate: null);
+        _bonds.Enqueue(batch.Frames, Gate);
         var expectsMore = batch.Commands.Count > 0;
         if (!expectsMore)
             _bonds.Flush(expectsMore);
@@ -272,7 +282,7 @@ internal sealed partial class GroupDriver : IBondObserver
         if (expectsMore)
             _bonds.Flush(expectsMore);
         foreach (var item in batch.Events)
-            _log.Write(item);
+            _log.Write(item, _context.IsSuspended || batch.Status.Suspension is not null);
         if (batch.Termination is { } reason)
             throw batch.IsStaleRestore && Journal is not null ? Journal.OldCopy(reason) : new InvalidOperationException(reason);
     }
@@ -316,7 +326,13 @@ internal sealed partial class GroupDriver : IBondObserver
     private void Receive(BondConnection bond, in InboundMessage message)
     {
         if (!_membership.MustRestart) // the next member needs the state machine in its initial state
-            _core.Receive(bond.PeerId, message.Bytes, _context.Now, _batches.Filling);
+        {
+            if (Gate is { } gate)
+                gate.Receive(bond.PeerId, bond.Number, message.Bytes, _context.Now, _batches.Filling);
+            else
+                _core.Receive(bond.PeerId, message.Bytes, _context.Now, _batches.Filling);
+        }
+
         message.Release();
     }
 

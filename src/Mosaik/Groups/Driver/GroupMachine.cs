@@ -217,6 +217,9 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     }
 
     /// <inheritdoc/>
+    public bool IsWrite(ReadOnlySpan<byte> command) => !(Machine is IHousekeeping machine && TryUnwrap(ref command, out _) && machine.IsHousekeeping(command));
+
+    /// <inheritdoc/>
     public bool TryReset()
     {
         Invariant.Holds(Loop is { IsCurrent: true });
@@ -226,7 +229,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         {
             var fresh = _factory();
             if (ReferenceEquals(fresh, Machine) || fresh is null)
-                return false; // the same instance has the old state
+                return !_use.HasState; // the same instance has the old state
             Machine = fresh;
             _use = MachineUse.Of(fresh);
             _use.Loop = Loop;
@@ -234,7 +237,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         }
 
         if (Machine is not IResettable resettable)
-            return false;
+            return !_use.HasState;
         resettable.Reset();
         return true;
     }

@@ -3,6 +3,7 @@ using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
@@ -12,8 +13,8 @@ namespace Mosaik.Groups.Driver;
 /// <summary>Decides as which member a node takes part in an open group, and when it is suspended or has to start as another member.</summary>
 /// <remarks>
 /// A member is one Raft core with its directory. Handles, calls and the published status outlive it. The node starts another member when it finds the
-/// group under another id, when a suspension that kept the directory closed is over, when it converts a seed, and when a learner meets a group that
-/// was bootstrapped again. Only the group's loop uses this class.
+/// group under another id, when a suspension that kept the directory closed is over, when it converts a seed, and when its history yields
+/// to another one. Only the group's loop uses this class.
 /// </remarks>
 /// <param name="context">The group's context.</param>
 /// <param name="listing">The group's place in the node's registry.</param>
@@ -21,8 +22,19 @@ namespace Mosaik.Groups.Driver;
 /// <param name="isLeaving">Whether the application is leaving the group.</param>
 internal sealed class GroupMembership(GroupContext context, GroupListing listing, DataFolder? data, Func<bool> isLeaving)
 {
-    private static readonly GroupSuspension Rebootstrapped = new(
-        SuspensionKind.Rejoining, "the group was bootstrapped again, so this learner has discarded its state and rejoins");
+    private static readonly GroupSuspension Replaced = new(
+        SuspensionKind.Rejoining, "its history was replaced by another one, and this node waits for a leader from which it can copy the data")
+    {
+        LacksState = true,
+    };
+
+    private static readonly GroupSuspension Fenced = new(
+        SuspensionKind.HistoryConflict,
+        "it has two histories with writes, and the one on this node has stopped serving",
+        "export the data that you need, and run 'mosaik cluster resolve' to choose one history")
+    {
+        LacksState = true,
+    };
 
     private readonly DefinitionDriver _definition = new(context, listing);
     private readonly RejoinTimer _retry = new(context);
@@ -32,9 +44,17 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     private GroupSuspension? _fault;
     private bool _hasStarted;
     private (Term Term, GroupMember Leader)? _followed;
+    private HistoryConflict? _reported;
+
+    // The last yield until the node is online again, and whether the files of that history are still in place.
+    private HistoryYield? _yield;
+    private bool _mustSetAside;
 
     /// <summary>The journal of the current member, or null if it has no open directory.</summary>
     public JournalDriver? Journal { get; private set; }
+
+    /// <summary>Separates the current member from other histories; null in Available.</summary>
+    public HistoryGate? Gate { get; set; }
 
     /// <summary>Why the node is suspended from the group, or null if it participates.</summary>
     public GroupSuspension? Suspension { get; private set; }
@@ -68,11 +88,13 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         {
             Incarnation = context.Incarnation,
             Voters = context.Safety.RosterSize,
+            MayFound = parts.Settings.MayFound && _yield is not { AwaitsData: true },
             Members = (context.Safety as Safety.MajorityProfile)?.Members ?? 0,
         };
-        if (data is null || _jobs is null || _definition.Conflict is not null || _fault is not null)
+        if (data is null || _jobs is null || _definition.Conflict is not null || (_fault is not null && !_mustSetAside))
             return (settings, null);
-        Journal = new JournalDriver(context, data, _jobs, parts.Log);
+        Journal = new JournalDriver(context, data, _jobs, parts.Log) { Replaces = _mustSetAside ? _yield : null };
+        _mustSetAside = false; // after a failure, the next start finishes the renaming, or finds the old history and yields again
         var seed = _definition.Resolution.Seed is { Seed: not null } found ? found.Id : (GroupId?)null;
         try
         {
@@ -118,16 +140,19 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     {
         if (!MustRestart)
             _definition.Announce(core, isStored: Journal is not null);
-        var status = core.Status;
+        var status = core.Status with { History = Gate?.Claim.History, Conflict = Gate?.Conflict };
+        if (status.IsOnline && !MustRestart)
+            _yield = null;
+        if (_yield is not null || status.Conflict is { IsFenced: true })
+            status = status with { State = RaftState.Running, Suspension = status.Conflict is { IsFenced: true } ? Fenced : Replaced };
         return context.IsSuspended
             ? status with
             {
-                State = _fault is null ? status.State : RaftState.Running,
                 Leader = null,
                 IsOnline = false,
                 IsSettled = false,
                 IsVoterSetComplete = false,
-                Suspension = Suspension,
+                Suspension = status.Suspension is null ? Suspension : (Suspension ?? status.Suspension) with { LacksState = true },
             }
             : _definition.Bootstrap?.Reason is { } reason ? status with { BootstrapObstacle = reason } : status;
     }
@@ -145,11 +170,24 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         return before is var (term, member) && term == core.Term && member != bond.Member ? leader : default(PeerId?);
     }
 
-    /// <summary>The learner has met another history of its group and has discarded its state. It joins again after a delay.</summary>
-    public void Rejoin()
+    /// <summary>After a step: reports a conflict of histories, and restarts a member that yields.</summary>
+    public void ApplyHistory()
     {
-        Fail(Rebootstrapped);
-        MustRestart = true;
+        if (Gate is not { } gate)
+            return;
+        if (gate.Conflict is { IsFenced: true } && _reported is not { IsFenced: true })
+            HistoriesLog.Fenced(context.Logger, context.GroupId, Fenced.Reason);
+        if (gate.Conflict is { Peer: { } peer, Rival: var rival } && (_reported?.Peer is null || _reported.Rival != rival))
+            HistoriesLog.Conflict(context.Logger, context.GroupId, gate.Claim.Id, rival, peer);
+        _reported = gate.Conflict;
+        if (gate.Yield is not { } yield || ReferenceEquals(yield, _yield))
+            return;
+        if (yield.HasWrites)
+            HistoriesLog.Replaced(context.Logger, context.GroupId, yield.Peer, yield.History);
+        else
+            HistoriesLog.Joins(context.Logger, context.GroupId, yield.Peer);
+        (MustRestart, _yield, _mustSetAside) = (true, yield, true);
+        Fail(Replaced); // the delay lets the other members of that history yield too, so that this node does not join them again
     }
 
     /// <summary>Waits until the disk has completed a job, or until a time.</summary>

@@ -218,7 +218,7 @@ internal sealed partial class JobDriver : IAsyncDisposable
 
     /// <summary>The state machine. Status reports show its name.</summary>
     [WireName(QueueIdentity.MachineName)]
-    private sealed class WorkQueue(JobDriver driver) : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable
+    private sealed class WorkQueue(JobDriver driver) : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping
     {
         public UniqueId Signature => driver.Identity.Signature;
 
@@ -232,6 +232,9 @@ internal sealed partial class JobDriver : IAsyncDisposable
                 driver._session.Apply(command, context.Time.ToUnixTimeMilliseconds(), driver.Context.Now);
             driver._signal.Set();
         }
+
+        // Workers renew their leases and declare their schedules even if nobody uses the queue.
+        public bool IsHousekeeping(ReadOnlySpan<byte> command) => CommandCodec.TryDecode(command, out var decoded) && decoded.Jobs is [];
 
         public Unit Query(Unit query) => query;
 

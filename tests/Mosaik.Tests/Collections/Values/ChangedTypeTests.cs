@@ -173,7 +173,7 @@ public sealed class ChangedTypeTests : IDisposable
             var disk = hosts[0].Disk = _stored.Copy(original);
             var folder = new GroupFolder(hosts[0].FolderOf(map.GroupId), map.GroupId, about, voters: 0);
             disk.OperationsLeft = steps;
-            var isWritten = Record.Exception(() => folder.RecordLayout(longer.Text)) is null;
+            var isWritten = Record.Exception(() => folder.Record(history: null, layout: longer.Text)) is null;
             disk.OperationsLeft = int.MaxValue;
             disk.Cut();
             found.Add(LayoutOf(hosts[0], map.GroupId));

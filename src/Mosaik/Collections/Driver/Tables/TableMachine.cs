@@ -1,13 +1,14 @@
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Tables;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver;
 using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver.Tables;
 
 /// <summary>A table as the state machine of a group. Callers find their outcomes in the session table, so the replies are unused.</summary>
 [WireName("mosaik::collections::Table")]
-internal sealed class TableMachine(UniqueId signature, TableDriver driver) : IStateMachine<byte[], Unit, Unit, bool>, ISnapshotable, IResettable
+internal sealed class TableMachine(UniqueId signature, TableDriver driver) : IStateMachine<byte[], Unit, Unit, bool>, ISnapshotable, IResettable, IHousekeeping
 {
     public UniqueId Signature => signature;
 
@@ -28,6 +29,9 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver) : ISt
     public Unit Query(Unit query) => query; // readers use the published state
 
     public bool IsWellFormed(ReadOnlySpan<byte> command) => TableCommand.Decode(command) is not null;
+
+    public bool IsHousekeeping(ReadOnlySpan<byte> command) =>
+        TableCommand.Decode(command) is TableCommand.Batch { Proposals: [] } or TableCommand.Expire or TableCommand.Revoke or TableCommand.Release;
 
     public IEnumerable<ReadOnlyMemory<byte>> Save() => driver.Read(static core => core.Save());
 

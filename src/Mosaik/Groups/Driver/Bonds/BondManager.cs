@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Protocol.Entries;
 using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
@@ -117,13 +118,16 @@ internal sealed partial class BondManager : IBondOwner
     public bool TryGet(PeerId peer, [MaybeNullWhen(false)] out BondConnection bond) => _bonds.TryGet(peer, out bond);
 
     /// <summary>Queues the frames of a step for <see cref="Flush"/>. It releases the frames and clears the list.</summary>
-    public void Enqueue(List<OutgoingFrame> frames)
+    /// <param name="frames">The frames.</param>
+    /// <param name="gate">Excludes the members of other histories; null excludes none.</param>
+    public void Enqueue(List<OutgoingFrame> frames, HistoryGate? gate)
     {
         foreach (var outgoing in frames)
         {
             foreach (var bond in All)
             {
-                if (outgoing.IsFor(bond.Number) && !_context.IsSuspended) // what a suspended member promises may not be on its disk
+                // What a suspended member promises may not be on its disk.
+                if (outgoing.IsFor(bond.Number) && !_context.IsSuspended && gate?.IsOpen(bond.PeerId, bond.Number) != false)
                     bond.Enqueue(outgoing.Frame, outgoing.Kind);
             }
 
@@ -310,6 +314,7 @@ internal sealed partial class BondManager : IBondOwner
             Start = _context.Start,
             Profile = _observer.Profile,
             Layouts = OwnClaim(),
+            History = _observer.History,
         });
     }
 

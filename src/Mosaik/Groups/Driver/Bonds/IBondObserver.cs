@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 
@@ -12,6 +13,9 @@ internal interface IBondObserver
 
     /// <summary>The voter count and zone that a handshake announces.</summary>
     MemberProfile Profile { get; }
+
+    /// <summary>The history that a handshake announces; null in Available.</summary>
+    HistoryClaim? History { get; }
 
     /// <summary>What the member has of its group.</summary>
     LocalProgress Progress { get; }

@@ -113,7 +113,7 @@ internal sealed class GroupCalls
         Invariant.Holds(_context.Loop.IsCurrent);
         Invariant.Holds(driver.Status.Current.Committed == batch.Status.Committed, "the status is published before the "
             + "calls of its batch complete");
-        if (driver.Status.Current.Arrivals > 0)
+        if (driver.Status.Current.HasState)
             _early.Begin(driver);
         var (commands, bytes) = (0L, 0L);
         foreach (var completion in batch.Commands)

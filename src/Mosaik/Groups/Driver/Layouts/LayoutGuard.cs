@@ -83,7 +83,7 @@ internal sealed class LayoutGuard
 
     /// <summary>
     /// The record with which an admitted directory is opened. A directory with entries keeps its own until the log grows
-    /// (<see cref="LayoutRecorder.DeferWhile"/>).
+    /// (<see cref="Persistence.Driver.GroupFileRecorder.Start"/>).
     /// </summary>
     /// <exception cref="IOException">The directory cannot be read.</exception>
     public LayoutRecord RecordAtOpen(IDisk directory) =>

@@ -20,7 +20,7 @@ internal static partial class LayoutsLog
     public static partial void Unreadable(ILogger logger, GroupId group, string folder);
 
     [LoggerMessage(4273, LogLevel.Warning,
-        "Group {Group:N}: the layout of a peer's types could not be written to the file 'group' in the data directory. " +
+        "Group {Group:N}: its history or the layout of a peer's types could not be written to the file 'group' in the data directory. " +
         "The group continues, and this node retries. If the error persists, check the disk.")]
     public static partial void NotRecorded(ILogger logger, Exception error, GroupId group);
 }

@@ -39,8 +39,11 @@ internal sealed record GroupStatus(RaftStatus Core)
     /// <summary>The leader known last, also while none is known.</summary>
     public PeerId? LastLeader { get; private init; }
 
-    /// <summary>Whether it has ever been settled.</summary>
+    /// <summary>Whether it has been settled since it last lacked its state.</summary>
     public bool HasSettled { get; private init; }
+
+    /// <summary>Whether the state machine has data of the group, which may be stale.</summary>
+    public bool HasState => Arrivals > 0 && Suspension is not { LacksState: true };
 
     /// <summary>How often a leader became known.</summary>
     public long Elections { get; private init; }
@@ -72,7 +75,7 @@ internal sealed record GroupStatus(RaftStatus Core)
         return new GroupStatus(now)
         {
             LastLeader = now.Leader ?? LastLeader,
-            HasSettled = HasSettled || now.IsSettled,
+            HasSettled = (HasSettled && now.Suspension is not { LacksState: true }) || now.IsSettled,
             Elections = Elections + (isElected ? 1 : 0),
             LeaderChanges = LeaderChanges + (isElected && now.Leader != LastLeader ? 1 : 0),
             Arrivals = Arrivals + (now.IsOnline && !IsOnline ? 1 : 0),

@@ -9,10 +9,10 @@ internal sealed class RaftEventLog(GroupContext context)
 {
     private PeerId? _lastLeader;
 
-    public void Write(RaftEvent item)
+    public void Write(RaftEvent item, bool isSuspended)
     {
         var (logger, group) = (context.Logger, context.GroupId);
-        if (context.IsSuspended && item is RaftEvent.NoQuorum or RaftEvent.WaitsForData)
+        if (isSuspended && item is RaftEvent.NoQuorum or RaftEvent.WaitsForData)
             return; // the suspension is the cause, and has been logged
         context.Account.OnEvent(item);
         switch (item)

@@ -49,9 +49,10 @@ internal sealed class StatusPublisher
         Invariant.Holds(_context.Loop.IsCurrent);
         foreach (var divergence in divergences)
         {
-            if (divergence.IsRebuilt)
+            // With a quorum, only a replaced history is rolled back, and that has its own log event.
+            if (divergence.IsRebuilt && !(_context.CountsVoters && divergence.To == LogCursor.Zero))
                 GroupsLog.Diverged(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
-            else
+            else if (!divergence.IsRebuilt)
                 GroupsLog.MachineNotRebuildable(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
             _context.Metrics.Reverted();
             _context.Account.OnTakenBack(divergence);

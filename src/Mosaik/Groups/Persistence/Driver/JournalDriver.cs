@@ -1,9 +1,9 @@
 using System.Runtime.ExceptionServices;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Definitions;
-using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Groups.Protocol.Sync;
@@ -42,7 +42,7 @@ internal sealed class JournalDriver
     private (DiskJob? Job, TimeSpan Since, TimeSpan PollAt, int Polls) _watched;
     private DiskJob? _reopening;
     private OpenedJournal? _reopened;
-    private LayoutRecorder? _recorder;
+    private GroupFileRecorder? _recorder;
 
     public JournalDriver(GroupContext context, DataFolder data, DiskJobs jobs, ILogStore log)
     {
@@ -58,6 +58,12 @@ internal sealed class JournalDriver
 
     /// <inheritdoc cref="StorageMetrics.Totals"/>
     public DiskTotals Totals => _metrics.Totals;
+
+    /// <summary>The history that has yielded, if opening the directory must first set its files aside.</summary>
+    public HistoryYield? Replaces { get; init; }
+
+    /// <summary>The history that the next entries belong to.</summary>
+    public GroupHistory? History { get; set; }
 
     /// <summary>The disk outage because of which the member must disconnect from its peers, or null while the disk works.</summary>
     public GroupSuspension? Outage { get; private set; }
@@ -111,7 +117,7 @@ internal sealed class JournalDriver
         if (TakeOpened() is not { } opened)
             return null;
         _journal = (new JournalCore(opened, machine, settings.IsDurable, _data.Limits), new JournalWriter(opened));
-        _recorder?.DeferWhile(_log.Last);
+        _recorder?.Start(_log.Last, History = opened.History);
         if (opened.Damage is { } damage)
             StorageLog.PutAside(_context.Logger, _id, Path, damage);
         else if (!opened.IsNew)
@@ -168,8 +174,7 @@ internal sealed class JournalDriver
             return;
         }
 
-        if (_context.Layouts is { } layouts)
-            _recorder?.Plan(layouts.Record, _log.Last);
+        _recorder?.Plan(_context.Layouts?.Record, History, _log.Last);
         if (Journal.TakeSnapshotError() is { } failure)
             StorageLog.StateNotSaved(_context.Logger, failure, _id, Path);
         while (_recorder is not { IsWriting: true } && Journal.Jobs.TryDequeue(out var job))
@@ -184,7 +189,7 @@ internal sealed class JournalDriver
         Journal.Close();
         Advance();
         Persist(null);
-        return IsFull || Journal.IsIdle;
+        return IsFull || (Journal.IsIdle && _recorder is not { IsWriting: true });
     }
 
     /// <summary>Creates the exception for a stale restore. Passing it to <see cref="CloseAsync"/> marks the directory.</summary>
@@ -248,7 +253,13 @@ internal sealed class JournalDriver
         var about = _context.About with { ConvertedFrom = seed?.ToString(null, null), Layout = record?.Text };
         var folder = new GroupFolder(disk, _id, about, settings.Voters);
         _folder = folder;
-        _recorder = record is null ? null : new LayoutRecorder(_context, _jobs, folder, record);
+        _recorder = new GroupFileRecorder(_context, _jobs, folder, record);
+        if (Replaces is { } yield)
+        {
+            var empty = folder.Replace(yield, _log, _context.Random, _data.Limits.Segments, out var suffix);
+            HistoriesLog.SetAside(_context.Logger, _id, Path, suffix);
+            return empty;
+        }
 
         // A sole voter has no peer to fetch its data from, so its corrupted journal is never replaced by an empty one.
         var isOnlyVoter = settings is { Voters: 1, DesiredVoters: 1, IsVoter: true };

@@ -1,3 +1,5 @@
+using System.Buffers.Text;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Primitives;
 using Mosaik.Storage;
 
@@ -29,6 +31,9 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
     /// <summary>The layout of the types in the entries, in Base64; null if it is not known.</summary>
     public string? Layout { get; init; }
 
+    /// <summary>The identity of the journal's history; null if it has none.</summary>
+    public GroupHistory? History { get; init; }
+
     /// <summary>Returns a label without the collection id that it may contain.</summary>
     public static string DescriptionOf(string label) =>
         string.Join(' ', label.Split(' ').Where(static word => word.Length != 2 * UniqueId.Length || !word.All(char.IsAsciiHexDigit)));
@@ -47,6 +52,7 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
                 Identity = values.GetValueOrDefault("identity"),
                 ConvertedFrom = values.GetValueOrDefault("converted-from"),
                 Layout = values.GetValueOrDefault("layout"),
+                History = values.TryGetValue("history", out var history) ? ParseHistory(history) : null,
             }
             : throw TextFile.Broken(FileName, "condition");
     }
@@ -57,9 +63,13 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
         [
             ("label", Label), ("safety", Safety), ("family", Family), ("condition", Conditions[(int)Condition]),
             ("name", Name), ("definition", Definition), ("identity", Identity), ("converted-from", ConvertedFrom), ("layout", Layout),
+            ("history", History is null ? null : Convert.ToBase64String(History.Encode())),
         ];
         TextFile.Write(disk, FileName, lines.Where(static line => line.Value is not null).Select(static line => (line.Name, line.Value ?? "")));
     }
+
+    private static GroupHistory ParseHistory(string text) =>
+        (Base64.IsValid(text) ? GroupHistory.Decode(Convert.FromBase64String(text)) : null) ?? throw TextFile.Broken(FileName, "history");
 }
 
 /// <summary>The condition of the journal in a group's directory.</summary>
@@ -71,7 +81,7 @@ internal enum FolderCondition
     /// <summary>The journal is corrupted, and its files are being quarantined.</summary>
     Damaged,
 
-    /// <summary>The journal has replaced a corrupted one.</summary>
+    /// <summary>The journal has replaced a corrupted one, or one of another history.</summary>
     Renewed,
 
     /// <summary>The directory is a stale restore: it lacks data that other members know it had persisted.</summary>

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 using Mosaik.Quic;
@@ -28,6 +29,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
             ConvertedFrom = found?.ConvertedFrom ?? _about.ConvertedFrom,
             Name = _about.Name ?? found?.Name,
             Layout = _about.Layout ?? found?.Layout,
+            History = found?.History,
         };
         if (found?.Condition == FolderCondition.OldCopy)
             throw new StaleRestoreException();
@@ -47,7 +49,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
 
     /// <summary>
     /// Recovers a Majority group that has permanently lost its quorum: this member becomes the only voter, and all its entries are committed. It then
-    /// adds voters as they join, up to the configured number. All other members must start with an empty directory.
+    /// adds voters as they join, up to the configured number.
     /// </summary>
     /// <param name="journal">The journal of a stopped member. It must contain entries.</param>
     /// <param name="self">The member's peer id.</param>
@@ -57,24 +59,43 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
     /// <summary>Appends and commits the recovery configuration entry, given the journal's last index and current term.</summary>
     public static void Recover(JournalFiles files, LogIndex last, Term current, PeerId self, int? targetSize = null)
     {
-        // The new term must exceed any term that the other members may have reached, so that this entry is not mistaken for one of theirs.
-        const ulong Lead = 1 << 20;
         if (last.IsZero)
             throw new InvalidOperationException("This member has no data for the group.");
-        var (member, term) = (new GroupMember(self, files.Incarnation), new Term(current.Value + Lead));
+        var (member, term) = (new GroupMember(self, files.Incarnation), RaftCore.RecoveryTermAfter(current));
         var (index, batch) = (last.Next, new JournalBatch());
         batch.Append(index, term, ConfigEntry.Recovery(member, targetSize).Encode());
         files.Write(batch, term, member, index);
         files.Write(new JournalBatch(), term, member, index);
     }
 
+    /// <summary>Before a recovery: gives the open directory a new history, to which the members of its present one yield.</summary>
+    public void StartHistory(OpenedJournal journal, RandomSource random, DateTimeOffset time) => Record(
+        layout: null, GroupHistory.Succeeding(journal.History, UniqueId.Random(random), RaftCore.RecoveryTermAfter(journal.HardState.Term), time));
+
+    /// <summary>Renames the files of a history that has yielded, and opens an empty journal in their place.</summary>
+    public OpenedJournal Replace(HistoryYield yield, ILogStore log, RandomSource random, SegmentSizes sizes, out string suffix)
+    {
+        // The same history can yield twice, and its earlier files must stay apart from these.
+        var names = disk.List();
+        suffix = $".replaced-{yield.History.ToString()[..8]}";
+        while (names.Contains(GroupFile.FileName + suffix, StringComparer.Ordinal))
+            suffix += "+";
+        _about = _about with { ConvertedFrom = GroupFile.Read(disk)?.ConvertedFrom };
+        TextFile.WriteText(disk, GroupFile.FileName + suffix, TextFile.ReadText(disk, GroupFile.FileName) ?? "");
+
+        // After a crash, every release finishes the renaming of a directory with this condition.
+        (_about with { Condition = FolderCondition.Damaged }).Write(disk);
+        JournalFiles.Quarantine(disk, suffix);
+        return Read(null, yield.AwaitsData ? FolderCondition.Renewed : FolderCondition.Whole, log, random, sizes) with { IsNew = false };
+    }
+
     /// <summary>Marks the directory as a stale restore, so that later starts refuse it even if no member is there to detect that again.</summary>
     public void MarkAsStaleRestore() => (_about with { Condition = FolderCondition.OldCopy }).Write(disk);
 
-    /// <summary>Replaces the layout of an open directory. After a crash the file has the previous layout or this one.</summary>
-    public void RecordLayout(string layout)
+    /// <summary>Atomically replaces the history of an open directory, and its layout unless that is null.</summary>
+    public void Record(string? layout, GroupHistory? history)
     {
-        _about = _about with { Layout = layout };
+        _about = _about with { Layout = layout ?? _about.Layout, History = history };
         (_about with { Condition = GroupFile.Read(disk)?.Condition ?? FolderCondition.Whole }).Write(disk);
     }
 
@@ -91,6 +112,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
 
     private OpenedJournal Renew(string damage, ILogStore log, RandomSource random, SegmentSizes sizes)
     {
+        _about = _about with { History = null };
         JournalFiles.Quarantine(disk);
         return Read(null, FolderCondition.Renewed, log, random, sizes) with { Damage = damage, IsNew = false };
     }
@@ -113,6 +135,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
                 VoterSet = RosterOf(restored),
                 IsRenewed = condition == FolderCondition.Renewed,
                 IsNew = isNew,
+                History = _about.History,
             };
         }
         catch

@@ -69,15 +69,15 @@ internal sealed partial class JournalFiles : IDisposable
     /// <summary>Whether a file is a snapshot.</summary>
     public static bool IsState(string name) => NumberOf(name, SnapshotExtension) is not null;
 
-    /// <summary>Renames all segments and snapshots to <c>*.damaged</c>, which replay ignores.</summary>
-    public static void Quarantine(IDisk disk)
+    /// <summary>Appends a suffix to the names of all segments and snapshots, so that replay ignores them.</summary>
+    public static void Quarantine(IDisk disk, string suffix = ".damaged")
     {
         var names = disk.List();
         foreach (var name in names.Where(static n => (NumberOf(n, SegmentExtension) ?? NumberOf(n, SnapshotExtension)) is not null))
         {
-            var aside = name + ".damaged";
+            var aside = name + suffix;
             for (var again = 2; names.Contains(aside, StringComparer.Ordinal); again++)
-                aside = string.Create(CultureInfo.InvariantCulture, $"{name}.damaged-{again}");
+                aside = string.Create(CultureInfo.InvariantCulture, $"{name}{suffix}-{again}");
             disk.Rename(name, aside);
         }
 

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Groups.Protocol.Sync;
@@ -13,6 +14,9 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
 {
     /// <summary>In Majority, the configuration entry of the snapshot, and its index.</summary>
     public (LogIndex Index, ConfigEntry Entry)? VoterSet { get; init; }
+
+    /// <inheritdoc cref="GroupFile.History"/>
+    public GroupHistory? History { get; init; }
 
     /// <summary>The current sizes of the files.</summary>
     public JournalUsage Usage => Files.UsageWith(Restored.State?.Bytes ?? 0);

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using System.Text.Unicode;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
@@ -46,6 +47,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private const uint DesiredVotersType = 4;
     private const uint ZoneType = 5;
     private const uint LayoutsType = 6;
+    private const uint HistoryType = 7;
     private const int MaxZoneBytes = 256;
     private const int LongestTlvs = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes;
 
@@ -57,6 +59,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
 
     /// <summary>The sender's types; null if it does not describe them.</summary>
     public LayoutClaim? Layouts { get; init; }
+
+    /// <summary>The sender's history; null in Available, and from releases without histories.</summary>
+    public HistoryClaim? History { get; init; }
 
     /// <summary>What tells this process from the one before it.</summary>
     public Incarnation? Process => Start ?? Incarnation;
@@ -92,6 +97,12 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         {
             tlvs.WriteUInt32(LayoutsType);
             tlvs.WriteBytes(Layouts.Encode());
+        }
+
+        if (History is not null)
+        {
+            tlvs.WriteUInt32(HistoryType);
+            tlvs.WriteBytes(History.Encode());
         }
 
         writer.WriteBytes(tlvs.Written);
@@ -144,6 +155,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         var (role, incarnation, start) = ((GroupRole?)null, (Incarnation?)null, (Incarnation?)null);
         MemberProfile profile = default;
         LayoutClaim? layouts = null;
+        HistoryClaim? history = null;
         var seen = new HashSet<ulong>();
         var reader = new PostcardReader(bytes);
         while (!reader.IsAtEnd)
@@ -171,12 +183,15 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
                 case LayoutsType:
                     layouts = LayoutClaim.Decode(value);
                     break;
-                case RoleType or IncarnationType or DesiredVotersType or ZoneType:
+                case HistoryType when HistoryClaim.Decode(value) is { } claim:
+                    history = claim;
+                    break;
+                case RoleType or IncarnationType or DesiredVotersType or ZoneType or HistoryType:
                     return false;
             }
         }
 
-        extension = new BondExtension(capabilities, role, incarnation) { Start = start, Profile = profile, Layouts = layouts };
+        extension = new BondExtension(capabilities, role, incarnation) { Start = start, Profile = profile, Layouts = layouts, History = history };
         return true;
     }
 

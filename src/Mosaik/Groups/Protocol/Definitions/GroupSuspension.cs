@@ -1,11 +1,14 @@
 namespace Mosaik.Groups.Protocol.Definitions;
 
-/// <summary>Why a node takes no part in a group that it has open. The group has no bonds and no leader there until the cause is gone.</summary>
+/// <summary>Why a node takes no part in a group that it has open. The group is offline there until the cause is gone.</summary>
 /// <param name="Kind">The kind of cause.</param>
 /// <param name="Cause">The cause as a clause, without paths.</param>
 /// <param name="Fix">What an operator has to do, as a clause; null if the cause says it, or if there is nothing to do.</param>
 internal sealed record GroupSuspension(SuspensionKind Kind, string Cause, string? Fix = null)
 {
+    /// <summary>Whether the state machine does not have the group's data, so that local queries must wait.</summary>
+    public bool LacksState { get; init; }
+
     /// <summary>The cause and the fix as one clause.</summary>
     public string Reason => Fix is null ? Cause : $"{Cause}; {Fix}";
 }
@@ -18,4 +21,7 @@ internal enum SuspensionKind
 
     /// <summary>The member has had a transient fault, and rejoins by itself.</summary>
     Rejoining,
+
+    /// <summary>The member's history is fenced by another one. An operator has to choose between them.</summary>
+    HistoryConflict,
 }

@@ -28,6 +28,9 @@ internal interface IRaftMachine
     /// <summary>On the leader, rewrites the commands of a call before they are appended. Each command must keep its length.</summary>
     ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => commands;
 
+    /// <summary>Whether a command stores data of the application, unlike a lease renewal or a request for a snapshot.</summary>
+    bool IsWrite(ReadOnlySpan<byte> command) => true;
+
     /// <summary>Resets the state machine to its initial state. Returns false if that is not supported.</summary>
     bool TryReset();
 

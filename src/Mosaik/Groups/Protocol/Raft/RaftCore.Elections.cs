@@ -2,6 +2,7 @@ using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
@@ -14,7 +15,10 @@ internal sealed partial class RaftCore
     /// <summary>Whether this node would start an early election if it expected no further members.</summary>
     public bool MayStartEarly => _earlyElection.IsPossible && MayCampaign;
 
-    private bool MayLead => State == RaftState.Running && _authorized && _quorum.IsVoter;
+    /// <summary>Majority: whether enough voters are connected to elect a leader and to commit.</summary>
+    public bool ReachesQuorum => !_quorum.QuorumStatus.LacksQuorum;
+
+    private bool MayLead => State == RaftState.Running && _authorized && _quorum.IsVoter && !_isFenced;
 
     private bool MayCampaign => MayLead && _quorum.IsCandidate && !_isShutOut;
 
@@ -31,6 +35,30 @@ internal sealed partial class RaftCore
 
     /// <summary>Majority: sets what this voter may do while its log has no voter set.</summary>
     public void Permit(BootstrapPermit permit) => _quorum.Permit(permit);
+
+    /// <summary>The term of a recovery. It exceeds any term that the lost voters may have reached, so that no entry is mistaken for one of theirs.</summary>
+    public static Term RecoveryTermAfter(Term current) => new(current.Value + (1 << 20));
+
+    /// <summary>Majority: makes this node the only voter after a permanent loss of quorum. It commits its whole log, and adds voters as they join.</summary>
+    public void Recover(TimeSpan now, RaftEffects effects)
+    {
+        Enter(now, effects);
+        BecomeFollower(RecoveryTermAfter(_term));
+        var entry = ConfigEntry.Recovery(_settings.Member, _log.Configs.Current?.TargetSize);
+        Invariant.Always(_log.TryAppend(new LogEntry(_term, entry.Encode())), "a recovery may follow any voter set");
+        BecomeCandidate();
+        Leave();
+    }
+
+    /// <summary>Reports whether this node's history must not serve. A fenced node has no leader and does not campaign.</summary>
+    public void SetFenced(bool isFenced, TimeSpan now, RaftEffects effects)
+    {
+        Enter(now, effects);
+        if (isFenced && !_isFenced)
+            BecomeFollower(_term);
+        _isFenced = isFenced;
+        Leave();
+    }
 
     /// <summary>Fails all calls in flight, because another core replaces this one.</summary>
     public void Retire(TimeSpan now, RaftEffects effects)

@@ -57,6 +57,13 @@ internal sealed partial class RaftCore
 
         if (message.Term > _term)
             BecomeFollower(message.Term);
+        if (Leader is not null && _log.Configs.Committed is not null)
+        {
+            // One voter set cannot elect two leaders in a term, so no election can resolve this.
+            _step.Effects.OtherHistoryOf = bond.Peer;
+            return null;
+        }
+
         if (Leader is not null)
         {
             _step.Raise(new RaftEvent.RivalLeader(bond.Peer, message.Term));

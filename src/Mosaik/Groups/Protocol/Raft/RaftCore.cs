@@ -62,6 +62,7 @@ internal sealed partial class RaftCore
     private Term _term;
     private GroupMember? _vote;
     private bool _authorized = true;
+    private bool _isFenced;
 
     // The state of the current role. At most one of these fields is set.
     private Leadership? _leading;

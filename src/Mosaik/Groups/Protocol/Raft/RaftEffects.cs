@@ -37,7 +37,7 @@ internal sealed class RaftEffects
     /// <summary>Whether the group terminates because the data directory was restored from a stale copy.</summary>
     public bool IsStaleRestore { get; set; }
 
-    /// <summary>If the group terminates because it was bootstrapped again, the leader of the new history.</summary>
+    /// <summary>Majority: a leader whose term or log proves that it belongs to another history.</summary>
     public PeerId? OtherHistoryOf { get; set; }
 
     /// <summary>The status of the core at the end of the step. <see cref="RaftBatches.HandOver"/> sets it.</summary>

@@ -148,6 +148,9 @@ internal sealed partial class RaftLog
     {
         if (KeptBefore(anchor, lineage, shared) is { } kept)
         {
+            // The state machine has loaded the snapshot already, but the journal still has the committed entries.
+            if (_settings is { IsMajority: true, IsVoter: true })
+                throw new InvalidOperationException($"The snapshot of leader {leader} lacks committed entries of this node: the group has two histories.");
             var from = Committed;
             var lost = _store.GetRange(new LogRange(kept.Index.Next, from.Index));
             _step.Effects.Divergences.Add(new RaftDivergence(from, kept, leader, [.. lost.TakeLast(MaxLostEntries)], IsRebuilt: true, _history.Lineage));

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft.Leaving;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
@@ -59,6 +60,12 @@ internal readonly record struct RaftStatus
 
     /// <summary>Why this node's participation is suspended, or null. The driver sets it.</summary>
     public GroupSuspension? Suspension { get; init; }
+
+    /// <summary>Majority: the identity of this member's history; null until it has one. The driver sets it.</summary>
+    public GroupHistory? History { get; init; }
+
+    /// <summary>Majority: a second history that an operator has to resolve, or null. The driver sets it.</summary>
+    public HistoryConflict? Conflict { get; init; }
 
     /// <summary>What keeps this voter from bootstrapping the group besides too few voters, as a clause. The driver sets it.</summary>
     public string? BootstrapObstacle { get; init; }

@@ -109,6 +109,7 @@ internal static class ReadinessRule
         StorageException { Problem: StorageProblem.Damaged } => Stopped(PartState.NotReady, "its directory is corrupted. Restore a backup"),
         StorageException { Problem: StorageProblem.OldCopy } => Stopped(PartState.NotReady, "its directory is a stale copy. Delete that directory and restart"),
         StorageException => Stopped(PartState.NotReady, "a newer version of Mosaik has written its directory. Run that version"),
+        GroupDivergedException => Stopped(PartState.NeedsRestart, "its history was replaced, and its state machine cannot be reset without a restart"),
         OutOfMemoryException => Stopped(PartState.NeedsRestart, "the process ran out of memory"),
         MosaikDecodeException => Stopped(PartState.NotReady, "it cannot decode its data, probably because a type has changed. See log event 4003"),
         _ => Stopped(PartState.NotReady, $"it failed with {failure.GetType().Name}. See log event 4003"),

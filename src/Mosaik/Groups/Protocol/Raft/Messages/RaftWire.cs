@@ -100,4 +100,7 @@ internal enum RaftMessageKind : byte
 
     /// <summary>The response of a member that hears no leader either.</summary>
     PreVoteGranted = 68,
+
+    /// <summary>The sender's history has changed; only between members whose handshakes had a claim. Raft itself never sees it.</summary>
+    History = 69,
 }

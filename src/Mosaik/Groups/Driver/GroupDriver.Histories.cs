@@ -1,0 +1,63 @@
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver;
+
+// Drives the HistoryGate of a group with a quorum, and carries out an operator's decisions (docs/protocol/histories.md).
+internal sealed partial class GroupDriver
+{
+    private HistoryGate? Gate => _membership.Gate;
+
+    private DateTimeOffset WallTime => _context.TimeProvider.GetUtcNow();
+
+    /// <inheritdoc cref="HistoryGate.Recover"/>
+    public Task<string?> RecoverAsync() => DecideAsync(gate =>
+    {
+        var last = _core.LogPosition;
+        var refusal = gate.Recover(_context.Random, WallTime, _context.Now, _batches.Filling);
+        if (refusal is null)
+            HistoriesLog.Recovered(_context.Logger, GroupId, last);
+        return refusal;
+    });
+
+    /// <inheritdoc cref="HistoryGate.Keep"/>
+    public Task<string?> KeepHistoryAsync(IReadOnlyCollection<UniqueId> rivals) =>
+        DecideAsync(gate => gate.Keep(rivals, _context.Random, WallTime, _context.Now, _batches.Filling));
+
+    private async Task<string?> DecideAsync(Func<HistoryGate, string?> decide)
+    {
+        var refusal = "it has no quorum setting, or is stopping or suspended on this node";
+        await _loop.AskAsync(() =>
+        {
+            // A suspended member has no bonds, so it cannot tell whether a quorum exists.
+            if (Gate is { } gate && !_context.IsSuspended && !_ending.HasBegun && _core.Status.IsAuthorized)
+                refusal = decide(gate);
+            return true;
+        }).ConfigureAwait(false);
+        return refusal;
+    }
+
+    /// <summary>Runs between the core's flush and the journal, so that the directory has the history before it has the entries.</summary>
+    private void UpdateHistory()
+    {
+        if (Gate is not { } gate)
+            return;
+        gate.Refresh(_context.Now, _batches.Filling);
+        if (gate.MustName)
+            gate.Name(_context.Random, WallTime, _context.Now, _batches.Filling);
+        if (!_core.IsVoter && _membership.FindSecondLeader(_core, _bonds) is { } leader)
+            gate.OnSecondHistory(leader, _context.Now, _batches.Filling);
+        Journal?.History = gate.Claim.History;
+    }
+
+    /// <summary>Resets the state machine after a yield. That happens only now, because the previous member's journal may have needed a snapshot.</summary>
+    /// <exception cref="GroupDivergedException">The state machine cannot be reset, so the process has to restart.</exception>
+    private void DiscardState(HistoryYield yield)
+    {
+        if (!_parts.Machine.TryReset())
+            throw new GroupDivergedException(GroupId, LogCursor.Zero);
+        if (yield.HasWrites)
+            _batches.Filling.Divergences.Add(new RaftDivergence(_core.Committed, LogCursor.Zero, yield.Peer, [], IsRebuilt: true));
+    }
+}

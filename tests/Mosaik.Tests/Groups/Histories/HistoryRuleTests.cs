@@ -1,0 +1,106 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Primitives;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Groups.Histories;
+
+public sealed class HistoryRuleTests
+{
+    private static readonly GroupMember[] Members = [.. Enumerable.Range(1, 4).Select(static i =>
+        new GroupMember(SecretKey.Random(new SimulationRandom((ulong)i)).PeerId, Incarnation.Random(new SimulationRandom((ulong)i))))];
+
+    private static readonly Term Recovery = new(1 << 20);
+    private static readonly GroupHistory Blue = GroupHistory.Bootstrapped(UniqueId.From("blue"), At(1));
+    private static readonly GroupHistory Green = GroupHistory.Bootstrapped(UniqueId.From("green"), At(2));
+    private static readonly GroupHistory Upgraded = GroupHistory.Assigned(UniqueId.From("upgraded"), At(3));
+    private static readonly GroupHistory UpgradedAgain = GroupHistory.Assigned(UniqueId.From("again"), At(4));
+    private static readonly GroupHistory Restored = GroupHistory.Succeeding(Blue, UniqueId.From("restored"), Recovery, At(5));
+    private static readonly GroupHistory RestoredUnnamed = GroupHistory.Succeeding(null, UniqueId.From("unnamed"), Recovery, At(6));
+
+    private static IEnumerable<HistoryClaim> All =>
+        from history in (GroupHistory?[])
+            [null, Blue, Green, Upgraded, UpgradedAgain, Restored, RestoredUnnamed, Blue.Supersede([Green.Id]), Green.Supersede([Blue.Id]), Green.Fence(Blue.Id)]
+        from flags in Enumerable.Range(0, 16)
+        from voters in (GroupMember[][])[[], Members[..2], Members[1..3], Members[3..]]
+        select new HistoryClaim(
+            history, history is null && (flags & 1) != 0 ? Blue.Id : default(UniqueId?), (flags & 2) != 0, (flags & 4) != 0, (flags & 8) != 0 ? Recovery : Term.One, voters);
+
+    [Fact]
+    public void Both_members_reach_mirrored_results()
+    {
+        HistoryClaim[] claims = [.. All];
+        foreach (var (one, other) in claims.SelectMany(_ => claims, static (one, other) => (one, other)))
+        {
+            var (here, there) = (Compare(one, other), HistoryRule.Compare(other, Members[3], one, Members[0]));
+            Assert.True(here switch
+            {
+                HistoryRelation.Prevails => there is HistoryRelation.Superseded or HistoryRelation.Unused,
+                HistoryRelation.Superseded or HistoryRelation.Unused => there == HistoryRelation.Prevails,
+                HistoryRelation.Older => there == HistoryRelation.Younger,
+                HistoryRelation.Younger => there == HistoryRelation.Older,
+                _ => there == here,
+            });
+            Assert.False(here == HistoryRelation.Unused && one is { HasWrites: true, IsEstablished: true });
+        }
+    }
+
+    [Fact]
+    public void A_restore_replaces_its_predecessor_and_inherits_its_age()
+    {
+        Assert.Equal(HistoryRelation.Superseded, Compare(Of(Blue, 0), Of(Restored, 0)));
+        Assert.Equal(HistoryRelation.Younger, Compare(Of(Green, 0), Of(Restored, 1)));
+        Assert.Equal(HistoryRelation.Superseded, Compare(Of(null, 0), Of(RestoredUnnamed, 1)));
+        Assert.Equal(HistoryRelation.Superseded, Compare(Of(Upgraded, 0), Of(RestoredUnnamed, 1)));
+
+        // This member joined the restored group during a rollback, when nothing recorded the id.
+        Assert.Equal(HistoryRelation.Same, Compare(Of(null, 1) with { LastTerm = Recovery }, Of(RestoredUnnamed, 1)));
+    }
+
+    [Fact]
+    public void A_common_voter_unites_only_histories_that_got_their_ids_late()
+    {
+        Assert.Equal(HistoryRelation.Same, Compare(Of(Upgraded, 0), Of(UpgradedAgain, 0)));
+        Assert.Equal(HistoryRelation.Older, Compare(Of(Upgraded, 0), Of(UpgradedAgain, 1)));
+        Assert.Equal(HistoryRelation.Older, Compare(Of(Blue, 0), Of(Green, 0)));
+        Assert.Equal(HistoryRelation.Older, Compare(Of(null, 0), Of(Green, 1)));
+        Assert.Equal(HistoryRelation.Compatible, Compare(Of(null, 0), Of(Upgraded, 1)));
+    }
+
+    [Fact]
+    public void Without_writes_the_history_with_a_quorum_remains() => Assert.Equal(
+        HistoryRelation.Unused, Compare(Of(Blue, 0) with { HasWrites = false }, Of(Green, 1) with { HasWrites = false, HasQuorum = true }));
+
+    [Fact]
+    public void A_member_that_missed_the_resolution_cannot_bring_the_fence_back()
+    {
+        var (fenced, kept) = (Green.Fence(Blue.Id), Green.Fence(Blue.Id).Supersede([Blue.Id]));
+        Assert.Equal(Blue.Id, Green.Merge(fenced).FencedBy);
+        Assert.Same(kept, kept.Merge(fenced));
+        Assert.Null(fenced.Merge(kept).FencedBy);
+    }
+
+    [Fact]
+    public void Claims_round_trip_and_malformed_ones_are_rejected_without_an_exception()
+    {
+        var random = new Random(1);
+        foreach (var bytes in All.Select(static claim => claim.Encode()))
+        {
+            Assert.Equal(bytes, HistoryClaim.Decode([.. bytes, 7])?.Encode());
+            Assert.Null(HistoryClaim.Decode(bytes.AsSpan(0, random.Next(bytes.Length))));
+            for (var i = 0; i < 160; i++)
+            {
+                byte[] mutated = [.. bytes];
+                mutated[random.Next(bytes.Length)] = (byte)random.Next(256);
+                if (HistoryClaim.Decode(mutated) is { } claim)
+                    Assert.NotEmpty(claim.Encode());
+            }
+        }
+    }
+
+    private static DateTimeOffset At(int second) => DateTimeOffset.UnixEpoch.AddSeconds(second);
+
+    private static HistoryClaim Of(GroupHistory? history, int voter) => new(history, null, HasWrites: true, HasQuorum: false, Term.One, [Members[voter]]);
+
+    private static HistoryRelation Compare(HistoryClaim own, HistoryClaim other) => HistoryRule.Compare(own, Members[0], other, Members[3]);
+}
