@@ -60,6 +60,13 @@ public sealed record NetworkOptions
     public string? Zone { get; init; }
 
     /// <summary>
+    /// The id of the existing cluster that this node belongs to, as <c>mosaik status</c> and the log show it. Set it after the first deployment.
+    /// The node is then not ready outside that cluster, and it bootstraps a new group only if it has the data of an existing one. With null
+    /// (the default), nodes that find no cluster create an empty one.
+    /// </summary>
+    public string? ClusterId { get; init; }
+
+    /// <summary>
     /// The serialization format for the application's collections, caches, streams, broadcasts and groups, unless their
     /// own options specify one. The default is <see cref="DatumFormat.Postcard"/>. It must be the same on all nodes,
     /// and it does not affect the internal data of the library and its integration packages.
@@ -327,6 +334,8 @@ public sealed record NetworkOptions
             throw Invalid(nameof(Replicas), "must be at least 1");
         if (Zone is not null && !RecentNames.IsName(Zone))
             throw Invalid(nameof(Zone), $"must have 1 to {RecentNames.MaxLength} characters, none of them invisible");
+        if (ClusterId is not null && !Guid.TryParse(ClusterId, out _))
+            throw Invalid(nameof(ClusterId), "must be the UUID that 'mosaik status' shows, or null for the first deployment");
 
         NotNull(MdnsInterfaces, nameof(MdnsInterfaces));
         foreach (var name in MdnsInterfaces)

@@ -33,8 +33,11 @@ internal static class NetworkStatusCommand
         // An incomplete picture must not pass for a healthy network.
         if (picture is { IsSettled: false, Verdict.Level: Level.Well })
             throw new ToolException("not all nodes have answered yet, so the health of the network is unknown; allow more time with --wait");
-        foreach (var line in node.Json ? [PictureJson.Of(picture, isVerdictOnly: true)] : VerdictText.Lines(picture, int.MaxValue, isShort: false))
+        var cluster = node.Network.Groups.Context.Cluster.Id;
+        foreach (var line in node.Json ? [PictureJson.Of(picture, isVerdictOnly: true, cluster)] : VerdictText.Lines(picture, int.MaxValue, isShort: false))
             await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(line);
+        if (cluster is not null && !node.Json)
+            await node.Parsed.InvocationConfiguration.Output.WriteLineAsync($"The cluster id (Mosaik:ClusterId) is {cluster}");
         return picture.Verdict.Level switch { Level.Well => ExitCode.Success, Level.Impaired => ExitCode.Impaired, _ => ExitCode.Broken };
     }
 }

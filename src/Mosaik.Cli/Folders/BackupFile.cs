@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
 using System.Text;
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Storage;
@@ -26,7 +27,8 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
         string path, NodeFolder node, GroupId group, IEnumerable<(string Name, FrozenFile File)> files, CancellationToken cancellation) =>
         NewFile.Write(path, "a backup", target =>
         {
-            var length = files.Aggregate((long)HeadBytes, (at, file) => Append(target, at, file.Name, file.File, cancellation));
+            var length = files.Aggregate((long)HeadBytes, (at, file) =>
+                Append(target, at, file.Name, file.Name == StoredGroup.AboutName ? WithClusterId(file.File, node) : file.File, cancellation));
             target.Write(0, HeadOf(node, group, length));
             return length;
         });
@@ -66,6 +68,14 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
     }
 
     public void Dispose() => Files.Dispose();
+
+    /// <summary>The id is a line of the file <c>group</c>, because earlier versions reject a backup with an unknown file.</summary>
+    private static FrozenFile WithClusterId(FrozenFile about, NodeFolder node)
+    {
+        using var root = FrozenFolder.OfText(node.Path, ClusterFile.Name);
+        var ids = string.Join(' ', ClusterFile.Parse(TextFile.ReadText(root, ClusterFile.Name)));
+        return ids.Length == 0 ? about : new FrozenFile((byte[])[.. about.ReadAll(), .. Encoding.UTF8.GetBytes($"{ClusterFile.Name}: {ids}\n")]);
+    }
 
     private static byte[] HeadOf(NodeFolder node, GroupId group, long length)
     {

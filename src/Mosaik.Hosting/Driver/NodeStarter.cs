@@ -108,6 +108,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             Replicas = settings.Replicas,
             Format = plan.Format ?? settings.Format ?? DatumFormat.Postcard,
             Zone = settings.Zone,
+            ClusterId = settings.ClusterId,
             DataDirectory = DataDirectoryOf(settings),
             BindAddresses = settings.Listen,
             Peers = settings.Peers,

@@ -14,6 +14,7 @@ internal sealed record NodeSettings
     public static readonly string[] Names =
     [
         "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Mdns", "DhtNodes", "Relays", "RelayToken", "RelayOnly",
+        "ClusterId",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
         "Groups", "Collections", "Networks",
     ];
@@ -38,6 +39,8 @@ internal sealed record NodeSettings
 
     /// <summary>The failure domain of the node; null = unknown.</summary>
     public string? Zone { get; init; }
+
+    public string? ClusterId { get; init; }
 
     /// <summary>The format of the application's values; null = not set.</summary>
     public DatumFormat? Format { get; init; }
@@ -101,6 +104,7 @@ internal sealed record NodeSettings
             PreviousKey = section.Value<string?>(nameof(PreviousKey), NetworkKey.Read, null),
             Replicas = section.Value(nameof(Replicas), ReadReplicas, null),
             Zone = section.Value<string?>(nameof(Zone), ReadName, null),
+            ClusterId = section.Value<string?>(nameof(ClusterId), ReadClusterId, null),
             Format = section.Value(nameof(Format), FormatText.Parse, null),
             Listen = section.List(nameof(Listen), NetworkOptions.ParseBindAddress),
             Peers = section.List(nameof(Peers), ReadPeer, ListText.SplitPeers),
@@ -132,6 +136,10 @@ internal sealed record NodeSettings
         ? name
         : throw new FormatException(
             $"the value must have at most {RecentNames.MaxLength} characters, none of them invisible");
+
+    private static string ReadClusterId(string text) => SettingText.Read(text) is var id && Guid.TryParse(id, out _)
+        ? id
+        : throw new FormatException("the value must be the UUID that 'mosaik status' shows; omit the setting for the first deployment");
 
     private static string ReadPeer(string text) =>
         PeerSetting.ProblemOf(text) is { } problem ? throw new FormatException(problem) : text;

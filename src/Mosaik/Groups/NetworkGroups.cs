@@ -159,7 +159,7 @@ public sealed class NetworkGroups
     /// <summary>The catalog has changed.</summary>
     internal void OnCatalogUpdate(CatalogUpdate update)
     {
-        Context.Definitions.Peers.Refresh(() => Context.Discovery.Driver.State);
+        Context.Cluster.Refresh();
         foreach (var driver in Drivers)
             driver.OnCatalogUpdate(update);
     }

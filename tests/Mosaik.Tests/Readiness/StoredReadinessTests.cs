@@ -80,7 +80,7 @@ public sealed class StoredReadinessTests : IDisposable
     });
 
     [Theory]
-    [InlineData(10, 5, true, true), InlineData(9, 5, true, false), InlineData(10, 5, false, false), InlineData(60, 4, true, false)]
+    [InlineData(5, 5, true, true), InlineData(4, 5, true, false), InlineData(10, 5, false, false), InlineData(60, 4, true, false)]
     public void A_quorum_of_an_outdated_voter_set_does_not_block_a_rollback(int seconds, int leaderlessSeconds, bool absentVotersAreRunning, bool isReady)
     {
         var core = new RaftStatus
@@ -113,8 +113,11 @@ public sealed class StoredReadinessTests : IDisposable
     [InlineData(true), InlineData(false)]
     public void A_replica_that_awaits_closed_voters_stays_ready_while_they_restart(bool wasAwaitingVoters)
     {
-        var facts = new GroupFacts(WithoutVoters, TimeSpan.FromMinutes(1)) { CountsVoters = true, WasAwaitingReplicas = true, WasAwaitingVoters = wasAwaitingVoters };
-        var verdict = ReadinessRule.Judge(facts, new Surroundings(Reach.Complete, facts.Age));
+        var facts = new GroupFacts(WithoutVoters, TimeSpan.FromMinutes(1)) { CountsVoters = true };
+        var node = new Surroundings(Reach.Complete, facts.Age);
+        var previous = ReadinessRule.Judge(facts with { IsClosedOnPeer = wasAwaitingVoters, IsNew = !wasAwaitingVoters }, node);
+        Assert.Equal(PartState.AwaitingReplicas, previous.State);
+        var verdict = ReadinessRule.Judge(facts with { Previous = previous }, node);
         Assert.Equal(wasAwaitingVoters ? PartState.AwaitingReplicas : PartState.NotReady, verdict.State);
     }
 

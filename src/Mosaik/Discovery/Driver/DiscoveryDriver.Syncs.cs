@@ -89,6 +89,7 @@ internal sealed partial class DiscoveryDriver
     {
         var at = Node.PathTo(peer)?.ToString();
         Node.Faults.Clear(fault => fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == at));
+        Seeds.OnHeard(peer);
         Contacts.OnHeard(peer);
     }
 

@@ -141,7 +141,7 @@ internal sealed partial class SharedNameSearch(
     {
         var (found, problem) = await IdentifyAsync(_node, at, Patience, end).ConfigureAwait(false);
         if (found is not { } peer)
-            return problem;
+            return discovery.Seeds.FindFamilyProblem(at) ?? problem;
         discovery.Seeds.OnAnswered(at, peer);
         if (peer == _node.Id)
             return $"{at} is this node, or shares its secret key";

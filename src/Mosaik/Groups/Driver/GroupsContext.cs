@@ -29,6 +29,12 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.Zone"/>
     public string? Zone { get; init; }
 
+    /// <inheritdoc cref="NetworkOptions.ClusterId"/>
+    public Guid? ClusterId { get; init; }
+
+    /// <summary>The cluster that the node has found. Set before a group can be joined.</summary>
+    public ClusterDriver Cluster { get; set; } = null!; // see the summary
+
     /// <summary>How long a voter that leaves waits for a standby to replace it.</summary>
     public TimeSpan VoteHandoverTime { get; init; }
 

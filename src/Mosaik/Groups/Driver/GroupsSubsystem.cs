@@ -34,6 +34,7 @@ internal sealed class GroupsSubsystem : ISubsystem
         context.Connections = new SharedConnections(
             local, WireProtocol.SharedGroups, WireProtocol.Groups, _acceptor, idleAfter: context.Options.HandshakeTimeout);
         context.Pulses = new Pulses(context);
+        context.Cluster = new ClusterDriver(context);
         if (context.Options.SharesTraces)
             context.Traces = new TraceTeller(local, context);
     }
@@ -56,8 +57,10 @@ internal sealed class GroupsSubsystem : ISubsystem
         _context.Discovery.Driver.Contacts.Changed = Groups.WakeAll;
         _context.Discovery.Driver.Clocks.Differs = new LeaderClockWatch(_context, Groups).OnDifferenceAsync;
         _watch = _context.Scheduler.Start(WatchAsync);
-        if (_context.Data is { } data && new ClosedGroups(_context, data) is var closed && closed.AnnounceAtStart())
-            _closedGroups = _context.Scheduler.Start(() => closed.ConfirmAsync(_stop.Token));
+        var stored = _context.Data is { } data && new ClosedGroups(_context, data) is var closed && closed.AnnounceAtStart() ? closed : null;
+        if (stored is not null)
+            _closedGroups = _context.Scheduler.Start(() => stored.ConfirmAsync(_stop.Token));
+        _context.Cluster.Start(hasData: stored is not null);
         return ValueTask.CompletedTask;
     }
 
@@ -77,6 +80,8 @@ internal sealed class GroupsSubsystem : ISubsystem
         _stop.Cancel();
         await _watch.ConfigureAwait(false);
         await _closedGroups.ConfigureAwait(false);
+        if (_context.Cluster.File is { } file)
+            await file.StopAsync().ConfigureAwait(false);
         if (_context.Traces is { } traces)
             await traces.DisposeAsync().ConfigureAwait(false);
         _stop.Dispose();

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Mosaik.Diagnostics;
 using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Primitives;
@@ -6,10 +7,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver.Readiness;
 
 /// <summary>
-/// Accounts for every address of the <c>dns:</c> peers, so that a node can tell "no other replica runs a node" from "the others have not
+/// Accounts for every address of the configured peers, so that a node can tell "no other replica runs a node" from "the others have not
 /// been reached". Thread-safe.
 /// </summary>
-/// <remarks>Silence proves nothing, because a firewall is silent too. Only a host that reports the port as closed is known to run no node.</remarks>
+/// <remarks>
+/// Silence proves nothing, because a firewall is silent too. A closed port counts as "no node", although a firewall
+/// can report it too; <c>ClusterId</c> covers that case.
+/// </remarks>
 internal sealed class SeedSurvey(DiscoveryDriver discovery)
 {
     private const int MaxProbes = 64, MaxNamed = 3;
@@ -20,6 +24,11 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
     private readonly Lock _lock = new();
     private readonly long _epoch = discovery.TimeProvider.GetTimestamp();
     private readonly List<SharedName> _names = [];
+
+    // The peers that are configured by their id and have not sent their catalog, with their known addresses.
+    private readonly SortedDictionary<PeerId, List<Seed>> _named = new(discovery.Options.BootstrapPeers
+        .Select(static peer => peer.Id).Where(id => id != discovery.Node.Id).Distinct().ToDictionary(static id => id, static _ => new List<Seed>()));
+
     private int _probes;
 
     /// <summary>Whether the host of an address reports its port as closed; null = the node has no sockets to ask with.</summary>
@@ -41,12 +50,14 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
     /// <param name="name">The name.</param>
     /// <param name="others">Its addresses, except for this node's.</param>
     /// <param name="listsSelf">Whether it also has an address of this node.</param>
-    public void OnResolved(DnsEndPoint name, IEnumerable<IPEndPoint> others, bool listsSelf)
+    public void OnResolved(DnsEndPoint name, List<IPEndPoint> others, bool listsSelf)
     {
         lock (_lock)
         {
             var known = _names.First(n => n.At.Equals(name));
-            known.Seeds = [.. others.Select(at => known.Seeds?.Find(seed => seed.At.Equals(at)) ?? new Seed(at))];
+
+            // The IPv6 addresses of a dual-stack name lead to the same hosts as its IPv4 addresses.
+            known.Seeds = Renew(known.Seeds, listsSelf || others.Exists(CanSendTo) ? others.Where(CanSendTo) : others);
             known.ListsSelf = listsSelf;
         }
     }
@@ -60,6 +71,42 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
                 (seed.Peer, seed.ClosedUntil) = (peer, TimeSpan.Zero);
         }
     }
+
+    /// <summary>A peer has sent its catalog.</summary>
+    public void OnHeard(PeerId peer)
+    {
+        lock (_lock)
+            _named.Remove(peer);
+    }
+
+    /// <summary>Names the configured peers that may run a node and have not answered; null if there are none.</summary>
+    /// <param name="isDoubtful">Whether the catalog entry of a peer does not count as its answer.</param>
+    public string? FindUnanswered(Func<PeerId, bool> isDoubtful)
+    {
+        List<PeerEntry> heard = [.. discovery.State.Signed.Values.Select(static peer => peer.Entry).Where(entry => !isDoubtful(entry.Id))];
+        lock (_lock)
+        {
+            List<string> silent = [.. _names.Where(static n => n.Seeds is null).Select(static n => $"dns:{n.At.Host}:{n.At.Port}")];
+
+            // Behind NAT or a load balancer, the node itself answers at an address that is not its own.
+            var others = _names.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.Peer != discovery.Node.Id);
+            silent.AddRange(ProbeAbsent(others, heard).Where(IsSilent).Select(static seed => $"{seed.At}"));
+            foreach (var peer in _named.Keys.Except(heard.Select(static entry => entry.Id)).ToList())
+            {
+                var addresses = discovery.Node.ResolveKnown(peer).OfType<TransportAddress.Ip>().Select(static ip => new IPEndPoint(ip.Address, ip.Port));
+                var seeds = _named[peer] = Renew(_named[peer], addresses);
+                if (ProbeAbsent(seeds, heard).Count(IsSilent) == seeds.Count)
+                    silent.Add($"{peer:S}@{ListOf(seeds)}".TrimEnd('@'));
+            }
+
+            return silent.Count == 0 ? null : ListOf(silent);
+        }
+    }
+
+    /// <summary>Why none of the node's sockets can send to an address, and the fix, as a clause; null if one can.</summary>
+    public string? FindFamilyProblem(IPEndPoint at) => CanSendTo(at) ? null
+        : $"{at} is an {(at.AddressFamily == AddressFamily.InterNetworkV6 ? "IPv6" : "IPv4")} address, but this node listens only on "
+            + $"{ListOf([.. discovery.Node.Endpoint.LocalEndPoints])}; set Mosaik:Listen to [::]:{discovery.Node.Endpoint.LocalEndPoints[0].Port}";
 
     /// <summary>What is known now. Starts to probe the addresses that are not accounted for.</summary>
     public Surroundings Look()
@@ -79,14 +126,13 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
         var contacts = discovery.Contacts.TimeLeft();
         lock (_lock)
         {
-            var known = _names.Count == 0 ? [] : catalog.SignedPeers.SelectMany(static p => p.Entry.Address.EndPoints).ToHashSet();
-            var absent = _names.SelectMany(static n => n.Seeds ?? [])
-                .Where(seed => !known.Contains(seed.At) && (seed.Peer is not { } peer || catalog.GetSigned(peer) is null)).ToList();
-            absent.ForEach(Probe);
+            var absent = _names.Count == 0 ? [] : ProbeAbsent(_names.SelectMany(static n => n.Seeds ?? []), [.. catalog.SignedPeers.Select(static p => p.Entry)]);
             var listsSelf = _names.Exists(static n => n.ListsSelf);
             if (_names.Find(static n => n.Seeds is null) is { } unresolved)
                 return (Reach.Incomplete, $"The peer name {unresolved.At.Host} has not resolved yet.");
-            if (absent.FindAll(seed => seed.ClosedUntil <= Now) is [_, ..] silent)
+            if (absent.Select(seed => FindFamilyProblem(seed.At)).OfType<string>().FirstOrDefault() is { } problem && (!listsSelf || absent.Exists(IsSilent)))
+                return (absent.Exists(IsSilent) ? Reach.Incomplete : Reach.Unverified, $"The peer {problem}.");
+            if (absent.FindAll(IsSilent) is [_, ..] silent)
                 return (Reach.Incomplete, $"This node has not reached {ListOf(silent)}. Check that UDP is allowed between the replicas.");
             if (contacts is null && _names.Count == 0)
                 return (Reach.Incomplete, "None of the configured peers has answered.");
@@ -98,8 +144,25 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
         }
     }
 
-    private static string ListOf(List<Seed> seeds) =>
-        string.Join(", ", seeds.Take(MaxNamed).Select(static seed => seed.At)) + (seeds.Count > MaxNamed ? $" and {seeds.Count - MaxNamed} more" : "");
+    private static string ListOf<T>(List<T> items) =>
+        string.Join(", ", items.Take(MaxNamed)) + (items.Count > MaxNamed ? $" and {items.Count - MaxNamed} more" : "");
+
+    private static List<Seed> Renew(List<Seed>? before, IEnumerable<IPEndPoint> addresses) =>
+        [.. addresses.Select(at => before?.Find(seed => seed.At.Equals(at)) ?? new Seed(at))];
+
+    private bool IsSilent(Seed seed) => seed.ClosedUntil <= Now;
+
+    private bool CanSendTo(IPEndPoint at) => discovery.Node.Endpoint.LocalEndPoints is var sockets && (sockets.Count == 0
+        || at.Address.IsIPv4MappedToIPv6 || sockets.Any(own => own.AddressFamily == at.AddressFamily || own.Address.Equals(IPAddress.IPv6Any)));
+
+    /// <summary>Under the lock: probes and returns the addresses that belong neither to this node nor to one of the peers.</summary>
+    private List<Seed> ProbeAbsent(IEnumerable<Seed> seeds, List<PeerEntry> peers)
+    {
+        var known = peers.SelectMany(static peer => peer.Address.EndPoints).Concat(discovery.Node.Endpoint.LocalAddresses).ToHashSet();
+        var absent = seeds.Where(seed => !known.Contains(seed.At) && !peers.Exists(peer => peer.Id == seed.Peer)).ToList();
+        absent.ForEach(Probe);
+        return absent;
+    }
 
     /// <summary>Under the lock.</summary>
     private void Probe(Seed seed)
@@ -134,5 +197,7 @@ internal sealed class SeedSurvey(DiscoveryDriver discovery)
         public TimeSpan ClosedUntil { get; set; }
 
         public TimeSpan NextProbeAt { get; set; }
+
+        public override string ToString() => $"{at}";
     }
 }

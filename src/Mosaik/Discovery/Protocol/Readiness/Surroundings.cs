@@ -5,7 +5,7 @@ namespace Mosaik.Discovery.Protocol.Readiness;
 /// <param name="Uptime">How long it has been running.</param>
 internal sealed record Surroundings(Reach Reach, TimeSpan Uptime)
 {
-    /// <summary>How long a part without a quorum waits for configured peers that do not answer. It then serves alone, as in any partition.</summary>
+    /// <summary>How long a node waits for peers that do not answer, before it bootstraps a group or serves alone without a quorum.</summary>
     public static readonly TimeSpan IsolationPatience = TimeSpan.FromSeconds(60);
 
     /// <summary>How long a part waits for peers that list it. A peer that was killed stays in the catalog for minutes.</summary>
@@ -28,6 +28,11 @@ internal sealed record Surroundings(Reach Reach, TimeSpan Uptime)
 
     /// <summary>How long a part that has been open for <paramref name="age"/> has had to find its peers.</summary>
     public TimeSpan TimeToJoin(TimeSpan age) => SinceFirstContact < age ? SinceFirstContact.Value : age;
+
+    /// <summary>Whether the node knows all replicas that run a node. Replicas that start together need some time to open their ports.</summary>
+    /// <param name="age">How long the part that asks has been open.</param>
+    public bool HasFoundAll(TimeSpan age) =>
+        HasQuorum || (Reach == Reach.Complete && TimeToJoin(age) >= JoinPatience) || (Reach == Reach.Searching && TimeToJoin(age) >= IsolationPatience);
 
     /// <summary>
     /// Judges a part that works without a quorum, before it has been ready for the first time. It would serve an empty state, and miss

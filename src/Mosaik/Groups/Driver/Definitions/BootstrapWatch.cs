@@ -1,3 +1,4 @@
+using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft.Voting;
@@ -18,6 +19,7 @@ internal sealed class BootstrapWatch(GroupContext context)
     // For each voter of the anchor: when to ask it again, or null once it has answered.
     private readonly Dictionary<PeerId, TimeSpan?> _syncs = [];
     private TimeSpan? _waitingSince;
+    private bool _hasWarnedOfSilence;
 
     /// <summary>When the census is due again.</summary>
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
@@ -41,12 +43,20 @@ internal sealed class BootstrapWatch(GroupContext context)
             Group = group,
             Peers = peers.FindAll(MayBeAlive),
             Bonded = bonded,
-            HasRestartedAlone = HasRestartedAlone(),
+            IsClusterConfigured = context.Node.ClusterId is not null,
+            IsOutsideCluster = !context.Node.Cluster.AllowsBootstrap(countsVoters: true),
             Awaited = context.Options.RejoinTimeout == Timeout.InfiniteTimeSpan || age < context.Options.RejoinTimeout ? company : [],
         };
-        if (bonded.Count + 1 >= census.Needed && FindUnconfirmedAnchor(bonds) is { } anchor)
-            census = census with { UnconfirmedAnchor = anchor.Account.Name ?? anchor.GroupId.ToString("S", null) };
+        string? ignored = null;
+        if (bonded.Count + 1 >= census.Needed)
+            census = census with { MissingEvidence = FindMissingEvidence(peers, bonds, out ignored) };
         var verdict = census.Judge();
+        if (ignored is not null && verdict.Reason is null && context.Options.AllowBootstrap && !_hasWarnedOfSilence)
+        {
+            _hasWarnedOfSilence = true;
+            DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, ignored);
+        }
+
         if (verdict.Converts && (!context.Options.AllowBootstrap || (age < context.Options.Consensus.BootstrapDelay && !bonds.ExpectsNobody())))
             verdict = verdict with { Converts = false };
         NextDeadline = verdict.Reason is null ? TimeSpan.MaxValue : context.Now + PollDelay;
@@ -55,42 +65,53 @@ internal sealed class BootstrapWatch(GroupContext context)
     }
 
     // The catalog lists a killed node for minutes. If the node kept nothing on disk and was gone before this one started, it has no say.
-    private bool MayBeAlive(GroupSighting sighting) => sighting.Has(SightingFacts.Stored)
+    private bool MayBeAlive(GroupSighting sighting) => sighting.Has(SightingFacts.Stored) || context.Node.ClusterId is not null
         || (sighting.Peer is { } peer && context.Discovery.Driver.State.Signed.TryGetValue(peer, out var entry)
             && (entry.Version.Update >= context.Discovery.Driver.Local.FirstStart || !sighting.Has(SightingFacts.Bootstrapped)));
+
+    /// <summary>Who would know of the group and has not been heard: a quorum of the anchor if it has other voters, and otherwise the configured peers.</summary>
+    private string? FindMissingEvidence(List<GroupSighting> peers, BondManager bonds, out string? ignored)
+    {
+        ignored = null;
+        var anchor = context.FollowsReplicas ? context.Node.Definitions.Anchor : null;
+        if (anchor is not null && !HasHeardQuorum(anchor, bonds))
+            return $"bootstrapping it needs a quorum of \"{anchor.Account.Name ?? $"{anchor.GroupId:S}"}\", which rules out a second group in a network partition";
+        if (context.Safety is Safety.StrictProfile || anchor?.Status.Current.Voters.Any(voter => voter.PeerId != context.LocalId) == true)
+            return null;
+        var seeds = context.Discovery.Driver.Seeds;
+        if (seeds.FindUnanswered(peer => !bonds.TryGet(peer, out _) && peers.Exists(s => s.Peer == peer && !MayBeAlive(s))) is not { } silent)
+            return null;
+        if (seeds.Look() is { AwaitsFirstContact: false } node && node.Uptime >= Surroundings.IsolationPatience)
+        {
+            ignored = silent;
+            return null;
+        }
+
+        return $"this node waits for an answer from {silent}, where it may exist already; restore the connection, or remove that peer from Mosaik:Peers";
+    }
 
     /// <summary>
     /// Two quorums of the anchor share a node. So of two replicas that each exchange catalogs with a quorum after opening a group, the later
     /// one learns of the earlier one, and a minority side of a partition cannot bootstrap at all.
     /// </summary>
-    private GroupDriver? FindUnconfirmedAnchor(BondManager bonds)
+    private bool HasHeardQuorum(GroupDriver anchor, BondManager bonds)
     {
-        if (!context.FollowsReplicas || context.Node.Definitions.Anchor is not { } anchor)
-            return null;
         var status = anchor.Status.Current;
         if (!status.IsOnline)
-            return anchor;
+            return false;
         var open = status.Voters.Select(static voter => voter.PeerId)
             .Where(peer => peer != context.LocalId && !bonds.TryGet(peer, out _) && _syncs.GetValueOrDefault(peer, TimeSpan.Zero) is not null)
             .ToList();
         if (2 * open.Count < status.Voters.Count)
-            return null;
+            return true;
         foreach (var peer in open.Where(peer => _syncs.GetValueOrDefault(peer, TimeSpan.Zero) <= context.Now))
         {
             _syncs[peer] = TimeSpan.MaxValue;
             context.Discovery.Driver.Start(() => SyncAsync(peer));
         }
 
-        return anchor;
+        return false;
     }
-
-    /// <summary>
-    /// A voter forgets in a restart which groups it has seen. The only voter of the anchor has no other voter to remind it. An anchor in its
-    /// first term was bootstrapped by this process.
-    /// </summary>
-    private bool HasRestartedAlone() => context.FollowsReplicas
-        && context.Node.Definitions.Anchor?.Status.Current is { Voters: [var only], Core.Log.Term.Value: > 1 }
-        && only.PeerId == context.LocalId && context.Discovery.Driver.Readiness.Survey().AwaitsFirstContact;
 
     private async Task SyncAsync(PeerId peer)
     {

@@ -16,6 +16,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     private List<GroupSighting> _peers = [];
     private (long Peers, int Siblings, LocalProgress Progress)? _seen;
     private (bool IsListed, SightingFacts Facts, Resolution Group)? _announced;
+    private GroupSuspension? _mismatch;
     private BootstrapWatch? _bootstrap;
 
     /// <summary>The groups of the same name in the data directory; null before it has been read.</summary>
@@ -24,8 +25,8 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     /// <summary>The group that the definition stands for.</summary>
     public Resolution Resolution => _resolver.Current;
 
-    /// <summary>The conflict with another definition; null if there is none.</summary>
-    public GroupSuspension? Conflict { get; private set; }
+    /// <summary>The conflict with another definition or cluster; null if there is none.</summary>
+    public GroupSuspension? Conflict { get => _mismatch ?? field; private set; }
 
     /// <summary>What the voter may do about bootstrapping; null once its log has a roster.</summary>
     public BootstrapVerdict? Bootstrap { get; private set; }
@@ -63,7 +64,8 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
         Resolve(progress);
         if (!context.CountsVoters || !core.IsVoter || core.VotersInForce.Count > 0 || context.IsSuspended)
         {
-            (_bootstrap, Bootstrap) = (null, null);
+            var isOutside = !context.CountsVoters && progress == LocalProgress.None && !context.Node.Cluster.AllowsBootstrap(countsVoters: false);
+            (_bootstrap, Bootstrap) = (null, isOutside ? BootstrapVerdict.OutsideCluster : null);
             return;
         }
 
@@ -77,6 +79,8 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     /// <param name="isStored">Whether the member keeps its log on disk.</param>
     public void Announce(RaftCore core, bool isStored)
     {
+        if (context.CountsVoters && !context.IsSuspended && core is { Online: true, Voters.Count: > 0, Leader: { } leader })
+            context.Node.Cluster.OnGroupOnline(leader);
         var hasEntries = !core.LogPosition.Index.IsZero;
         var isBootstrapped = context.CountsVoters ? core.Voters.Count > 0 : hasEntries || !core.Term.IsZero;
         var facts = (isBootstrapped ? SightingFacts.Bootstrapped : SightingFacts.None)
@@ -114,7 +118,8 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     {
         var peers = context.Node.Definitions.Peers;
         if (progress == LocalProgress.None)
-            peers.Refresh(() => context.Discovery.Driver.State); // catalog updates reach the groups a little later
+            context.Node.Cluster.Refresh(); // catalog updates reach the groups a little later
+        _mismatch = context.Node.Cluster.Mismatch;
         var seen = (peers.Version, listing.SiblingsOpened, progress);
         if (seen == _seen || context.Options.IsPlain)
             return;

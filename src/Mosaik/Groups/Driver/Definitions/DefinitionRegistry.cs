@@ -28,6 +28,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private readonly SortedDictionary<GroupId, GroupListing> _anchors = [];
     private readonly HashSet<GroupId> _formerIds = [];
     private readonly Queue<GroupId> _formerOrder = [];
+    private IReadOnlyList<Guid> _cluster = [];
     private ITimer? _batchTimer;
     private Ticket? _ticket;
     private bool _isStopped;
@@ -75,6 +76,17 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         lock (_lock)
         {
             if (!_isStopped && !_byFamily.ContainsKey(family) && TryKeepClosed(family, group))
+                Publish(null, null);
+        }
+    }
+
+    /// <summary>Announces the ids of the node's cluster.</summary>
+    public void AnnounceCluster(IReadOnlyList<Guid> ids)
+    {
+        lock (_lock)
+        {
+            _cluster = ids;
+            if (!_isStopped)
                 Publish(null, null);
         }
     }
@@ -228,7 +240,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
 
     private void Publish(GroupId? before, GroupId? after)
     {
-        var records = DefinitionCodec.Encode(_announced.Values.Concat(_closed.Values));
+        var records = DefinitionCodec.Encode(_announced.Values.Concat(_closed.Values), _cluster);
         if (_ticket is null || !_ticket.Data.Span.SequenceEqual(records))
             _ticket = records.Length == 0 ? null : new Ticket(Descriptions.GroupDefinitions, records);
         var ticket = _ticket;

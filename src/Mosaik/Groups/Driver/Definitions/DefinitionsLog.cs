@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Definitions;
 
-/// <summary>Log messages about finding a group by its name, and about rejoining it; event ids 4200 to 4229.</summary>
+/// <summary>Log messages about finding a group by its name, and about rejoining it; event ids 4200 to 4229 and 4350 to 4369.</summary>
 internal static partial class DefinitionsLog
 {
     [LoggerMessage(4200, LogLevel.Information,
@@ -31,4 +31,16 @@ internal static partial class DefinitionsLog
     [LoggerMessage(4206, LogLevel.Warning,
         "The groups in '{Folder}' cannot be listed, so other nodes do not learn which closed groups this node stores. Check the disk and its permissions.")]
     public static partial void DirectoryNotListed(ILogger logger, Exception error, string folder);
+
+    [LoggerMessage(4350, LogLevel.Information,
+        "The cluster id is {ClusterId}. In production, set Mosaik:ClusterId to it, so that replicas that cannot reach the cluster never start empty.")]
+    public static partial void ClusterIdKnown(ILogger logger, Guid clusterId);
+
+    [LoggerMessage(4351, LogLevel.Warning,
+        "Group {Group:N}: this node no longer waits for an answer from {Peers}, and may bootstrap the group empty. If the group exists there, " +
+        "the two will conflict. Correct Mosaik:Peers or the firewall, and set Mosaik:ClusterId.")]
+    public static partial void BootstrapsWithoutPeers(ILogger logger, GroupId group, string peers);
+
+    [LoggerMessage(4352, LogLevel.Warning, "The cluster id cannot be stored in '{Folder}'. This node keeps retrying. Check the disk and its permissions.")]
+    public static partial void ClusterIdNotStored(ILogger logger, Exception error, string folder);
 }

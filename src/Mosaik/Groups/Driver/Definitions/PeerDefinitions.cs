@@ -76,6 +76,13 @@ internal sealed class PeerDefinitions
         return found;
     }
 
+    /// <summary>The cluster ids of each peer that announces some.</summary>
+    public List<List<Guid>> ClusterIds()
+    {
+        lock (_lock)
+            return [.. _peers.Values.Select(static peer => peer.Cluster).Where(static ids => ids.Count > 0)];
+    }
+
     // Such a peer does not say how far its group is, so the group counts as bootstrapped.
     private static List<GroupSighting> VariantsOf(GroupDefinition definition) =>
     [
@@ -91,7 +98,9 @@ internal sealed class PeerDefinitions
         public Announcer(PeerEntry entry)
         {
             _entry = entry;
-            var records = entry.TicketsOf(Descriptions.GroupDefinitions).FirstOrDefault() is { } ticket ? DefinitionCodec.Decode(ticket.Data.Span, entry) : [];
+            var bytes = entry.TicketsOf(Descriptions.GroupDefinitions).FirstOrDefault() is { } ticket ? ticket.Data.Span : [];
+            var records = DefinitionCodec.Decode(bytes, entry);
+            Cluster = DefinitionCodec.DecodeCluster(bytes);
             Groups = records.ToLookup(static r => r.Family, static r => r.Group);
             Unexplained = [.. entry.Groups];
             Unexplained.ExceptWith(records.Select(static r => r.Group.Id));
@@ -100,6 +109,8 @@ internal sealed class PeerDefinitions
         public ILookup<ulong, GroupSighting> Groups { get; }
 
         public HashSet<GroupId> Unexplained { get; }
+
+        public List<Guid> Cluster { get; }
 
         /// <summary>Takes a later entry of the peer; false if it says something new.</summary>
         public bool TryUpdate(PeerEntry entry)

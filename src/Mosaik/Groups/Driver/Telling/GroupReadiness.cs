@@ -12,8 +12,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
     private readonly Lock _lock = new();
     private readonly TimeSpan _openedAt = context.Now;
     private bool _wasReady;
-    private bool _wasAwaitingReplicas;
-    private bool _wasAwaitingVoters;
+    private PartVerdict? _previous;
     private TimeSpan? _bootstrappingSince;
     private TimeSpan? _leaderlessSince;
 
@@ -40,15 +39,13 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             facts = facts with
             {
                 WasReady = _wasReady,
-                WasAwaitingReplicas = _wasAwaitingReplicas,
-                WasAwaitingVoters = _wasAwaitingVoters,
+                Previous = _previous,
                 BootstrappingFor = now - (_bootstrappingSince ?? now),
                 LeaderlessFor = now - (_leaderlessSince ?? now),
             };
             var verdict = ReadinessRule.Judge(facts, node);
             _wasReady |= verdict.State == PartState.Ready;
-            _wasAwaitingReplicas = verdict.State is PartState.AwaitingReplicas or PartState.Bootstrapping;
-            _wasAwaitingVoters = _wasAwaitingReplicas && (_wasAwaitingVoters || facts.IsClosedOnPeer);
+            _previous = verdict;
             _bootstrappingSince = verdict.State == PartState.Bootstrapping ? _bootstrappingSince ?? now : null;
             return verdict;
         }
@@ -59,16 +56,18 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         var (driver, catalog) = (group.Driver, context.Discovery.Catalog);
         var status = driver.Status.Current;
         var absent = status.Voters.Select(static voter => voter.PeerId).Where(IsAbsent).ToList();
+        var announced = status.IsOnline ? [] : context.Definitions.Peers.Find(driver.Context.Definition, infers: false).FindAll(s => s.Id == group.Id);
         return new GroupFacts(status.Core, context.Now - _openedAt)
         {
             CountsVoters = group.Options.Safety.Digest is not null,
-            MayFound = group.Options.AllowBootstrap,
+            IsNew = status.Core is { Log.Index.IsZero: true, HasPeerWithLog: false }
+                && !announced.Exists(static s => s.Has(SightingFacts.Bootstrapped | SightingFacts.Voter))
+                && group.Options.AllowBootstrap && context.Cluster.AllowsBootstrap(countsVoters: true),
             HasSettled = status.HasSettled,
             Failure = driver.Account.Failure,
             MissingVoters = AttendanceText.Of(status.Core),
             HasUnreachedMembers = catalog.PeersOf(group.Id).Any(peer => IsAbsent(peer.Id)),
-            IsClosedOnPeer = !status.IsOnline
-                && context.Definitions.Peers.Find(driver.Context.Definition, infers: false).Exists(s => s.Id == group.Id && s.Has(SightingFacts.Closed)),
+            IsClosedOnPeer = announced.Exists(static s => s.Has(SightingFacts.Closed)),
             AbsentVotersAreRunning = absent.Count > 0 && absent.TrueForAll(voter => catalog.GetSigned(voter) is not null),
         };
 

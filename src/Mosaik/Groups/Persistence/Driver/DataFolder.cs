@@ -36,6 +36,9 @@ internal sealed class DataFolder : IDisposable
     /// <summary>The node's identity.</summary>
     public SecretKey Key { get; }
 
+    /// <summary>The data directory itself.</summary>
+    public required IDisk Root { get; init; }
+
     /// <summary>The parent of the groups' directories.</summary>
     public IDisk Groups { get; }
 
@@ -69,7 +72,7 @@ internal sealed class DataFolder : IDisposable
             key = Identify(disk, network, key, random);
             var groups = disk.Open(GroupsName);
             disk.FlushNames(); // a killed process may have created the directory without an fsync
-            var folder = new DataFolder(groups, held, key, setup, scheduler);
+            var folder = new DataFolder(groups, held, key, setup, scheduler) { Root = disk };
             held = null;
             return folder;
         }

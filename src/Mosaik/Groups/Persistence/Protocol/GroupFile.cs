@@ -19,6 +19,9 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
     /// <summary>The name that the application gave to the collection or group; null if it is not known.</summary>
     public string? Name { get; init; }
 
+    /// <summary>In a backup, and after its restore: the ids of the cluster in which it was taken.</summary>
+    public string? Cluster { get; init; }
+
     /// <summary>A value that all groups competing for one name share; null in a directory that only earlier releases have opened.</summary>
     public string? Definition { get; init; }
 
@@ -48,6 +51,7 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
             ? new GroupFile(values["label"], values["safety"], values["family"], (FolderCondition)condition)
             {
                 Name = values.GetValueOrDefault("name"),
+                Cluster = values.GetValueOrDefault("cluster"),
                 Definition = values.GetValueOrDefault("definition"),
                 Identity = values.GetValueOrDefault("identity"),
                 ConvertedFrom = values.GetValueOrDefault("converted-from"),
@@ -61,7 +65,7 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
     {
         (string Name, string? Value)[] lines =
         [
-            ("label", Label), ("safety", Safety), ("family", Family), ("condition", Conditions[(int)Condition]),
+            ("label", Label), ("safety", Safety), ("family", Family), ("condition", Conditions[(int)Condition]), ("cluster", Cluster),
             ("name", Name), ("definition", Definition), ("identity", Identity), ("converted-from", ConvertedFrom), ("layout", Layout),
             ("history", History is null ? null : Convert.ToBase64String(History.Encode())),
         ];

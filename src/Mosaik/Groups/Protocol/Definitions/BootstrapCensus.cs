@@ -27,57 +27,59 @@ internal sealed record BootstrapCensus
     /// <summary>The peers that may have a later seed than this node, as long as it waits for them.</summary>
     public IReadOnlyCollection<PeerId> Awaited { get; init; } = [];
 
-    /// <summary>
-    /// The name of the node's anchor group while the node has not exchanged catalogs with a quorum of that group; otherwise null.
-    /// </summary>
-    public string? UnconfirmedAnchor { get; init; }
+    /// <summary>Whether <c>ClusterId</c> is set, so that a group that a peer has announced exists even if that peer has no disk.</summary>
+    public bool IsClusterConfigured { get; init; }
 
-    /// <summary>Whether the node is the only voter of its anchor, has restarted, and has not yet reached the peers that it may have confirmed before.</summary>
-    public bool HasRestartedAlone { get; init; }
+    /// <summary>Whether <c>ClusterId</c> is set and the node has no data of that cluster.</summary>
+    public bool IsOutsideCluster { get; init; }
+
+    /// <summary>Why <see cref="Peers"/> may be incomplete, as a clause; null if the node has heard from those that would know of the group.</summary>
+    public string? MissingEvidence { get; init; }
 
     /// <summary>The number of voters that bootstrapping needs.</summary>
     public int Needed => BootstrapQuorum.FoundersOf(Group.Safety.RosterSize, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
 
-    /// <summary>Decides what the voter may do.</summary>
+    /// <summary>Asks in this order whether the group exists, whether enough voters are present, and whether another node must be heard first.</summary>
     public BootstrapVerdict Judge()
     {
+        if (FindExisting() is { } existing)
+            return new(BootstrapPermit.Refuse, existing);
         var members = Peers.Where(s => s.Id == Group.Id && s.Has(SightingFacts.Voter)).ToList();
-        if (members.Find(static s => s.Has(SightingFacts.Bootstrapped | SightingFacts.Stored)) is { } holder)
-            return new(BootstrapPermit.Refuse, $"{holder.Peer:N} has its data on disk, and this node waits for a leader that has it");
-        if (Peers.FirstOrDefault(s => s.Id == Group.Id && s.Has(SightingFacts.Stored | SightingFacts.Suspended)) is { } keeper)
-        {
-            return new(BootstrapPermit.Refuse,
-                $"{keeper.Peer:N} has its data on disk but is stopped or does not have it open; open it there, or set AllowEmptyStart to start it empty");
-        }
-
-        if (Group.Id != Definition.Id && Group.Seed is null)
-            return new(BootstrapPermit.Refuse, "it exists on other nodes, and this node waits for a leader that has its data");
         var isSeeded = Group.Seed is not null || members.Exists(static s => s.Seed is not null);
+        if (IsOutsideCluster && !isSeeded)
+            return BootstrapVerdict.OutsideCluster;
         var waiting = isSeeded ? BootstrapPermit.Refuse : BootstrapPermit.Wait;
         if (Bonded.Count + 1 < Needed)
             return new(waiting, null);
-        if (Peers.FirstOrDefault(static s => s.Has(SightingFacts.Opening)) is { } opening)
-            return new(waiting, $"{opening.Peer:N} is still reading its data directory");
-        if (FindSmallerVariant() is { } smaller)
-            return new(waiting, $"{smaller.Peer:N} is bootstrapping it with {smaller.Safety?.Text}");
         var expected = members.Select(static s => s.Peer).OfType<PeerId>().Union(Bonded).Union(Awaited).ToList();
-        var missing = expected.Except(Bonded).ToList();
-        if (isSeeded)
-            return JudgeSeeds(members, missing);
-        if (UnconfirmedAnchor is { } anchor)
-            return new(waiting, $"bootstrapping it needs a quorum of \"{anchor}\", which rules out a second group in a network partition");
-        if (HasRestartedAlone)
-            return new(waiting, "this node has restarted and has not reached its configured peers, one of which may have bootstrapped it");
-        if (expected.Count + 1 <= (2 * Needed) - 1)
-            return new(BootstrapPermit.Bounded, null);
-        return missing.Count == 0 ? new(BootstrapPermit.Unanimous, null) : new(waiting, FormattableString.Invariant(
-            $"{expected.Count + 1} replicas have it open, so bootstrapping needs all of them, and {Names(missing)} cannot be reached; restore ")
-            + FormattableString.Invariant(
-                $"the connection, or set Safety to Majority:{Group.Safety.RosterSize}:{expected.Count + 1} so that more than half are enough"));
+        var needsAll = isSeeded || expected.Count + 1 > (2 * Needed) - 1;
+        if ((FindBusyPeer() ?? (isSeeded ? null : MissingEvidence) ?? (needsAll ? FindUnbonded(expected, isSeeded) : null)) is { } awaited)
+            return new(waiting, awaited);
+        return isSeeded
+            ? new(BootstrapPermit.Refuse, "the replica with the latest data from the time without Replicas is converting it") { Converts = HasLatestSeed(members) }
+            : new(needsAll ? BootstrapPermit.Unanimous : BootstrapPermit.Bounded, null);
     }
 
     private static string Names(List<PeerId> peers) =>
         string.Join(", ", peers.Take(3).Select(static p => p.ToString("N", null))) + (peers.Count > 3 ? " and others" : "");
+
+    private string? FindExisting()
+    {
+        var holder = Peers.Where(s => s.Id == Group.Id && IsHolder(s)).MaxBy(static s => s.Has(SightingFacts.Voter));
+        if (holder?.Has(SightingFacts.Voter) == false)
+            return $"{holder.Peer:N} has its data on disk but is stopped or does not have it open; open it there, or set AllowEmptyStart to start it empty";
+        return holder is not null || (Group.Id != Definition.Id && Group.Seed is null)
+            ? $"it exists on {holder?.Peer?.ToString("N", null) ?? "other nodes"}, and this node waits for a leader that has its data"
+            : null;
+    }
+
+    private bool IsHolder(GroupSighting s) => s.Has(SightingFacts.Stored | SightingFacts.Suspended)
+        || (s.Has(SightingFacts.Voter | SightingFacts.Bootstrapped) && (IsClusterConfigured || s.Has(SightingFacts.Stored)));
+
+    private string? FindBusyPeer() =>
+        Peers.FirstOrDefault(static s => s.Has(SightingFacts.Opening)) is { } opening ? $"{opening.Peer:N} is still reading its data directory"
+        : FindSmallerVariant() is { } smaller ? $"{smaller.Peer:N} is bootstrapping it with {smaller.Safety?.Text}"
+        : null;
 
     /// <summary>Of two voter counts that both have enough replicas, the smaller one bootstraps and the other one joins it.</summary>
     private GroupSighting? FindSmallerVariant() => Peers
@@ -86,13 +88,13 @@ internal sealed record BootstrapCensus
         .GroupBy(static s => s.Id)
         .FirstOrDefault(static g => g.Count() >= g.First().Safety?.RosterSize)?.First();
 
-    private BootstrapVerdict JudgeSeeds(List<GroupSighting> members, List<PeerId> missing)
-    {
-        if (missing.Count > 0)
-            return new(BootstrapPermit.Refuse, $"this node waits for {Names(missing)}, which may have later data from the time without Replicas");
-        var isLatest = Group.Seed?.Seed is { } own && members.TrueForAll(s => s.Seed is not { } seed || seed < own || (seed == own && s.Peer > Self));
-        return new(BootstrapPermit.Refuse, "the replica with the latest data from the time without Replicas is converting it") { Converts = isLatest };
-    }
+    private string? FindUnbonded(List<PeerId> expected, bool isSeeded) => expected.Except(Bonded).ToList() is not [_, ..] missing ? null
+        : isSeeded ? $"this node waits for {Names(missing)}, which may have later data from the time without Replicas"
+        : $"{expected.Count + 1} replicas have it open, so bootstrapping needs all of them, and {Names(missing)} cannot be reached; restore "
+            + $"the connection, or set Safety to Majority:{Group.Safety.RosterSize}:{expected.Count + 1} so that more than half are enough";
+
+    private bool HasLatestSeed(List<GroupSighting> members) =>
+        Group.Seed?.Seed is { } own && members.TrueForAll(s => s.Seed is not { } seed || seed < own || (seed == own && s.Peer > Self));
 }
 
 /// <summary>What a voter may do about a group that it has not seen bootstrapped.</summary>
@@ -100,6 +102,12 @@ internal sealed record BootstrapCensus
 /// <param name="Reason">What the voter waits for, as a clause; null if it waits for nothing but enough voters.</param>
 internal sealed record BootstrapVerdict(BootstrapPermit Permit, string? Reason)
 {
+    /// <summary>The verdict of a node that is configured with a cluster of which it has nothing.</summary>
+    public static BootstrapVerdict OutsideCluster { get; } = new(
+        BootstrapPermit.Refuse,
+        "Mosaik:ClusterId is set, and this node has no data of that cluster yet, so it waits for the replicas that do; "
+        + "remove the setting only for the first deployment of a service, or to start empty");
+
     /// <summary>Whether this node converts its seed and becomes the first voter.</summary>
     public bool Converts { get; init; }
 }

@@ -17,6 +17,7 @@ internal static class DefinitionCodec
 
     private const int FamilyBytes = 6;
     private const int IdBytes = 4;
+    private const int ClusterIdBytes = 16;
     private const int AnnouncedFacts = 63 | (int)SightingFacts.Closed;
     private const int HasSeed = 64;
     private const int IsStrict = 128;
@@ -26,14 +27,17 @@ internal static class DefinitionCodec
     public static ulong KeyOf(UniqueId family) => KeyOf(family.AsSpan());
 
     /// <summary>Encodes as many records as the limits allow.</summary>
-    public static byte[] Encode(IEnumerable<(UniqueId Family, GroupSighting Group)> records)
+    public static byte[] Encode(IEnumerable<(UniqueId Family, GroupSighting Group)> records, params IReadOnlyList<Guid> cluster)
     {
         var writer = new PostcardWriter(default);
         var record = new PostcardWriter(default);
         try
         {
+            // Earlier versions skip this record, or take it for a group of a family that no definition has.
+            if (cluster.Count > 0)
+                writer.WriteBytes([.. new byte[FamilyBytes], .. cluster.SelectMany(static id => id.ToByteArray(bigEndian: true))]);
             var textBytes = 0;
-            foreach (var (family, group) in records.Take(MaxRecords))
+            foreach (var (family, group) in records.Take(MaxRecords - Math.Sign(cluster.Count)))
             {
                 var length = Encoding.UTF8.GetByteCount(group.Description);
                 var hasText = textBytes + length <= MaxTextBytes;
@@ -62,11 +66,23 @@ internal static class DefinitionCodec
         var reader = new PostcardReader(bytes);
         for (var i = 0; i < MaxRecords && !reader.IsAtEnd && reader.TryReadBytes(out var record); i++)
         {
-            if (record.Length > FamilyBytes && Read(record[FamilyBytes..], listed) is { } group)
+            if (record.Length > FamilyBytes && KeyOf(record) != 0 && Read(record[FamilyBytes..], listed) is { } group)
                 records.Add((KeyOf(record), group with { Peer = entry.Id }));
         }
 
         return records;
+    }
+
+    /// <summary>Decodes the ids of a peer's cluster, which are the first record if its family is zero.</summary>
+    public static List<Guid> DecodeCluster(ReadOnlySpan<byte> bytes)
+    {
+        List<Guid> ids = [];
+        var reader = new PostcardReader(bytes);
+        if (!reader.TryReadBytes(out var record) || record.Length < FamilyBytes || KeyOf(record) != 0)
+            return ids;
+        for (record = record[FamilyBytes..]; record.Length >= ClusterIdBytes && ids.Count < ClusterCore.MaxIds; record = record[ClusterIdBytes..])
+            ids.Add(new Guid(record[..ClusterIdBytes], bigEndian: true));
+        return ids;
     }
 
     private static ulong KeyOf(ReadOnlySpan<byte> family) =>

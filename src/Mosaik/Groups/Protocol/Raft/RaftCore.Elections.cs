@@ -33,7 +33,7 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>Majority: sets what this voter may do while its log has no voter set.</summary>
+    /// <summary>Sets what this voter may do before it has seen the group bootstrapped.</summary>
     public void Permit(BootstrapPermit permit) => _quorum.Permit(permit);
 
     /// <summary>The term of a recovery. It exceeds any term that the lost voters may have reached, so that no entry is mistaken for one of theirs.</summary>

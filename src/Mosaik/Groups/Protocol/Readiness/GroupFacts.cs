@@ -1,3 +1,4 @@
+using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Protocol.Readiness;
@@ -10,7 +11,8 @@ internal sealed record GroupFacts(RaftStatus Core, TimeSpan Age)
     /// <summary>Whether the group needs a quorum, as opposed to <see cref="Safety.Available"/>.</summary>
     public bool CountsVoters { get; init; }
 
-    public bool MayFound { get; init; } = true;
+    /// <summary>Whether no known member has entries of the group, and the settings allow this node to bootstrap it.</summary>
+    public bool IsNew { get; init; }
 
     public bool HasSettled { get; init; }
 
@@ -32,13 +34,10 @@ internal sealed record GroupFacts(RaftStatus Core, TimeSpan Age)
     /// <summary>Whether the group has been ready on this node.</summary>
     public bool WasReady { get; init; }
 
-    /// <summary>Whether the group has been found to await replicas.</summary>
-    public bool WasAwaitingReplicas { get; init; }
+    /// <summary>The last verdict, or null before the first.</summary>
+    public PartVerdict? Previous { get; init; }
 
-    /// <summary>Whether it has been found to await replicas that have its data.</summary>
-    public bool WasAwaitingVoters { get; init; }
-
-    /// <summary>For how long enough voters have been present since then; zero while they are not.</summary>
+    /// <summary>For how long the verdict has been <see cref="PartState.Bootstrapping"/>.</summary>
     public TimeSpan BootstrappingFor { get; init; }
 
     /// <summary>For how long enough voters have been present without electing a leader; zero otherwise.</summary>

@@ -12,20 +12,17 @@ namespace Mosaik.Groups.Protocol.Readiness;
 /// </remarks>
 internal static class ReadinessRule
 {
-    /// <summary>The wait of a node that has a quorum in another group. A voter with a log reveals it within an election timeout.</summary>
-    public static readonly TimeSpan GraceWithQuorum = TimeSpan.FromSeconds(5);
+    private const string Consequence = "Calls to it fail until enough replicas run a release that opens it";
 
-    /// <summary>The wait of a node without one: replicas that start together have this long to open their ports.</summary>
-    public static readonly TimeSpan Grace = TimeSpan.FromSeconds(10);
+    /// <summary>How long running members need to connect and to elect a leader.</summary>
+    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(5);
 
-    /// <summary>The wait of a node whose search by mDNS or in the DHT finds no peer.</summary>
-    public static readonly TimeSpan GraceWhileSearching = TimeSpan.FromSeconds(60);
+    /// <summary>How long it takes until a member that does not connect, or an election that does not finish, counts as failed.</summary>
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long replicas that were ready without a group stay ready while they bootstrap it. Otherwise all would be unready at once.</summary>
-    public static readonly TimeSpan BootstrapPatience = TimeSpan.FromSeconds(15);
-
-    /// <summary>How long a node with a quorum in another group waits for a member that it cannot reach. A killed peer stays in the catalog for minutes.</summary>
-    public static readonly TimeSpan UnreachedPatience = TimeSpan.FromSeconds(30);
+    private static readonly PartVerdict Closed = new(PartState.AwaitingReplicas, $"is closed on its other voters. {Consequence}");
+    private static readonly PartVerdict Reopening = new(PartState.Bootstrapping, "is electing a leader");
+    private static readonly PartVerdict Bootstrapping = new(PartState.Bootstrapping, "is electing its first leader");
 
     public static PartVerdict Judge(GroupFacts group, Surroundings node)
     {
@@ -59,46 +56,27 @@ internal static class ReadinessRule
         if (group.HasSettled || voters.Needed == 0)
             return null;
 
-        var hasReachedAll = !group.HasUnreachedMembers || (node.HasQuorum && node.TimeToJoin(group.Age) >= UnreachedPatience);
+        var wasAwaiting = group.Previous?.State is PartState.AwaitingReplicas or PartState.Bootstrapping;
+        var wasClosed = group.Previous == Closed || group.Previous == Reopening;
+        var lacksVoters = core.Leader is null && voters.LacksQuorum;
 
-        // Voters that have only just met again, as after a partition, are about to elect a leader.
-        var cannotElect = voters.Present < voters.Needed || group.LeaderlessFor >= GraceWithQuorum;
+        // A killed member stays in the catalog for minutes. Only a node that is connected to a quorum stops waiting for it.
+        var waited = node.TimeToJoin(group.Age);
+        var hasHeardMembers = wasAwaiting || (group.HasUnreachedMembers ? node.HasQuorum && waited >= Patience : waited >= Grace);
 
-        // A release that opens the group again is being rolled out. Only that roll-out can bring back the replicas that have the data.
-        if (core.Leader is null && group.IsClosedOnPeer && hasReachedAll
-            && (group.WasAwaitingReplicas || (cannotElect && node.TimeToJoin(group.Age) >= GraceWithQuorum)))
-            return new(PartState.AwaitingReplicas, "is closed on its other voters, which have its data. Calls to it fail until enough replicas run a release that opens it");
+        // A rollback to a release with a group that the current one has dropped. The roll-out restarts the voters, so they need not run all
+        // the time. The voter set on this node's disk may be outdated, and its quorum then elects nobody.
+        var isClosed = group.IsClosedOnPeer || (group.AbsentVotersAreRunning && node.HasQuorum) || (wasClosed && lacksVoters);
+        if (isClosed && hasHeardMembers && (lacksVoters || group.LeaderlessFor >= Grace))
+            return Closed;
 
-        // The voter set on this node's disk may be outdated. Its quorum then elects nobody, and the current voters have yet to open the group.
-        if (core.Leader is null && !core.Log.Index.IsZero && voters.Present >= voters.Needed && cannotElect && node.HasQuorum
-            && group.AbsentVotersAreRunning && hasReachedAll && node.TimeToJoin(group.Age) >= Grace)
-            return new(PartState.AwaitingReplicas, "is closed on its other voters. Calls to it fail until enough replicas run a release that opens it");
-        if (voters.Present >= voters.Needed || core.Leader is not null)
-        {
-            return group.WasAwaitingReplicas && group.BootstrappingFor < BootstrapPatience
-                ? new(PartState.Bootstrapping, "is electing its first leader")
-                : null;
-        }
-
-        var count = $"{voters.Present} of the {voters.Needed} replicas that it needs have opened it. Calls to it fail until enough replicas run a release that opens it";
-        var isEvident = hasReachedAll && node.TimeToJoin(group.Age) >= GraceOf(node);
-        if (core.Log.Index.IsZero && !core.HasPeerWithLog)
-            return group.MayFound && (isEvident || group.WasAwaitingReplicas) ? new(PartState.AwaitingReplicas, $"has not been bootstrapped: {count}") : null;
-
-        // A rollback to a release with a group that the current one has dropped: the voters run, and their logs are on their disks.
-        // The roll-out restarts them, so they need not be running all the time.
-        return group.WasAwaitingVoters || (group.AbsentVotersAreRunning && (group.WasAwaitingReplicas || (isEvident && node.HasQuorum)))
-            ? new(PartState.AwaitingReplicas, $"is closed on its other voters: {count}")
+        // Replicas that were ready without the group stay ready during the election. Otherwise all would be unready at once.
+        if (!lacksVoters)
+            return !wasAwaiting || group.BootstrappingFor >= Patience ? null : wasClosed ? Reopening : Bootstrapping;
+        return group.IsNew && hasHeardMembers && (wasAwaiting || node.HasFoundAll(group.Age))
+            ? new(PartState.AwaitingReplicas, $"has not been bootstrapped: {voters.Present} of the {voters.Needed} replicas that it needs have opened it. {Consequence}")
             : null;
     }
-
-    private static TimeSpan GraceOf(Surroundings node) => node switch
-    {
-        { HasQuorum: true } => GraceWithQuorum,
-        { Reach: Reach.Complete } => Grace,
-        { Reach: Reach.Searching } => GraceWhileSearching,
-        _ => TimeSpan.MaxValue,
-    };
 
     /// <summary>The message of an exception of the application may contain its data, so only the type is named.</summary>
     private static PartVerdict OfTerminated(Exception? failure) => failure switch

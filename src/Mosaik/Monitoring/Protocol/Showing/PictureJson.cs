@@ -10,13 +10,15 @@ namespace Mosaik.Monitoring.Protocol.Showing;
 /// <summary>A picture as one JSON object on one line; ids are whole, what is not known is left out.</summary>
 internal static class PictureJson
 {
-    public static string Of(Picture picture, bool isVerdictOnly = false)
+    public static string Of(Picture picture, bool isVerdictOnly = false, Guid? cluster = null)
     {
         using var buffer = new MemoryStream();
         using (var writer = new Utf8JsonWriter(buffer))
         {
             writer.WriteStartObject();
             writer.WriteString("network", picture.Network.ToString(null, null));
+            if (cluster is { } id)
+                writer.WriteString("clusterId", id);
             writer.WriteString("level", NameOf(picture.Verdict.Level));
             writer.WriteString("health", HealthOf(picture.Verdict.Level));
             writer.WriteString("sentence", picture.Verdict.Sentence);

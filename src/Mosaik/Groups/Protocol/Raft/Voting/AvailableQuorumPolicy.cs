@@ -15,6 +15,7 @@ internal sealed class AvailableQuorumPolicy(
     private const int StripeBits = 20;
 
     private readonly ulong _stripe = random.NextBelow(1UL << StripeBits);
+    private BootstrapPermit _permit;
 
     public override bool IsVoter => true;
 
@@ -30,7 +31,9 @@ internal sealed class AvailableQuorumPolicy(
         return new Term(next > current.Value ? next : next + (1UL << StripeBits));
     }
 
-    public override bool MayRequestVotes(LogCursor last) => restartBarrier.Allows(last);
+    public override bool MayRequestVotes(LogCursor last) => (_permit != BootstrapPermit.Refuse || !last.Index.IsZero) && restartBarrier.Allows(last);
+
+    public override void Permit(BootstrapPermit permit) => _permit = permit;
 
     public override bool HoldsBack(LogCursor last) => restartBarrier.IsWaiting;
 

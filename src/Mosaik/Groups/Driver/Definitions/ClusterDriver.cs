@@ -1,0 +1,118 @@
+using Mosaik.Discovery.Driver.Readiness;
+using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Definitions;
+
+/// <summary>Feeds the node's <see cref="ClusterCore"/>, announces and stores the cluster id, and enforces the configured one. Thread-safe.</summary>
+internal sealed class ClusterDriver(GroupsContext context) : IReadinessPart
+{
+    private readonly Lock _lock = new();
+    private readonly ClusterCore _core = new(context.ClusterId);
+    private IReadOnlyList<Guid> _announced = [];
+    private volatile GroupSuspension? _mismatch;
+    private volatile bool _isEstablished;
+    private long _peersSeen;
+
+    public string Kind => "cluster";
+
+    public string Name => $"{context.ClusterId}";
+
+    public bool AffectsReadiness => true;
+
+    /// <summary>Stores the ids; null without a data directory.</summary>
+    public ClusterFile? File { get; } = context.Data is { } data ? new(context, data) : null;
+
+    /// <summary>The value to configure, as far as this node or its peers know it.</summary>
+    public Guid? Id
+    {
+        get
+        {
+            Refresh();
+            lock (_lock)
+                return context.Definitions.Peers.ClusterIds().SelectMany(static ids => ids).Concat(_core.Ids).Min(static id => (Guid?)id);
+        }
+    }
+
+    /// <summary>Suspends all groups while the node has found another cluster than the configured one; otherwise null.</summary>
+    public GroupSuspension? Mismatch => _mismatch;
+
+    /// <summary>Whether the setting lets this node bootstrap a group. A group without a quorum merges, so it only needs the right cluster.</summary>
+    public bool AllowsBootstrap(bool countsVoters)
+    {
+        lock (_lock)
+            return countsVoters ? _core.AllowsBootstrap : _core.IsConfirmed;
+    }
+
+    /// <summary>Reads the data directory before the node meets a peer. The call blocks.</summary>
+    /// <param name="hasData">Whether the directory has entries of a group with a quorum.</param>
+    public void Start(bool hasData)
+    {
+        if (context.ClusterId is not null)
+            context.Discovery.Driver.Readiness.Add(this);
+        lock (_lock)
+        {
+            _core.Restore(File?.Load() ?? [], hasData);
+            Update();
+        }
+    }
+
+    /// <summary>Catches up with the catalog.</summary>
+    public void Refresh()
+    {
+        context.Definitions.Peers.Refresh(() => context.Discovery.Driver.State);
+        lock (_lock)
+        {
+            if (_peersSeen != context.Definitions.Peers.Version)
+                Update();
+        }
+    }
+
+    /// <summary>Called after each step of a group with a quorum that is online.</summary>
+    public void OnGroupOnline(PeerId leader)
+    {
+        if (_isEstablished || (leader != context.LocalId && !context.Discovery.Driver.State.Signed.ContainsKey(leader)))
+            return;
+        Refresh();
+        lock (_lock)
+        {
+            var before = (_core.HasData, _core.Ids);
+            _core.OnGroupOnline(leader == context.LocalId ? () => ClusterCore.NewId(context.TimeProvider.GetUtcNow(), context.Random.NextUInt64()) : null);
+            if (before != (_core.HasData, _core.Ids))
+                Update();
+        }
+    }
+
+    public PartVerdict Check(Surroundings node)
+    {
+        Refresh();
+        lock (_lock)
+        {
+            return _core.IsConfirmed ? PartVerdict.Ready
+                : _mismatch is { } mismatch ? PartVerdict.NotReady($"has not been found: {mismatch.Reason}")
+                : PartVerdict.WithoutPeers("has not been found on a peer or in the data directory. Check Mosaik:Peers, the firewall and the volume");
+        }
+    }
+
+    private void Update()
+    {
+        _peersSeen = context.Definitions.Peers.Version;
+        _core.OnPeers(context.Definitions.Peers.ClusterIds());
+        _isEstablished = _core is { HasData: true, Ids.Count: > 0 };
+        if (DescribeMismatch() is var mismatch && mismatch != _mismatch)
+            _mismatch = mismatch;
+        if (!_core.IsConfirmed || _core.Ids.SequenceEqual(_announced))
+            return;
+        if (context.ClusterId is null && (_announced.Count == 0 || _announced[0] != _core.Ids[0]))
+            DefinitionsLog.ClusterIdKnown(context.Logger, _core.Ids[0]);
+        _announced = _core.Ids;
+        context.Definitions.AnnounceCluster(_announced);
+        File?.Store(_announced);
+    }
+
+    private GroupSuspension? DescribeMismatch() => _core.Other is not { } other ? null : new(
+        SuspensionKind.DefinitionConflict,
+        $"Mosaik:ClusterId is {context.ClusterId}, but {(_core.Ids.Count > 0 ? "the data directory belongs" : "the peers belong")} to cluster {other}",
+        $"correct that setting or {(_core.Ids.Count > 0 ? "mount the right volume" : "Mosaik:Peers")}");
+}

@@ -1,0 +1,82 @@
+using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Driver.Definitions;
+
+/// <summary>Keeps the cluster's ids in the data directory (docs/protocol/definitions.md#cluster-id). Thread-safe.</summary>
+internal sealed class ClusterFile(GroupsContext context, DataFolder data)
+{
+    /// <summary>The name of the file, and of the line that a backup adds to its file <c>group</c>.</summary>
+    public const string Name = "cluster";
+
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(30), ShutdownWait = TimeSpan.FromSeconds(2);
+
+    private readonly Signal _changed = new(context.Scheduler, context.TimeProvider);
+    private readonly Signal _stopped = new(context.Scheduler, context.TimeProvider);
+    private volatile string? _wanted;
+    private volatile bool _isStopping;
+    private bool _isStarted;
+
+    /// <summary>The ids in a text. A node learns a corrupted id from its peers again.</summary>
+    public static IEnumerable<Guid> Parse(string? text) =>
+        (text ?? "").Split().Select(static word => Guid.TryParseExact(word, "D", out var id) ? id : default(Guid?)).OfType<Guid>();
+
+    /// <summary>Reads the ids of the directory and of the backups that were restored into it, and starts to store changes. The call blocks.</summary>
+    /// <exception cref="StorageException">The directory cannot be read.</exception>
+    public List<Guid> Load()
+    {
+        try
+        {
+            var stored = TextFile.ReadText(data.Root, Name);
+            var restored = data.Index.Find(static file => file.Cluster is not null);
+            _isStarted = true;
+            context.Scheduler.Post(() => WriteChangesAsync(stored));
+            return [.. Parse(stored), .. restored.SelectMany(static found => Parse(found.File.Cluster))];
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            throw data.Explain(data.Root.Path, error);
+        }
+    }
+
+    /// <summary>Writes the ids in the background.</summary>
+    public void Store(IEnumerable<Guid> ids)
+    {
+        _wanted = string.Join(' ', ids) + "\n";
+        _changed.Set();
+    }
+
+    /// <summary>Waits for the last write, unless the disk hangs.</summary>
+    public async Task StopAsync()
+    {
+        _isStopping = true;
+        _changed.Set();
+        if (_isStarted)
+            await _stopped.WaitAsync(ShutdownWait).ConfigureAwait(false);
+    }
+
+    private async Task WriteChangesAsync(string? stored)
+    {
+        for (var (isLast, hasFailed) = (false, false); !isLast;)
+        {
+            await _changed.WaitAsync(hasFailed ? RetryDelay : Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+            isLast = _isStopping;
+            if (_wanted is not { } text || text == stored)
+                continue;
+            try
+            {
+                await data.Workers.RunAsync(() => TextFile.WriteText(data.Root, Name, text)).ConfigureAwait(false);
+                (stored, hasFailed) = (text, false);
+            }
+            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+            {
+                if (!hasFailed)
+                    DefinitionsLog.ClusterIdNotStored(context.Logger, error, data.Root.Path);
+                hasFailed = true;
+            }
+        }
+
+        _stopped.Set();
+    }
+}

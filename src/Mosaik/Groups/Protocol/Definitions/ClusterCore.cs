@@ -1,0 +1,78 @@
+using System.Buffers.Binary;
+
+namespace Mosaik.Groups.Protocol.Definitions;
+
+/// <summary>The id of a node's cluster, and how it compares with the configured one (docs/protocol/definitions.md#cluster-id).</summary>
+/// <remarks>
+/// Leaders of several groups may each create an id before they hear of each other. The nodes keep all of them, so a value that an operator
+/// has copied stays valid, and they show the oldest.
+/// </remarks>
+/// <param name="configured">The value of <c>ClusterId</c>, or null.</param>
+internal sealed class ClusterCore(Guid? configured)
+{
+    /// <summary>The number of ids that a node keeps and announces.</summary>
+    public const int MaxIds = 8;
+
+    private Guid? _oldestOnPeers;
+
+    /// <summary>The ids of this node's cluster, the oldest first. The list is replaced when it changes.</summary>
+    public IReadOnlyList<Guid> Ids { get; private set; } = [];
+
+    /// <summary>Whether the node has had the data of a group with a quorum since it started.</summary>
+    public bool HasData { get; private set; }
+
+    /// <summary>Whether the node has found the configured cluster, or none is configured.</summary>
+    public bool IsConfirmed => configured is not { } id || Ids.Contains(id);
+
+    /// <summary>The cluster that the node has found instead of the configured one, or null.</summary>
+    public Guid? Other => IsConfirmed ? null : Ids.Count > 0 ? Ids[0] : _oldestOnPeers;
+
+    /// <summary>Whether the node may bootstrap a group with a quorum. Finding the cluster is not enough, because another service may be all that is left of it.</summary>
+    public bool AllowsBootstrap => configured is null || (IsConfirmed && HasData);
+
+    /// <summary>Creates a UUID of version 7, which sorts by its time.</summary>
+    public static Guid NewId(DateTimeOffset now, ulong random)
+    {
+        Span<byte> bytes = stackalloc byte[16];
+        BinaryPrimitives.WriteInt64BigEndian(bytes, (now.ToUnixTimeMilliseconds() << 16) | 0x7000);
+        BinaryPrimitives.WriteUInt64BigEndian(bytes[8..], (random >> 2) | (1UL << 63));
+        return new Guid(bytes, bigEndian: true);
+    }
+
+    /// <summary>Takes what the data directory holds at startup.</summary>
+    public void Restore(IEnumerable<Guid> ids, bool hasData)
+    {
+        HasData = hasData;
+        Add(ids);
+    }
+
+    /// <summary>Takes the ids that each peer in the catalog announces.</summary>
+    public void OnPeers(IReadOnlyList<IReadOnlyList<Guid>> peers)
+    {
+        _oldestOnPeers = peers.SelectMany(static ids => ids).Min(static id => (Guid?)id);
+
+        // A directory of another cluster must not become part of the configured one by meeting it.
+        if (configured is { } wanted && peers.Any(ids => ids.Contains(wanted) && (Ids.Count == 0 || ids.Intersect(Ids).Any())))
+            Add([wanted]);
+        if (IsConfirmed && (HasData || Ids.Count > 0))
+            Add(peers.SelectMany(static ids => ids));
+    }
+
+    /// <summary>A group with a quorum is online on this node, and <see cref="OnPeers"/> has seen what its leader announces.</summary>
+    /// <param name="newId">Creates an id; null unless this node is the leader.</param>
+    public void OnGroupOnline(Func<Guid>? newId)
+    {
+        HasData |= Other is null;
+
+        // An earlier version and its backups keep no id, so such data takes the configured one.
+        if (Ids.Count == 0 && _oldestOnPeers is null && (configured ?? newId?.Invoke()) is { } id)
+            Add([id]);
+    }
+
+    private void Add(IEnumerable<Guid> ids)
+    {
+        Guid[] merged = [.. Ids.Union(ids).OrderBy(id => (id != configured, id)).Take(MaxIds).Order()];
+        if (!merged.SequenceEqual(Ids))
+            Ids = merged;
+    }
+}
