@@ -76,6 +76,22 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Status_shows_the_cluster_id_and_a_restore_keeps_it()
+    {
+        await SetAsync((await StartAsync(Safety.Majority(1), "a"))[0], "apples", "12");
+        await BusyMachine.UntilAsync(() => File.Exists(PathOf("a/cluster")));
+        var id = Assert.NotNull(_running[0].Groups.Context.Cluster.Id);
+        await SucceedAsync("group", "backup", Name, PathOf("backup"), "--data", PathOf("a"));
+        await StopAsync();
+
+        await SucceedAsync("group", "restore", PathOf("backup"), "--data", PathOf("b"));
+        await SetAsync((await StartAsync(Safety.Majority(1), "b"))[0], "pears", "1");
+        string[] status = ["status", "--network", "vaults", "--listen", "127.0.0.1:0", "--peer", _running[0].Local.Address.ToString(), "--wait", "120s"];
+        Assert.Contains($"(Mosaik:ClusterId) is {id}", (await ToolCall.RunAsync(status)).Output, StringComparison.Ordinal);
+        Assert.Contains($"\"clusterId\":\"{id}\"", (await ToolCall.RunAsync([.. status, "--json"])).Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_lost_majority_is_named_and_one_member_or_a_backup_brings_the_group_back()
     {
         var (three, data) = (Safety.Majority(3), PathOf("a"));

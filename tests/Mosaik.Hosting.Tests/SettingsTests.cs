@@ -17,6 +17,7 @@ public sealed class SettingsTests
     [InlineData("Peers=dns:shop-nodes", "Mosaik:Peers cannot be read: 'dns:shop-nodes' is not dns:HOST:PORT")]
     [InlineData("Key=sesame", "Mosaik:Key cannot be read: A network key must have at least 16 characters")]
     [InlineData("Replicas=0", "Mosaik:Replicas cannot be read: the value must be the number of voting replicas")]
+    [InlineData("ClusterId=production", "Mosaik:ClusterId cannot be read: the value must be the UUID")]
     [InlineData("Mdns=perhaps", "Mosaik:Mdns cannot be read: \"perhaps\" is neither true nor false")]
     [InlineData("Network=\"shop\"", "Mosaik:Network cannot be read: The value is enclosed in quotation marks")]
     [InlineData("RelayToken='abc'", "Mosaik:RelayToken cannot be read: The value is enclosed in quotation marks")]

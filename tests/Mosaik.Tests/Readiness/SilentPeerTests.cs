@@ -1,4 +1,5 @@
 using System.Net;
+using Mosaik.Groups;
 using Mosaik.Primitives;
 using Mosaik.Testing;
 
@@ -35,14 +36,20 @@ public sealed class SilentPeerTests : IDisposable
     });
 
     [Fact]
-    public void A_peer_that_never_answers_delays_the_first_start_by_a_minute() => _shop.World.Run(async () =>
+    public void A_peer_that_never_answers_delays_the_first_start_by_a_minute_and_fails_no_call() => _shop.World.Run(async () =>
     {
         _shop.Separate([1], [2]);
         await _shop.StartAsync(1, static options => options with { Peers = ["dns:10.1.0.2:7001"] });
         var stock = _shop.Map(1);
+        var calls = Task.WhenAll(
+            stock.SetAsync("apples", 3).AsTask(),
+            stock.CatchUpAsync().AsTask(),
+            _shop[1].Collections.Table<string, int>("rows").SetAsync("first", 1).AsTask(),
+            _shop[1].Jobs.WorkQueue<int>("mails").EnqueueAsync(1).AsTask(),
+            _shop[1].Groups.Join(GroupKey.FromSecret("plain")).QueryAsync(default).AsTask());
         await _shop.StayUnreadyAsync(58, 1);
-        await stock.SetAsync("apples", 3);
-        Assert.Single(_shop.Log.Lines, static line => line.Id == 4351);
+        await calls;
+        Assert.Equal(4, _shop.Log.Lines.Count(static line => line.Id == 4351));
     });
 
     [Fact]

@@ -36,7 +36,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     /// <param name="cancellationToken">Cancels this caller's wait only.</param>
     public async ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var group = instance.Group;
+        var (group, startedAt) = (instance.Group, context.Now);
         var queryTimeout = group.IsOnline ? group.Options.Consensus.QueryTimeout : TimeSpan.Zero;
         using var deadline = new Deadline(context.TimeProvider, TimeMath.Max(timeout, queryTimeout), "The read", cancellationToken: cancellationToken);
         try
@@ -44,6 +44,10 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
             var index = await JoinNextRound().WaitAsync(deadline.Token).ConfigureAwait(false);
             if (!HasApplied(Status.Current, index))
                 await Status.WaitAsync(status => HasApplied(status, index), deadline.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (deadline.IsExpired && group.Loop.TimeoutsStartAt > startedAt)
+        {
+            await WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception error) when (error is GroupQueryOfflineException<Unit> || (error is OperationCanceledException && deadline.IsExpired))
         {

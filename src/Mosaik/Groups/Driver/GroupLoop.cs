@@ -17,12 +17,19 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     private readonly Signal _wake = new(scheduler, timeProvider);
     private int _thread = Nobody;
     private bool _hasEnded;
+    private long _timeoutsStartAt;
 
     /// <summary>Whether the current thread is running a step of this loop.</summary>
     public bool IsCurrent => Volatile.Read(ref _thread) == Environment.CurrentManagedThreadId;
 
     /// <summary>Whether the loop has stopped.</summary>
     public bool HasEnded => Volatile.Read(ref _hasEnded);
+
+    /// <summary>
+    /// The last time at which a silent peer delayed the bootstrap. Calls time out from then on, or a program that writes at startup would exit
+    /// before the delay is over, at every start. Thread-safe.
+    /// </summary>
+    public TimeSpan TimeoutsStartAt { get => new(Volatile.Read(ref _timeoutsStartAt)); set => Volatile.Write(ref _timeoutsStartAt, value.Ticks); }
 
     /// <summary>Whether posted work is waiting.</summary>
     public bool HasItems => _items.Count > 0;

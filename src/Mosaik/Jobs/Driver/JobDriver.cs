@@ -155,6 +155,7 @@ internal sealed partial class JobDriver : IAsyncDisposable
     /// <summary>Runs under the lock, so it only schedules the application's code.</summary>
     private void Advance(TimeSpan now)
     {
+        _session.Postpone(Group.Loop.TimeoutsStartAt);
         if (_end is null)
             _session.Advance(now, Group.IsLeader);
         else

@@ -82,6 +82,8 @@ internal sealed partial class JobSessionCore
 
     public void Submit(JobRequest request, TimeSpan now) => _requests.Add(request, now);
 
+    public void Postpone(TimeSpan start) => _requests.Postpone(start);
+
     public void Advance(TimeSpan now, bool isLeader)
     {
         _expiresFrom = isLeader ? _expiresFrom ?? now + (_settings.Lease / 4) : null;

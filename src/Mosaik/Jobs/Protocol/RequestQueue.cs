@@ -74,6 +74,16 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
         _sent.Clear();
     }
 
+    /// <summary>Makes the timeouts of the waiting calls start no earlier than a time.</summary>
+    public void Postpone(TimeSpan start)
+    {
+        foreach (var waiting in (ReadOnlySpan<LinkedList<JobRequest>>)[_jobs, _operations])
+        {
+            for (var node = waiting.First; node is not null && node.Value.Deadline < start + timeout; node = node.Next)
+                node.Value.Deadline = start + timeout;
+        }
+    }
+
     /// <summary>Fails the calls whose deadline has passed.</summary>
     public void Expire(TimeSpan now)
     {

@@ -1,12 +1,14 @@
+using Mosaik.Primitives;
+
 namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>Holds back weak queries until the node has been online once. Before that, the node has only the state that it started with.</summary>
-internal sealed class EarlyQueries(GroupOptions options)
+internal sealed class EarlyQueries(GroupOptions options, GroupLoop loop)
 {
     private readonly Queue<(GroupCall Call, TimeSpan Deadline)> _waiting = new();
 
     /// <summary>When the oldest query times out.</summary>
-    public TimeSpan NextDeadline => _waiting.TryPeek(out var first) ? first.Deadline : TimeSpan.MaxValue;
+    public TimeSpan NextDeadline => _waiting.TryPeek(out var first) ? TimeMath.Max(first.Deadline, loop.TimeoutsStartAt + LongestWait) : TimeSpan.MaxValue;
 
     /// <summary>The timeout: the time that a single node needs to become leader, plus the query timeout.</summary>
     private TimeSpan LongestWait

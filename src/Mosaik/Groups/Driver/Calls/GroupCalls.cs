@@ -31,7 +31,7 @@ internal sealed class GroupCalls
     {
         (_context, _core) = (context, core);
         _retrier = new CallRetrier(core, isCommitFinal: context.CountsVoters, (context.Options.CommandQueueCapacity, CallQueue.MaxBytes));
-        _early = new EarlyQueries(context.Options);
+        _early = new EarlyQueries(context.Options, context.Loop);
         Queue = new CallQueue(context.Options.CommandQueueCapacity, context.Loop.Wake);
     }
 
@@ -57,6 +57,7 @@ internal sealed class GroupCalls
         Invariant.Holds(_context.Loop.IsCurrent);
         if (CanResubmit)
             Resubmit(effects);
+        _retrier.TimeoutsStartAt = _context.Loop.TimeoutsStartAt;
         _retrier.Advance(_context.Now, effects);
         Queue.IgnoresLimits = _retrier.WaitsIndefinitely;
         Queue.Take(_taken, CallsPerTurn, isHeld);

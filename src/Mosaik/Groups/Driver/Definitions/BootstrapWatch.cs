@@ -47,16 +47,9 @@ internal sealed class BootstrapWatch(GroupContext context)
             IsOutsideCluster = !context.Node.Cluster.AllowsBootstrap(countsVoters: true),
             Awaited = context.Options.RejoinTimeout == Timeout.InfiniteTimeSpan || age < context.Options.RejoinTimeout ? company : [],
         };
-        string? ignored = null;
-        if (bonded.Count + 1 >= census.Needed)
-            census = census with { MissingEvidence = FindMissingEvidence(peers, bonds, out ignored) };
         var verdict = census.Judge();
-        if (ignored is not null && verdict.Reason is null && context.Options.AllowBootstrap && !_hasWarnedOfSilence)
-        {
-            _hasWarnedOfSilence = true;
-            DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, ignored);
-        }
-
+        if (verdict.Permit is BootstrapPermit.Bounded or BootstrapPermit.Unanimous && context.Options.AllowBootstrap && FindMissingEvidence(peers, bonds) is { } missing)
+            verdict = new BootstrapVerdict(BootstrapPermit.Wait, missing);
         if (verdict.Converts && (!context.Options.AllowBootstrap || (age < context.Options.Consensus.BootstrapDelay && !bonds.ExpectsNobody())))
             verdict = verdict with { Converts = false };
         NextDeadline = verdict.Reason is null ? TimeSpan.MaxValue : context.Now + PollDelay;
@@ -70,9 +63,8 @@ internal sealed class BootstrapWatch(GroupContext context)
             && (entry.Version.Update >= context.Discovery.Driver.Local.FirstStart || !sighting.Has(SightingFacts.Bootstrapped)));
 
     /// <summary>Who would know of the group and has not been heard: a quorum of the anchor if it has other voters, and otherwise the configured peers.</summary>
-    private string? FindMissingEvidence(List<GroupSighting> peers, BondManager bonds, out string? ignored)
+    private string? FindMissingEvidence(List<GroupSighting> peers, BondManager bonds)
     {
-        ignored = null;
         var anchor = context.FollowsReplicas ? context.Node.Definitions.Anchor : null;
         if (anchor is not null && !HasHeardQuorum(anchor, bonds))
             return $"bootstrapping it needs a quorum of \"{anchor.Account.Name ?? $"{anchor.GroupId:S}"}\", which rules out a second group in a network partition";
@@ -81,9 +73,16 @@ internal sealed class BootstrapWatch(GroupContext context)
         var seeds = context.Discovery.Driver.Seeds;
         if (seeds.FindUnanswered(peer => !bonds.TryGet(peer, out _) && peers.Exists(s => s.Peer == peer && !MayBeAlive(s))) is not { } silent)
             return null;
-        if (seeds.Look() is { AwaitsFirstContact: false } node && node.Uptime >= Surroundings.IsolationPatience)
+        var node = seeds.Look();
+        if (node.Uptime < Surroundings.IsolationPatience)
         {
-            ignored = silent;
+            context.Loop.TimeoutsStartAt = context.Now;
+        }
+        else if (!node.AwaitsFirstContact)
+        {
+            if (!_hasWarnedOfSilence)
+                DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, silent);
+            _hasWarnedOfSilence = true;
             return null;
         }
 

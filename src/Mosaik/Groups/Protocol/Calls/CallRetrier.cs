@@ -42,6 +42,9 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     /// <summary>When the waiting calls have to be checked for timeouts.</summary>
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
+    /// <summary>No timeout starts before this time.</summary>
+    public TimeSpan TimeoutsStartAt { get; set; }
+
     /// <summary>Whether waiting calls can be submitted again.</summary>
     public bool HasWork => CanResumeCommands || (_queries.Count > 0 && HasLeader);
 
@@ -214,6 +217,8 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
 
     private void Expire(TimeSpan now, RaftEffects effects)
     {
+        foreach (var call in _commands.Concat(_queries))
+            call.Postpone(TimeoutsStartAt);
         var next = now + MaxCheckInterval;
         var isDiverged = _core.State == RaftState.Diverged;
         foreach (var call in _commands.Where(call => isDiverged || IsOver(call)))

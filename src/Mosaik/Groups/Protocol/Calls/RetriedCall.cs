@@ -64,6 +64,13 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
             Deadline = start + settings.Timeout;
         _hasDeadline = true;
     }
+
+    /// <summary>Makes the timeout start no earlier than a time.</summary>
+    public void Postpone(TimeSpan start)
+    {
+        if (Deadline != TimeSpan.MaxValue && Deadline - settings.Timeout < start)
+            Deadline = settings.Timeout < TimeSpan.MaxValue - start ? start + settings.Timeout : TimeSpan.MaxValue;
+    }
 }
 
 /// <summary>The phase of a <see cref="RetriedCall"/>.</summary>

@@ -33,11 +33,8 @@ internal sealed record BootstrapCensus
     /// <summary>Whether <c>ClusterId</c> is set and the node has no data of that cluster.</summary>
     public bool IsOutsideCluster { get; init; }
 
-    /// <summary>Why <see cref="Peers"/> may be incomplete, as a clause; null if the node has heard from those that would know of the group.</summary>
-    public string? MissingEvidence { get; init; }
-
     /// <summary>The number of voters that bootstrapping needs.</summary>
-    public int Needed => BootstrapQuorum.FoundersOf(Group.Safety.RosterSize, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
+    private int Needed => BootstrapQuorum.FoundersOf(Group.Safety.RosterSize, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
 
     /// <summary>Asks in this order whether the group exists, whether enough voters are present, and whether another node must be heard first.</summary>
     public BootstrapVerdict Judge()
@@ -53,7 +50,7 @@ internal sealed record BootstrapCensus
             return new(waiting, null);
         var expected = members.Select(static s => s.Peer).OfType<PeerId>().Union(Bonded).Union(Awaited).ToList();
         var needsAll = isSeeded || expected.Count + 1 > (2 * Needed) - 1;
-        if ((FindBusyPeer() ?? (isSeeded ? null : MissingEvidence) ?? (needsAll ? FindUnbonded(expected, isSeeded) : null)) is { } awaited)
+        if ((FindBusyPeer() ?? (needsAll ? FindUnbonded(expected, isSeeded) : null)) is { } awaited)
             return new(waiting, awaited);
         return isSeeded
             ? new(BootstrapPermit.Refuse, "the replica with the latest data from the time without Replicas is converting it") { Converts = HasLatestSeed(members) }
