@@ -27,7 +27,7 @@ public sealed class ObserverTests : IDisposable
         var problem = Assert.Single(watcher.Picture.Verdict.Problems);
         Assert.Equal((Level.Broken, "web-1, web-2 and web-3 do not know each other."), (problem.Level, problem.What));
         Assert.StartsWith("The peer name dns:misspelt:7001 does not resolve on web-1, web-2 and web-3", problem.Why, StringComparison.Ordinal);
-        await SecondsAsync(30);
+        await SecondsAsync(60); // an unresolved name delays the bootstrap for that long
         Assert.All(nodes, static node => Assert.Empty(node.Discovery.Catalog.Peers));
         Assert.Equal(problem.What, watcher.Picture.Verdict.Sentence);
 

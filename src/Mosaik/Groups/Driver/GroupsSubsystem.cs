@@ -76,12 +76,12 @@ internal sealed class GroupsSubsystem : ISubsystem
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
+        var storing = _context.Cluster.File?.StopAsync() ?? Task.CompletedTask;
         await Groups.StopAsync(isGraceful: false).ConfigureAwait(false);
         _stop.Cancel();
         await _watch.ConfigureAwait(false);
         await _closedGroups.ConfigureAwait(false);
-        if (_context.Cluster.File is { } file)
-            await file.StopAsync().ConfigureAwait(false);
+        await storing.ConfigureAwait(false);
         if (_context.Traces is { } traces)
             await traces.DisposeAsync().ConfigureAwait(false);
         _stop.Dispose();
