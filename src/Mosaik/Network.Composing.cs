@@ -195,6 +195,7 @@ public sealed partial class Network
             Data = _data,
             Zone = _options.Zone,
             ClusterId = _options.ClusterId is { } cluster ? Guid.Parse(cluster) : null,
+            SharedName = _options.SharesStatus ? Local.Name : null,
             VoteHandoverTime = _options.ShutdownTimeout * VoteHandoverShare,
             DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : Safety.Available,
             Meter = MosaikDiagnostics.MeterOf(_options.MeterFactory),

@@ -31,7 +31,7 @@ internal static class Worlds
     [
         new StreamsWorldKind(isMixed: true), new GroupsWorldKind(isMixed: true), new CollectionsWorldKind(CollectionsVariant.Founding),
         new CollectionsWorldKind(CollectionsVariant.Plain),
-        new DisksWorldKind(changesVoters: true), new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks),
+        new DisksWorldKind("voters"), new DisksWorldKind("memory"), new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks),
     ];
 
     /// <summary>The world of a name.</summary>

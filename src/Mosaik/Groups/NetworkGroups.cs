@@ -406,6 +406,7 @@ public sealed class NetworkGroups
             Voters = options.Safety.RosterSize,
             DesiredVoters = options.Safety.RosterSize,
             Zone = context.Node.Zone,
+            Name = context.Node.SharedName,
             HoldsQuorum = options.QuorumHoldTime is not null,
             MayFound = options.AllowBootstrap,
             ReunionTimeout = options.RejoinTimeout,

@@ -81,13 +81,16 @@ internal sealed partial class DisksWorld
         foreach (var done in effects.Commands.Where(c => c.IsDone && Plan.IsMajority))
         {
             _oracle.Acknowledged((string)done.Token);
-            if (_places.Count(place => place.OnDisk >= done.Assigned?.End) <= _fewestVoters / 2)
+            if (Array.Exists(_places, static place => !place.HasDisk))
+                CheckCopies(process, done.Assigned);
+            else if (_places.Count(place => place.OnDisk >= done.Assigned?.End) <= _fewestVoters / 2)
                 throw new InvariantViolationException("on a majority of disks", $"{process} acknowledges {done.Assigned}");
         }
 
         foreach (var done in effects.Queries.Where(q => q.Outcome == QueryOutcome.Answered && Plan.IsMajority))
             _oracle.Read(process, (int)done.Token, done.Result.IsEmpty ? 0 : done.Result.Span.Count((byte)',') + 1);
         CheckHandovers(process);
+        CheckDisksKeepVotes(process);
         effects.Clear();
     }
 
@@ -104,6 +107,8 @@ internal sealed partial class DisksWorld
     {
         if (place.Process is not null || place.IsOff)
             return;
+        if (!place.HasDisk)
+            place.Wipe();
         OpenedJournal opened;
         try
         {
@@ -116,6 +121,7 @@ internal sealed partial class DisksWorld
         }
 
         var process = place.Process = new Process(this, place, opened);
+        _logs.Add((process.Member, process.Log));
         Loop.Record(place.Index, opened.Damage is null ? "starts" : "starts anew", process.Core.LogPosition.Index.Value);
         if (Plan.IsMajority && !place.IsCopy)
             _oracle.Started(process);
@@ -185,7 +191,7 @@ internal sealed partial class DisksWorld
     private void Bond(Process one, Process other)
     {
         var number = ++_bonds;
-        var traits = BondTraits.SupportsBootstrapQuorum | BondTraits.Durable | BondTraits.AnnouncesDeparture | BondTraits.PreVote;
+        var traits = BondTraits.SupportsBootstrapQuorum | BondTraits.Reduction | BondTraits.AnnouncesDeparture | BondTraits.PreVote;
         foreach (var (near, far) in new[] { (one, other), (other, one) })
         {
             near.Give(() =>
@@ -193,7 +199,8 @@ internal sealed partial class DisksWorld
                 foreach (var old in near.Bonds.Values.Where(w => w.To.Place == far.Place).ToArray())
                     near.Bonds.Remove(old.Number);
                 near.Bonds.Add(number, new Wire(far, number));
-                near.Core.BondUp(number, far.Member, isExtended: true, isVoter: true, Loop.Now, near.Effects, traits, far.Core.Profile);
+                var disk = far.Place.HasDisk ? BondTraits.Durable : BondTraits.None;
+                near.Core.BondUp(number, far.Member, isExtended: true, isVoter: true, Loop.Now, near.Effects, traits | disk, far.Core.Profile);
             });
         }
     }

@@ -1,10 +1,10 @@
 namespace Mosaik.Simulation.Keeping;
 
 /// <summary>The world <c>disks</c>: consensus cores with their real journals, on disks that are slow, fail and lose power.</summary>
-/// <param name="changesVoters">The variant <c>disks/voters</c>: members stop gracefully, change the voter count, and have zones.</param>
-internal sealed class DisksWorldKind(bool changesVoters = false) : IWorld
+/// <param name="variant">With <c>voters</c>, members stop gracefully, change the voter count, and have zones. With <c>memory</c>, some have no disk.</param>
+internal sealed class DisksWorldKind(string? variant = null) : IWorld
 {
-    public string Name => changesVoters ? "disks/voters" : "disks";
+    public string Name => variant is null ? "disks" : $"disks/{variant}";
 
     public int Plan => 1;
 
@@ -13,11 +13,13 @@ internal sealed class DisksWorldKind(bool changesVoters = false) : IWorld
     public RunResult Run(ulong seed, RunOptions options)
     {
         var loop = new EventLoop(seed, options);
-        var world = new DisksWorld(loop, changesVoters);
+        var world = new DisksWorld(loop, changesVoters: variant is not null);
         Violation? violation = null;
         try
         {
-            if (changesVoters)
+            if (variant is "memory")
+                world.RunWithoutDisks();
+            else if (variant is "voters")
                 world.RunVoterChanges();
             else
                 world.Run();

@@ -29,6 +29,9 @@ internal sealed class Place(int index, RandomSource random)
     /// <summary>The voter count of the next process; 0 = that of the plan.</summary>
     public int DesiredVoters { get; set; }
 
+    /// <summary>False if its processes promise no durability, and start empty.</summary>
+    public bool HasDisk { get; set; } = true;
+
     public string? Zone { get; set; }
 
     /// <summary>Whether it joins a group that others bootstrap.</summary>

@@ -20,6 +20,7 @@ internal sealed class Process : IStateStore
     private readonly Queue<(JournalJob Job, Exception? Error)> _completed = new();
     private readonly Queue<Action> _inputs = new();
     private TimeSpan _wakesAt = TimeSpan.MaxValue;
+    private TimeSpan _pausedUntil;
     private bool _isHeld, _isLogReplaced;
 
     public Process(DisksWorld world, Place place, OpenedJournal opened)
@@ -32,7 +33,7 @@ internal sealed class Process : IStateStore
             Incarnation = plan.IsMajority ? opened.Files.Incarnation : Incarnation.Random(world.Random),
             Voters = plan.Voters,
             Members = plan.Members,
-            IsDurable = plan.IsMajority,
+            IsDurable = plan.IsMajority && place.HasDisk,
             DesiredVoters = place.DesiredVoters,
             Zone = place.Zone,
             MayFound = !opened.IsRenewed && !place.OnlyJoins,
@@ -87,9 +88,11 @@ internal sealed class Process : IStateStore
         Turn();
     }
 
+    public void Pause(TimeSpan time) => _loop.Schedule(_pausedUntil = _loop.Now + time, Turn);
+
     public void Turn()
     {
-        if (!IsAlive)
+        if (!IsAlive || _loop.Now < _pausedUntil)
             return;
         try
         {

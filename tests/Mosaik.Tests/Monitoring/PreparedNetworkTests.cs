@@ -199,7 +199,9 @@ public sealed class PreparedNetworkTests
         shop.World.Crash(shop["orders-2"]);
         shop.World.Crash(shop["orders-3"]);
         var problem = await shop.SaysAsync("carts has lost its quorum: 2 of 3 voters are unavailable.");
-        Assert.Equal((Level.Broken, "Writes wait or fail. Local reads still work on orders-1."), (problem?.Level, problem?.Means));
+        Assert.Equal(
+            (Level.Broken, "Writes wait or fail. Local reads still work on orders-1. orders-2 and orders-3 had a data directory."),
+            (problem?.Level, problem?.Means));
         Assert.EndsWith("A restarted voter needs its data directory.", problem?.Cure, StringComparison.Ordinal);
         await shop.DelayAsync(20);
         Assert.Single(shop.Picture.Verdict.Problems);

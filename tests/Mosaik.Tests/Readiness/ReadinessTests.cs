@@ -118,6 +118,8 @@ public sealed class ReadinessTests : IDisposable
     public void A_lost_quorum_is_not_taken_for_a_new_group_by_a_replica_without_data() => _world.Run(async () =>
     {
         var nodes = await ClusterAsync();
+        nodes[0].Abort();
+        nodes[1].Abort();
         await Task.WhenAll(StopAsync(nodes[0]), StopAsync(nodes[1]));
         var fresh = await StartAsync(4);
         fresh.Collections.Map<string, int>("stock");

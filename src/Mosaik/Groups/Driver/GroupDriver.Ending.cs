@@ -14,6 +14,9 @@ internal sealed partial class GroupDriver
 
     private static readonly TimeSpan DrainTime = TimeSpan.FromMilliseconds(500);
 
+    // The last part of a voter's time, in which the leader reduces the voter set if it must.
+    private static readonly TimeSpan UrgentTime = TimeSpan.FromSeconds(3);
+
     private static readonly TimeSpan StepDownTime = TimeSpan.FromSeconds(1);
 
     /// <summary>Leaves the group, whose id must already be withdrawn. A second call waits for the first.</summary>
@@ -72,19 +75,34 @@ internal sealed partial class GroupDriver
         if (_context.Options.QuorumHoldTime < patience)
             patience = _context.Options.QuorumHoldTime.Value;
         using var deadline = new Deadline(_context.TimeProvider, patience, "Replacing a voter", null, null, _context.Node.Termination);
+        using var patient = new Deadline(
+            _context.TimeProvider, patience - TimeMath.Min(patience / 4, UrgentTime), "Waiting for a standby", null, null, deadline.Token);
         Calls.Seal(outcome => Terminated(null, outcome));
         if (!await TryDrainAsync(deadline.Token).ConfigureAwait(false))
             return;
         try
         {
             await _loop.PostAsync(() => _core.BeginLeaving(_context.Now, _batches.Filling)).ConfigureAwait(false);
-            await Status.WaitAsync(static s => s.Core.Departure == DeparturePhase.Final, deadline.Token).ConfigureAwait(false);
+            await WaitForReleaseAsync(patient.Token, deadline.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
             if (error is OperationCanceledException && _context.CountsVoters && Status.Current.IsVoter && !_context.Node.Termination.IsCancellationRequested)
                 GroupsLog.VoteNotHandedOver(_context.Logger, GroupId, patience);
             await _loop.PostAsync(() => _core.FinishLeaving(_context.Now, _batches.Filling)).ConfigureAwait(false);
+        }
+    }
+
+    private async Task WaitForReleaseAsync(CancellationToken urgent, CancellationToken expired)
+    {
+        try
+        {
+            await Status.WaitAsync(static s => s.Core.Departure == DeparturePhase.Final, urgent).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!expired.IsCancellationRequested)
+        {
+            await _loop.PostAsync(() => _core.UrgeLeaving(_context.Now, _batches.Filling)).ConfigureAwait(false);
+            await Status.WaitAsync(static s => s.Core.Departure == DeparturePhase.Final, expired).ConfigureAwait(false);
         }
     }
 

@@ -206,6 +206,7 @@ internal sealed partial class GroupDriver : IBondObserver
             if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > before)
                 _calls.OnBatch(_core.LogPosition.Index);
             UpdateHistory();
+            Journal?.Record(_core.VoterRecords);
 
             // This is the only place where effects are made to wait for the disk.
             Journal?.Persist(_batches.Filling.Write);

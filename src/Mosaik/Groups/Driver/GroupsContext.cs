@@ -35,6 +35,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The cluster that the node has found. Set before a group can be joined.</summary>
     public ClusterDriver Cluster { get; set; } = null!; // see the summary
 
+    /// <inheritdoc cref="Protocol.Raft.RaftSettings.Name"/>
+    public string? SharedName { get; init; }
+
     /// <summary>How long a voter that leaves waits for a standby to replace it.</summary>
     public TimeSpan VoteHandoverTime { get; init; }
 

@@ -123,7 +123,7 @@ internal static partial class GroupsLog
 
     [LoggerMessage(4041, LogLevel.Warning,
         "Group {Group:N} has no quorum on this node: it reaches {Present} voters and needs {Needed}. Writes on this node wait or fail until "
-        + "the missing voters are started or reconnected.")]
+        + "the quorum is restored. 'mosaik status' names the missing voters and says how to restore it.")]
     public static partial void NoQuorum(ILogger logger, GroupId group, int present, int needed);
 
     [LoggerMessage(4042, LogLevel.Information,
@@ -143,6 +143,10 @@ internal static partial class GroupsLog
         "Group {Group:N}: refused {Peer:N}, because the voter count of this group was changed and the peer's version of Mosaik cannot read " +
         "such a group. Update the peer.")]
     public static partial void OutdatedMember(ILogger logger, GroupId group, PeerId peer);
+
+    [LoggerMessage(4330, LogLevel.Information,
+        "Group {Group:N} could not write its file 'voters'. After a restart, this node may not know the names of missing voters.")]
+    public static partial void VotersNotRecorded(ILogger logger, Exception error, GroupId group);
 
     [LoggerMessage(4232, LogLevel.Warning,
         "Group {Group:N}: this voter leaves after {Time} without having been replaced. The group loses its quorum if more voters stop. " +

@@ -66,6 +66,13 @@ internal sealed class FiguresSource(
                 Tags = [.. discovery.Driver.Local.Entry.Tags.Select(static tag => (tag, Name: tag.Name ?? "")).Where(static tag => tag.Name.Length > 0)],
                 Streams = [.. figures.Streams.Take(FiguresCodec.MaxListed).Select(DetailsOf)],
                 Groups = [.. figures.Groups.Take(FiguresCodec.MaxListed).Select(DetailsOf)],
+                AbsentVoters =
+                [
+                    .. from figure in figures.Groups
+                       from voter in groups.Find(figure.Id)?.Status.Current.Core.VoterRecords ?? []
+                       where !voter.IsPresent
+                       select (figure.Id, voter),
+                ],
                 Contacts = _prober.Keep(question.ProbeFor),
                 Events = EventsAfter(question.EventsAfter),
                 Configuration = ReadConfiguration() with { Groups = [.. figures.Groups.Take(FiguresCodec.MaxListed).Select(ConfigurationOf)] },

@@ -19,6 +19,9 @@ internal sealed partial class RaftCluster
     /// <summary>Whether a node announces its departure, voter count and zone, and reads those of others. By default none does.</summary>
     public Func<string, bool> Announces { get; set; } = static _ => false;
 
+    /// <summary>The further capabilities of a node that <see cref="Announces"/>.</summary>
+    public Func<string, BondTraits> Traits { get; set; } = static _ => BondTraits.Reduction;
+
     /// <summary>Links with something to deliver, in a fixed order.</summary>
     public IReadOnlyList<(string From, string To)> Loaded =>
         [.. _links.Where(l => l.Value.Count > 0 && !_cut.Contains(l.Key)).Select(l => l.Key)];
@@ -162,7 +165,8 @@ internal sealed partial class RaftCluster
             Seen(peer, isExtended),
             isExtended,
             peer.Settings.IsVoter,
-            (Announces(node.Name) && Announces(peer.Name) ? BondTraits.AnnouncesDeparture : BondTraits.None)
+            (Announces(node.Name) && Announces(peer.Name) ? BondTraits.AnnouncesDeparture | Traits(peer.Name) : BondTraits.None)
+                | (peer.Settings.IsDurable ? BondTraits.Durable : BondTraits.None)
                 | (node.Settings.UsesPreVote && peer.Settings.UsesPreVote ? BondTraits.PreVote : BondTraits.None),
             Announces(node.Name) && Announces(peer.Name) ? peer.Core.Profile : default));
 

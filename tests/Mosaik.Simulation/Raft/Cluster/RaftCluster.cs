@@ -246,6 +246,13 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         }
 
         node.Core.Flush(node.Now, node.Effects);
+        while (node.Core.Stored < node.Core.LogPosition.Index)
+        {
+            // A disk takes no time here. The world "disks" has slow ones.
+            node.Core.OnDurable(node.Core.LogPosition.Index, node.Now, node.Effects);
+            node.Core.Flush(node.Now, node.Effects);
+        }
+
         Execute(node);
         Observer?.After(node, events[^1].Input, events.Length);
         if (ChecksHistory)

@@ -9,16 +9,18 @@ namespace Mosaik.Tests.Groups.Raft;
 internal sealed class RosterStage
 {
     private readonly int _voters;
+    private readonly string _disks;
 
     /// <param name="voters">The names of the first roster.</param>
     /// <param name="configure">Changes the settings of these members.</param>
     /// <param name="outdated">The names of members of an earlier version.</param>
-    public RosterStage(string voters, Func<string, RaftSettings, RaftSettings>? configure = null, string outdated = "")
+    /// <param name="disks">The names of members with a disk.</param>
+    public RosterStage(string voters, Func<string, RaftSettings, RaftSettings>? configure = null, string outdated = "", string disks = "")
     {
-        _voters = voters.Length;
+        (_voters, _disks) = (voters.Length, disks);
         Cluster.Announces = name => !outdated.Contains(name, StringComparison.Ordinal);
         foreach (var name in Names(voters))
-            Cluster.Start(name, s => configure?.Invoke(name, s with { Voters = _voters }) ?? s with { Voters = _voters });
+            Cluster.Start(name, s => configure?.Invoke(name, Common(name, s)) ?? Common(name, s));
         Cluster.Mesh();
         AvailableScheduleTests.Elect(Cluster, "A");
         Cluster.Settle();
@@ -39,7 +41,7 @@ internal sealed class RosterStage
     public void Join(string names, int desired = 0, string? zone = null)
     {
         foreach (var name in Names(names))
-            Cluster.Start(name, s => s with { Voters = _voters, DesiredVoters = desired, Zone = zone });
+            Cluster.Start(name, s => Common(name, s) with { DesiredVoters = desired, Zone = zone });
         Cluster.Mesh();
         Cluster.Settle();
     }
@@ -65,6 +67,16 @@ internal sealed class RosterStage
         Cluster.DeliverAll();
     }
 
+    /// <summary>Stops members gracefully, one after the other.</summary>
+    public void Stop(string names)
+    {
+        foreach (var name in Names(names))
+        {
+            Announce(name);
+            Depart(name);
+        }
+    }
+
     /// <summary>A rolling restart with another voter count.</summary>
     public void Restart(string names, int desired)
     {
@@ -82,4 +94,7 @@ internal sealed class RosterStage
         Cluster.DeliverAll();
         Assert.True(Leader.Commands.TryGetValue(call, out var done) && done.IsDone, Cluster.ToString());
     }
+
+    private RaftSettings Common(string name, RaftSettings settings) =>
+        settings with { Voters = _voters, IsDurable = _disks.Contains(name, StringComparison.Ordinal) };
 }

@@ -68,7 +68,7 @@ public sealed class VoteHandoverTests
     [InlineData("B", ""), InlineData("ABC", ""), InlineData("DEABC", "DE")]
     public void Without_a_standby_that_stays_nobody_waits_and_the_roster_is_kept(string stopping, string standbys)
     {
-        var stage = new RosterStage("ABC");
+        var stage = new RosterStage("ABC", disks: "ABCDE");
         stage.Join(standbys);
         var before = stage["A"].Core.LogPosition;
         foreach (var name in RosterStage.Names(stopping))
@@ -95,7 +95,7 @@ public sealed class VoteHandoverTests
     [Fact]
     public void A_member_that_is_not_needed_waits_only_briefly_for_a_silent_leader()
     {
-        var stage = new RosterStage("ABC");
+        var stage = new RosterStage("ABC", disks: "ABC");
         stage.Cluster.Cut("A", "B");
         stage.Announce("B");
         Assert.Equal(DeparturePhase.Announced, stage["B"].Core.Departure);

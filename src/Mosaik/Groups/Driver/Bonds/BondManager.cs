@@ -308,7 +308,8 @@ internal sealed partial class BondManager : IBondOwner
     private BondExtension? OwnExtension()
     {
         var capabilities = BondExtension.TrailingTlvs | (_context.CountsVoters ? BondExtension.SupportsBootstrapQuorum : 0)
-            | BondExtension.Pulses | BondExtension.AnnouncesDeparture | BondExtension.PreVote | BondExtension.CapabilitiesOf(_observer.Traits);
+            | BondExtension.Pulses | BondExtension.AnnouncesDeparture | BondExtension.PreVote | BondExtension.Reduction
+            | BondExtension.CapabilitiesOf(_observer.Traits);
         return Understood(new BondExtension(capabilities, _role, _context.Incarnation)
         {
             Start = _context.Start,

@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Driver.Telling;
 
@@ -22,10 +23,13 @@ internal static class AttendanceText
             return null;
         if (members == 0)
             return $"{present} of the {needed} voters needed to bootstrap the group are reachable";
+        if (status.QuorumStatus.AwaitsStandbys)
+            return $"{present} of {members} voters remain after voters without disks have stopped; writes resume when {needed} replicas run";
+        var missing = VoterRecord.DescribeMissing(status.VoterRecords);
         if (members - forgetful < needed)
             return $"{forgetful} of {members} voters restarted without their state, so the group cannot recover "
-                + "automatically";
+                + $"automatically{missing}";
         return $"{present} of {members} voters are reachable, {needed} are needed"
-            + (forgetful > 0 ? $"; {forgetful} restarted without state" : "");
+            + (forgetful > 0 ? $"; {forgetful} restarted without state" : "") + missing;
     }
 }

@@ -6,6 +6,7 @@ using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Durability;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
@@ -38,6 +39,7 @@ internal sealed class JournalDriver
     private readonly ILogStore _log;
     private readonly List<(JournalJob Job, DiskJob Work)> _running = [];
     private GroupFolder? _folder;
+    private VoterRecorder? _voters;
     private (JournalCore Core, JournalWriter Writer)? _journal;
     private (DiskJob? Job, TimeSpan Since, TimeSpan PollAt, int Polls) _watched;
     private DiskJob? _reopening;
@@ -181,6 +183,13 @@ internal sealed class JournalDriver
             Start(job);
     }
 
+    /// <inheritdoc cref="VoterRecorder.Plan"/>
+    public void Record(IReadOnlyList<VoterRecord> voters)
+    {
+        if (Outage is null)
+            _voters?.Plan(voters);
+    }
+
     /// <summary>Writes what is pending while the group is being left. Returns whether nothing is left to wait for.</summary>
     public bool TrySettle()
     {
@@ -248,6 +257,9 @@ internal sealed class JournalDriver
         {
             SeedConversion.Clear(disk); // a conversion was interrupted
         }
+
+        settings.StoredVoters = VotersFile.Read(disk);
+        _voters = new VoterRecorder(_context, _jobs, disk, settings.StoredVoters);
 
         var record = _context.Layouts?.RecordAtOpen(disk);
         var about = _context.About with { ConvertedFrom = seed?.ToString(null, null), Layout = record?.Text };

@@ -6,6 +6,7 @@ using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
@@ -40,12 +41,16 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>The sender understands the pre-vote messages.</summary>
     public const ulong PreVote = 64;
 
+    /// <summary>The sender applies the quorum rules of a reduced voter set.</summary>
+    public const ulong Reduction = 128;
+
     private const uint Version = 1;
     private const uint RoleType = 1;
     private const uint IncarnationType = 2;
     private const uint StartType = 3;
     private const uint DesiredVotersType = 4;
     private const uint ZoneType = 5;
+    private const uint NameType = 9;
     private const uint LayoutsType = 6;
     private const uint HistoryType = 7;
     private const int MaxZoneBytes = 256;
@@ -69,7 +74,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>What consensus needs to know of it.</summary>
     public BondTraits Traits => (Start is null ? BondTraits.None : BondTraits.Durable)
         | TraitOf(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | TraitOf(IsNew, BondTraits.New) | TraitOf(IsEager, BondTraits.Eager)
-        | TraitOf(AnnouncesDeparture, BondTraits.AnnouncesDeparture) | TraitOf(PreVote, BondTraits.PreVote);
+        | TraitOf(AnnouncesDeparture, BondTraits.AnnouncesDeparture) | TraitOf(PreVote, BondTraits.PreVote) | TraitOf(Reduction, BondTraits.Reduction);
 
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;
 
@@ -147,6 +152,12 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
             tlvs.WriteUInt32(ZoneType);
             tlvs.WriteBytes(Encoding.UTF8.GetBytes(zone));
         }
+
+        if (profile.Name is { } name)
+        {
+            tlvs.WriteUInt32(NameType);
+            tlvs.WriteBytes(Encoding.UTF8.GetBytes(name));
+        }
     }
 
     private static bool TryReadTlvs(ReadOnlySpan<byte> bytes, ulong capabilities, out BondExtension? extension)
@@ -176,6 +187,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
                 case DesiredVotersType when value.Length == sizeof(int)
                     && BinaryPrimitives.ReadInt32LittleEndian(value) is > 0 and < int.MaxValue and var voters:
                     profile = profile with { DesiredVoters = voters };
+                    break;
+                case NameType when Encoding.UTF8.GetString(value) is var name && RecentNames.IsName(name):
+                    profile = profile with { Name = name };
                     break;
                 case ZoneType when value.Length <= MaxZoneBytes && Utf8.IsValid(value):
                     profile = profile with { Zone = Encoding.UTF8.GetString(value) };

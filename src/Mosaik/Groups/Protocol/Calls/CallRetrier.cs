@@ -49,7 +49,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     public bool HasWork => CanResumeCommands || (_queries.Count > 0 && HasLeader);
 
     /// <summary>Whether a call without a timeout waits for a leader, so that the calls after it must not wait for its place in the queue.</summary>
-    public bool WaitsIndefinitely => _hasEndlessCall && _core.Leader is null;
+    public bool WaitsIndefinitely => _hasEndlessCall && (_core.Leader is null || _core.IsMinority);
 
     private bool HasLeader => _core.Online && !_core.HoldsCalls;
 

@@ -43,6 +43,9 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <inheritdoc cref="BondTraits.PreVote"/>
     public bool SupportsPreVote => (traits & BondTraits.PreVote) != BondTraits.None;
 
+    /// <inheritdoc cref="BondTraits.Reduction"/>
+    public bool SupportsReduction => (traits & BondTraits.Reduction) != BondTraits.None;
+
     /// <summary>The peer's last pre-vote request, if this node ignored it because it still heard the leader.</summary>
     public (PreVote Request, TimeSpan At)? IgnoredPreVote { get; set; }
 
@@ -57,6 +60,9 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
 
     /// <summary>When the peer's announcement of its departure arrived.</summary>
     public TimeSpan AnnouncedAt { get; set; }
+
+    /// <summary>Whether the leaving peer has said that its time is nearly over.</summary>
+    public bool IsUrgent { get; set; }
 
     /// <summary>Whether the peer has the role Voter and is not leaving.</summary>
     public bool IsStayingVoter => IsVoter && Departure == DeparturePhase.None;
@@ -115,4 +121,7 @@ internal enum BondTraits
 
     /// <summary>The peer understands the pre-vote messages.</summary>
     PreVote = 64,
+
+    /// <summary>The peer applies the rules of <see cref="Voting.Reduction"/>.</summary>
+    Reduction = 128,
 }

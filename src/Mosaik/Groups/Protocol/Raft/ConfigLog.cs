@@ -1,3 +1,5 @@
+using Mosaik.Groups.Protocol.Raft.Voting;
+
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>The configuration entries of the log. The last one takes effect when it is appended, and truncation restores the previous one.</summary>
@@ -17,6 +19,15 @@ internal sealed class ConfigLog
 
     /// <summary>The last configuration entry.</summary>
     public ConfigEntry? Last => _entries.Count > 0 ? _entries[^1].Entry : null;
+
+    /// <inheritdoc cref="Reduction.IsReduced"/>
+    public bool IsReduced => Last?.IsReduced() == true;
+
+    /// <inheritdoc cref="Reduction.IsMinority"/>
+    public bool IsMinority => Last?.IsMinority() == true;
+
+    /// <inheritdoc cref="Reduction.Quorum"/>
+    public int Quorum => Last?.Quorum() ?? 0;
 
     /// <summary>Records an appended configuration entry. Returns false if it may not follow the current voter set.</summary>
     public bool TryAppend(ulong index, ConfigEntry entry)

@@ -50,7 +50,7 @@ internal sealed partial class RaftCore
             effects.Commands.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
         else if (_election is not null)
             _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Candidate);
-        else if (!_provider.TryPrepare(commands[0]))
+        else if (IsMinority || !_provider.TryPrepare(commands[0]))
             _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
         else if (_leading is { } leading)
             leading.Take(token, null, null, commands, mode);
@@ -82,6 +82,8 @@ internal sealed partial class RaftCore
             _log.Answer(token, query);
         else if (HoldsCalls)
             effects.Queries.Add(QueryCompletion.Redirected(token));
+        else if (IsMinority)
+            effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
         else if (_leading is { } leading)
             leading.Take(new Read(token, null, 0, query, deadline));
         else if (_following is { } leader && _bonds.Find(leader.Member) is { } bond && State == RaftState.Running)

@@ -117,7 +117,7 @@ internal sealed partial class RaftCore
     // Leadership transfer: the named successor campaigns without waiting for its election timer.
     private void TakeOver()
     {
-        if (Online && MayCampaign && Departure != DeparturePhase.Final && _quorum.MayRequestVotes(_log.Last))
+        if (IsInSync && MayCampaign && Departure != DeparturePhase.Final && _quorum.MayRequestVotes(_log.Last))
             BecomeCandidate(isSuccessor: true);
     }
 

@@ -15,10 +15,16 @@ internal sealed partial class RaftCore
     /// <summary>Whether the voter set was ever resized, so that members of earlier versions cannot read the log.</summary>
     public bool IsResized => _log.Configs.Current?.TargetSize is not null;
 
-    /// <summary>The voter count and zone that this node announces in a handshake.</summary>
-    public MemberProfile Profile => _settings.IsMajority ? new(_settings.DesiredVoters, _settings.Zone) : default;
+    /// <summary>The voter count, zone and name that this node announces in a handshake.</summary>
+    public MemberProfile Profile => _settings.IsMajority ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name) : default;
 
-    private bool AwaitsSuccessor => _carried.IsAnnounced && !Online;
+    /// <summary>Whether the voter set is reduced too far for writes. The application then sees a group without a quorum or a leader.</summary>
+    public bool IsMinority => _log.Configs.IsMinority;
+
+    /// <inheritdoc cref="KnownMembers.Voters"/>
+    public IReadOnlyList<VoterRecord> VoterRecords => _known.Voters;
+
+    private bool AwaitsSuccessor => _carried.IsAnnounced && !IsInSync;
 
     private BondView? LeaderBond => _following is { } leader ? _bonds.Find(leader.Member) : null;
 
@@ -32,6 +38,14 @@ internal sealed partial class RaftCore
         EndQuiescence();
         _departure.Announce();
         _timer.Yields = true;
+        Leave();
+    }
+
+    /// <inheritdoc cref="Leaving.Departure.Urge"/>
+    public void UrgeLeaving(TimeSpan now, RaftEffects effects)
+    {
+        Enter(now, effects);
+        _departure.Urge();
         Leave();
     }
 

@@ -19,6 +19,8 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     bool ISyncHost.IsLeader => _leading is not null;
 
+    bool ISyncHost.Online => IsInSync;
+
     bool ISyncHost.IsMixed => _history.IsMixed;
 
     TimeSpan ISyncHost.Now => _step.Now;

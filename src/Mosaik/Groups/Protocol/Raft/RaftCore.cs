@@ -56,6 +56,7 @@ internal sealed partial class RaftCore
     private readonly PartitionTieBreak _tieBreak;
     private readonly RollbackDetector _rollbackDetector;
     private readonly RestartBarrier _restartBarrier;
+    private readonly KnownMembers _known;
     private readonly Departure _departure;
     private readonly CarriedCalls _carried;
 
@@ -90,7 +91,8 @@ internal sealed partial class RaftCore
         _log = new RaftLog(settings, log, machine, _pending, _history, _step, _sync.KeepsHistory, OnCommitted);
         _rollbackDetector = new RollbackDetector(settings, _step, _bonds, _log);
         _restartBarrier = new RestartBarrier(settings, _step, _bonds);
-        _departure = new Departure(settings, _step, _bonds, _log.Configs);
+        _known = new KnownMembers(settings, _step, _bonds, _log.Configs, _rollbackDetector);
+        _departure = new Departure(settings, _step, _bonds, _log.Configs, _known);
         _carried = new CarriedCalls(settings, _step, _pending);
         _quorum = settings.IsMajority
             ? new MajorityQuorumPolicy(settings, _step, _bonds, _log.Configs, machine, _departure)
@@ -112,8 +114,11 @@ internal sealed partial class RaftCore
     /// <summary>The known leader: this node, or the accepted sender of AppendEntries.</summary>
     public PeerId? Leader => _leading is not null ? _settings.Self : _following?.Member.PeerId;
 
+    /// <summary>Whether this node leads, or follows with a verified log, and the group has enough voters for writes.</summary>
+    public bool Online => IsInSync && !IsMinority;
+
     /// <summary>Whether this node leads, or follows with a verified log.</summary>
-    public bool Online => (_leading is not null || _following is { IsVerified: true }) && _authorized && State == RaftState.Running;
+    public bool IsInSync => (_leading is not null || _following is { IsVerified: true }) && _authorized && State == RaftState.Running;
 
     /// <summary>The last committed and applied entry.</summary>
     public LogCursor Committed => _log.Committed;
@@ -132,14 +137,15 @@ internal sealed partial class RaftCore
     {
         State = State,
         Term = _term,
-        Leader = Leader,
-        IsLeader = _leading is not null,
+        Leader = IsMinority ? null : Leader,
+        IsLeader = _leading is not null && !IsMinority,
         IsOnline = Online,
         IsAuthorized = _authorized,
         IsVoterSetComplete = IsVoterSetComplete,
         IsSettled = Online && _quorum.IsSettled && (!_settings.IsMajority || Committed.Term == _term),
         IsVoter = IsEffectiveVoter,
         Voters = Voters,
+        VoterRecords = VoterRecords,
         TargetVoters = _settings.TargetSizeOf(_log.Configs.Committed),
         Departure = Departure,
         IsDurable = IsDurable,
@@ -392,6 +398,7 @@ internal sealed partial class RaftCore
         _departure.Tell(bond);
         _earlyElection.OnBondsChanged();
         _restartBarrier.OnBondsChanged();
+        _known.OnBondUp(bond);
         _quorum.OnBondUp(bond);
         _leading?.OnBondUp(bond);
         _provider.BondUp(bond);
@@ -405,6 +412,7 @@ internal sealed partial class RaftCore
         bond.HasDeparted = departed;
         _earlyElection.OnBondsChanged();
         _restartBarrier.OnBondsChanged();
+        _known.OnBondDown(bond);
         _quorum.OnBondDown(bond.Member, departed);
         _leading?.Quiescence.End();
         _provider.BondDown(bond); // while the leader still has the peer's match index

@@ -67,9 +67,9 @@ internal enum VoterRemoval
     /// <summary>All voters are present, but the voter set is above its target size.</summary>
     Surplus,
 
-    /// <summary>The voter is stopping, and a standby has taken its place.</summary>
+    /// <summary>The voter is stopping, and a standby has taken its place or the voter has no disk.</summary>
     Leaving,
 
-    /// <summary>A standby in a zone with fewer voters has taken its place.</summary>
+    /// <summary>A standby with a disk, or in a zone with fewer voters, has taken its place.</summary>
     Rebalanced,
 }

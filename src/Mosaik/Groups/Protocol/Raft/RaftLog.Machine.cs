@@ -100,6 +100,7 @@ internal sealed partial class RaftLog
     {
         if (Configs.At(index) is not { } entry)
             return;
+        var sizeBefore = _settings.TargetSizeOf(Configs.Committed);
         Configs.Commit(index);
         var members = entry.VoterSet.Count;
         var at = new LogIndex(index);
@@ -113,7 +114,8 @@ internal sealed partial class RaftLog
                 _step.Raise(new RaftEvent.VoterAdded(entry.Subject, at, members));
                 break;
             case ConfigChangeKind.Resize:
-                _step.Raise(new RaftEvent.Resized(_settings.TargetSizeOf(entry.VoterSet), at));
+                if (entry.VoterSet.TargetSize != sizeBefore)
+                    _step.Raise(new RaftEvent.Resized(_settings.TargetSizeOf(entry.VoterSet), at));
                 break;
             default:
                 _step.Raise(new RaftEvent.VoterRemoved(entry.Subject, progress?.Removed(entry.Subject), at, members));

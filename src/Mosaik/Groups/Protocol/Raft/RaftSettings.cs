@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
@@ -21,6 +22,12 @@ internal sealed record RaftSettings
 
     /// <summary>Majority: the failure domain of this node; null = unknown.</summary>
     public string? Zone { get; init; }
+
+    /// <summary>Majority: the name by which other members report this node when it is missing; null if the node does not share it.</summary>
+    public string? Name { get; init; }
+
+    /// <summary>Majority: what an earlier run has recorded about the voters.</summary>
+    public IReadOnlyList<VoterRecord> StoredVoters { get; set; } = [];
 
     /// <summary>Majority: whether a leaving voter that cannot be replaced stays while members that are not leaving need it for their quorum.</summary>
     public bool HoldsQuorum { get; init; }

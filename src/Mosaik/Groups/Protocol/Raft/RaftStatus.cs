@@ -43,6 +43,9 @@ internal readonly record struct RaftStatus
     /// <summary>The last committed voter set. The instance stays the same until the set changes.</summary>
     public IReadOnlyList<GroupMember> Voters { get; init; }
 
+    /// <inheritdoc cref="KnownMembers.Voters"/>
+    public IReadOnlyList<VoterRecord> VoterRecords { get => field ?? []; init; }
+
     /// <summary>Majority: the target size of the last committed voter set; 0 in Available.</summary>
     public int TargetVoters { get; init; }
 

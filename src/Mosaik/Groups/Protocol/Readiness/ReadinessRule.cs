@@ -1,5 +1,6 @@
 using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Readiness;
@@ -43,7 +44,7 @@ internal static class ReadinessRule
         }
 
         if (!group.HasSettled)
-            return PartVerdict.NotReady("has not yet made this node a voter in place of one that is gone");
+            return PartVerdict.NotReady($"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(core.VoterRecords)}");
         return group.CountsVoters || group.WasReady ? PartVerdict.Ready : node.JudgeJoining(group.Age, group.HasUnreachedMembers);
     }
 

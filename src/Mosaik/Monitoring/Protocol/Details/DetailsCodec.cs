@@ -45,6 +45,7 @@ internal static class DetailsCodec
         writer.WriteByte(ConfigurationMark);
         ConfigurationCodec.Write(ref writer, configuration);
         QueuesCodec.Write(ref writer, details.Queues);
+        AbsentVotersCodec.Write(ref writer, details.AbsentVoters);
     }
 
     public static NodeFigures Read(ref PostcardReader reader, NodeFigures figures) => figures with
@@ -64,6 +65,7 @@ internal static class DetailsCodec
         Events = reader.ReadList(Chronicle.Capacity, ReadEvent),
         Configuration = reader.TryReadMark(ConfigurationMark) ? ConfigurationCodec.Read(ref reader) : null,
         Queues = reader.TryReadMark(QueuesCodec.Mark) ? reader.ReadList(MaxListed, QueuesCodec.ReadQueue) : [],
+        AbsentVoters = AbsentVotersCodec.Read(ref reader),
     };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)

@@ -1,4 +1,5 @@
 using Mosaik.Diagnostics;
+using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Jobs;
 using Mosaik.Primitives;
 
@@ -27,6 +28,9 @@ internal sealed record NodeDetails
 
     /// <summary>Its events behind the place that was asked for, the oldest first.</summary>
     public IReadOnlyList<Happening> Events { get; init; } = [];
+
+    /// <summary>The voters that the node's groups are missing.</summary>
+    public IReadOnlyList<(GroupId Group, VoterRecord Voter)> AbsentVoters { get; init; } = [];
 
     /// <summary>Null if the node runs a version that does not report it.</summary>
     public NodeConfiguration? Configuration { get; init; }

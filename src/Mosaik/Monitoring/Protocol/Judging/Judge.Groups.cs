@@ -18,26 +18,46 @@ internal sealed partial class Judge
     private static string StoppedSentence(List<GroupView> stopped)
     {
         var first = stopped.MinBy(static group => group.Name, Words.Order) ?? stopped[0];
-        var (gone, all) = (first.Voters.Count - first.Present, first.Voters.Count);
+        var all = IsMinority(first) ? first.Size : first.Voters.Count;
+        var gone = all - first.Present;
         var count = HasForgotten(first)
             ? $"{first.Forgetful} of {all} voters {Words.Of(first.Forgetful, "has restarted without its", "have restarted without their")} state."
             : $"{gone} of {all} voters {Words.Of(gone, "is", "are")} unavailable.";
         return Say(stopped, $"has lost its quorum: {count}", $"have lost their quorum: {count}");
     }
 
-    private static bool HasForgotten(GroupView group) => group.Voters.Count - group.Forgetful < group.Needed;
+    private static bool HasForgotten(GroupView group) => group.Forgetful > 0 && group.Voters.Count - group.Forgetful < group.Needed;
+
+    /// <summary>Whether voters without disks have stopped gracefully and were removed, so that any new replica can vote.</summary>
+    private static bool IsMinority(GroupView group) => group.Voters.Count < group.Needed;
+
+    /// <summary>Whether restarting the missing voters may restore the quorum. A voter whose disk is unknown may have one.</summary>
+    private static bool MayRestart(GroupView group) => group.AbsentVoters.Count == 0
+        ? group.IsStored
+        : group.Voters.Count - group.AbsentVoters.Count(static voter => voter.HasDisk == false) >= group.Needed;
 
     private static IEnumerable<PeerId> ReadersOf(IEnumerable<GroupView> groups) =>
         groups.SelectMany(static group => group.Members).Where(static member => member.Figures?.Committed.Value > 0).Select(static member => member.Node);
 
+    private string DisksOfAbsent(List<GroupView> groups) => string.Join(
+        ' ',
+        from voter in groups.SelectMany(static view => view.AbsentVoters).Distinct()
+        group voter.Peer by voter.HasDisk into alike
+        orderby alike.Key descending
+        select alike.Key is { } hasDisk
+            ? $"{NamesOf(alike)} had {(hasDisk ? "a" : "no")} data directory."
+            : $"It is unknown whether {NamesOf(alike)} had a data directory.");
+
     private string StoppedMeaning(List<GroupView> stopped) =>
-        Words.Join("Writes wait or fail.", ReadersOf(stopped).Any() ? $"Local reads still work on {NamesOf(ReadersOf(stopped))}." : "");
+        Words.Join("Writes wait or fail.", ReadersOf(stopped).Any() ? $"Local reads still work on {NamesOf(ReadersOf(stopped))}." : "", DisksOfAbsent(stopped));
 
     /// <summary>Restarting a voter helps only if it has a data directory: without one it returns as a new member.</summary>
     private string CureForVoters(List<GroupView> stopped, IReadOnlyList<PeerId> silent)
     {
+        if (stopped.TrueForAll(IsMinority))
+            return $"Start {Words.Count(stopped.Max(static group => group.Needed - group.Present), "more replica")}; writes then resume automatically. Keep the remaining replicas running.";
         const string recover = "If their disks are lost, stop all members and run 'mosaik group recover' on the one with the longest log.";
-        var (isStored, names) = (stopped.TrueForAll(static group => group.IsStored), silent.Count > 0 ? NamesOf(silent) : "the missing voters");
+        var (isStored, names) = (stopped.TrueForAll(MayRestart), silent.Count > 0 ? NamesOf(silent) : "the missing voters");
         var readers = ReadersOf(stopped).ToList();
         var anew = (readers.Count > 0 ? $"save the data that is still readable on {NamesOf(readers)}, " : "") + "stop all members, and restart them with data directories.";
         if (stopped.Exists(HasForgotten))
@@ -117,8 +137,9 @@ internal sealed partial class Judge
                 Level.Impaired,
                 Say(weak, $"has {weak[0].Present} of {weak[0].Size} voters.", "are missing voters."),
                 why,
-                RiskOf(weak),
-                cure ?? "Start the missing replica or a new one; it becomes a voter automatically. If a replica has just started, wait for it to catch up.")
+                Words.Join(RiskOf(weak), DisksOfAbsent(weak)),
+                cure ?? $"Start the missing replica or a new one{(weak.Exists(static group => group.IsStored) ? " with a data directory" : "")}; it becomes a voter automatically. "
+                    + "If a replica has just started, wait for it to catch up.")
             { Subjects = Subjects(weak, Level.Impaired) });
         }
     }

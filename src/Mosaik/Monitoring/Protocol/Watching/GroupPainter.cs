@@ -45,6 +45,20 @@ internal sealed class GroupPainter
         return count > 0 ? TimeSpan.FromSeconds(Math.Min(seconds / count, int.MaxValue)) : null;
     }
 
+    /// <summary>What the members remember comes first, because a node may have returned without its disk.</summary>
+    private static List<(PeerId, bool?)> AbsentVotersOf(GroupId id, IReadOnlyList<PeerId> voters, List<Member> told, List<Seen> nodes)
+    {
+        var reported = told.SelectMany(static m => m.Node.Current?.Figures.Details?.AbsentVoters ?? []).Where(absent => absent.Group == id)
+            .ToLookup(static absent => absent.Voter.Member.PeerId, static absent => absent.Voter.HasDisk);
+        return
+        [
+            .. from voter in voters
+               where !told.Exists(m => m.Node.Id == voter && m.Figures.Role == GroupRole.Voter)
+               let last = nodes.Find(node => node.Id == voter)?.Samples.Newest?.Group(id)
+               select (voter, reported[voter].Max() ?? (last is { Role: GroupRole.Voter } ? last.Keeping?.Disk is not null : default(bool?))),
+        ];
+    }
+
     /// <summary>Members count bonds, which outlive a voter by seconds; the watcher knows sooner who is gone, or out of reach.</summary>
     private static int PresentAround(Member member, IReadOnlyList<PeerId> voters, Scene scene) => Math.Min(
         voters.Count(voter => scene.Alive.Contains(voter) && !scene.Broken.Between(member.Node.Id, voter)),
@@ -90,6 +104,7 @@ internal sealed class GroupPainter
             // Who has come back empty does not know that there were voters.
             MissingVoters = leader is not null ? null
                 : told.OrderByDescending(static m => m.Figures.LogEnd).Select(static m => m.Figures.MissingVoters).FirstOrDefault(static m => m is not null),
+            AbsentVoters = AbsentVotersOf(id, voters, told, nodes),
             IsStored = known.Exists(static g => g.Role == GroupRole.Voter) && known.TrueForAll(static g => g.Role != GroupRole.Voter || g.Keeping?.Disk is not null),
             Committed = furthest?.Figures.Committed.Value,
             Rate = any?.Node.Samples.RateOf(s => s.Group(id)?.Committed.Value),

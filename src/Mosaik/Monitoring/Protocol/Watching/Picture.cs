@@ -229,6 +229,9 @@ internal sealed record GroupView(GroupId Id, string Name)
     /// <summary>Why too few voters are there, as a member says it; null = there are enough, or nobody has said.</summary>
     public string? MissingVoters { get; init; }
 
+    /// <summary>The voters that no member reaches, and whether each has a disk; null if no member knows that.</summary>
+    public IReadOnlyList<(PeerId Peer, bool? HasDisk)> AbsentVoters { get; init; } = [];
+
     /// <summary>Whether all members that have told have it on a disk.</summary>
     public bool IsStored { get; init; }
 

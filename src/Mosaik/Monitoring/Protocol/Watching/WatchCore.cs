@@ -67,6 +67,8 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
             _epoch = clock - now;
         var painter = new Painter(_epoch, now, _given);
         List(sightings, painter, now);
+        foreach (var (_, voter) in _listed.Values.OrderBy(static node => node.Id).SelectMany(static node => node.Current?.Figures.Details?.AbsentVoters ?? []))
+            Hear(voter.Member.PeerId, voter.Name ?? "");
         var nodes = painter.Nodes([.. _listed.Values.OrderBy(static node => node.Id)], _names, _events);
         var names = new Dictionary<PeerId, string>(_names);
         foreach (var node in nodes)

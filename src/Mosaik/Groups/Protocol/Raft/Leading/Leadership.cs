@@ -7,6 +7,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <summary>The leader's state and logic for one term. It is discarded when the node steps down (docs/protocol/groups.md#leading).</summary>
 internal sealed class Leadership
 {
+    private readonly RaftSettings _settings;
     private readonly BondTable _bonds;
     private readonly RaftLog _log;
     private readonly Term _term;
@@ -18,6 +19,10 @@ internal sealed class Leadership
     private readonly Departure _departure;
     private bool _isLeaving;
     private GroupMember? _successor;
+    private TimeSpan? _displacedAt;
+
+    // Whether calls wait so that the log becomes fully committed. A minority must not inherit a write, because its quorum would commit it.
+    private bool _isDraining;
 
     /// <summary>Creates the state of a newly elected leader. <see cref="Begin"/> announces it to the other members.</summary>
     public Leadership(
@@ -25,6 +30,7 @@ internal sealed class Leadership
         Term term)
     {
         (_step, _bonds, _log, _term, _progress, _departure) = (step, bonds, log, term, progress, departure);
+        _settings = settings;
         _replicator = new Replicator(settings, step, bonds, log, parts, term);
         _calls = new QueuedCalls(settings, step, pending);
         _reads = new QueuedReads(step, log);
@@ -138,7 +144,9 @@ internal sealed class Leadership
             return false;
         if (_log.Committed.Term == _term && _reads.Begin(_replicator.Round + 1))
             _replicator.Want();
-        if (!_isLeaving && _progress.TakesCommands)
+        if (_log.Configs.IsMinority)
+            _calls.RejectWrites();
+        if (!_isLeaving && !_isDraining && _progress.TakesCommands)
             _calls.Append(_log, _replicator, _term);
         AdvanceCommit();
         NameSuccessor();
@@ -190,6 +198,7 @@ internal sealed class Leadership
     private bool TryChangeConfig()
     {
         var committed = _log.Committed.Index.Value;
+        _isDraining = false;
         if (_progress.TryNoteLeavingVoters(committed))
             _replicator.Want();
         if (_log.Configs.Current is null || !IsConfigCommitted)
@@ -197,7 +206,7 @@ internal sealed class Leadership
         if (!_progress.HasLeader)
         {
             // A leaving leader names its successor first, so that the others need no election timeout.
-            if (_departure.Phase != DeparturePhase.None)
+            if (_departure.Phase != DeparturePhase.None || TryYieldToDisks())
                 return true;
             _replicator.Heartbeat();
             return false;
@@ -206,11 +215,17 @@ internal sealed class Leadership
         if (!_isLeaving && _progress.NextChange(committed) is { } change)
         {
             Quiescence.End();
-            AppendOwn(change.Encode());
+            _isDraining = change.IsMinority() && _log.Committed != _log.Last;
+            if (!_isDraining)
+                AppendOwn(change.Encode());
         }
 
         return true;
     }
+
+    // A leader that has lost its vote to a member with a disk also names a successor. No driver limits that wait, so it is limited here.
+    private bool TryYieldToDisks() => !_settings.IsDurable && _departure.Selection.UsesDisks
+        && _step.Now < (_displacedAt ??= _step.Now) + _settings.ElectionTimeout && HandOver();
 
     // The successor is not released: it leads next, and then decides for itself.
     private void ReleaseLeavingMembers()

@@ -19,6 +19,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
     private readonly VoterProgress _progress;
     private readonly VoterReplacement _replacement;
     private readonly VoteHandover _handover;
+    private TimeSpan? _minoritySince;
 
     public MajorityProgressTracker(
         RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, MajorityQuorumPolicy quorumPolicy, LostVoters absences,
@@ -83,6 +84,11 @@ internal sealed class MajorityProgressTracker : ProgressTracker
     {
         _replacement.OnHeartbeat(committed);
         _quorum.ReportSurplus();
+
+        // A cluster that shuts down passes through a minority, which is not worth a warning.
+        _minoritySince = _rosters.IsMinority ? _minoritySince ?? _step.Now : null;
+        if (_step.Now - _minoritySince >= _settings.FallbackElectionTimeout)
+            _quorum.ReportMissingQuorum();
     }
 
     public override bool MaySucceed(BondView bond) => base.MaySucceed(bond) && bond.IsVoter && AcknowledgedBy(bond) is not null;
@@ -101,7 +107,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
     private T OfQuorum<T>(T own, Func<MajorityProgressTracker, GroupMember, T> valueOf)
         where T : unmanaged, IComparable<T>
     {
-        var reached = _rosters.Current is { } roster ? Reached(roster, roster.Quorum, own, valueOf) : default;
+        var reached = _rosters.Current is { } roster ? Reached(roster, _rosters.Quorum, own, valueOf) : default;
         if (!_quorum.Rule.IsInForce)
             return reached;
         var founded = ReachedByFounders(own, valueOf);

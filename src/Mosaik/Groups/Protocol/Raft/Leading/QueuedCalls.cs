@@ -66,6 +66,23 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
         _commands.Clear();
     }
 
+    /// <summary>Rejects the calls of applications; forwarded ones time out. Snapshot requests stay, because new voters need them to catch up.</summary>
+    public void RejectWrites()
+    {
+        var end = _commands.Count;
+        for (var i = _calls.Count - 1; i >= 0; i--)
+        {
+            var call = _calls[i];
+            end -= call.Count;
+            if (call is { Token: null, From: null })
+                continue;
+            if (call.Token is { } token)
+                step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
+            _commands.RemoveRange(end, call.Count);
+            _calls.RemoveAt(i);
+        }
+    }
+
     /// <summary>Fails the local calls, because this node has lost leadership.</summary>
     public void Fail()
     {

@@ -36,29 +36,38 @@ internal sealed class VoteHandover(
             return true;
         if (!isConfigCommitted || roster.Count > settings.TargetSizeOf(roster))
             return false;
-        foreach (var bond in bonds)
-        {
-            if (IsStandby(bond, roster))
-                return false;
-        }
+        if (HasStandby(roster) || departure.Selection.NextToDrop(roster) is not null)
+            return false;
+        if (roster.Members.Count(other => other != member && CanBeCountedOn(other)) >= configs.Quorum)
+            return true;
 
-        return !departure.HoldsQuorum || roster.Members.Count(other => other != member && CanBeCountedOn(other)) >= roster.Quorum;
+        // A silent voter either responds or loses its bond, and only then is it clear whether the voter set must be reduced.
+        var isUndecided = !departure.Selection.HasDisk(member)
+            && roster.Members.Any(other => departure.PhaseOf(other) == DeparturePhase.None && !CanBeCountedOn(other));
+        return !departure.HoldsQuorum && !isUndecided && !departure.Selection.ExpectsStandbyFor(member);
     }
 
-    /// <summary>Whether a member is known to keep its log on a disk.</summary>
-    public bool HasDisk(GroupMember member) => member == settings.Member ? settings.IsDurable : bonds.Find(member) is { IsDurable: true };
+    /// <summary>Whether the voter set may be reduced now. That can stop writes, so it waits for a standby or a quorum hold while there is time.</summary>
+    public bool MayReduce(VoterSet roster) => IsRequested ? departure.IsUrgent || !(departure.HoldsQuorum || HasStandby(roster)) : configs.IsReduced;
 
     // An open bond does not prove liveness, because the bond of a crashed voter stays open for seconds.
     private bool CanBeCountedOn(GroupMember member) => departure.PhaseOf(member) < DeparturePhase.Final
         && (member == settings.Member || progress.HeardAt(member) >= _request?.At);
 
-    // A standby without a disk does not replace a voter with one: if the standby stopped too, the group could never restart.
-    private bool IsStandby(BondView bond, VoterSet roster)
+    // A silent standby counts too: it may only be paused, and a release cannot be taken back.
+    private bool HasStandby(VoterSet roster)
     {
-        if (!bond.IsStayingVoter || roster.Contains(bond.Member))
-            return false;
-        var heardAt = progress.HeardAt(bond.Member) ?? (bond.MadeAt > progress.BeganAt ? bond.MadeAt : progress.BeganAt);
-        return step.Now - heardAt <= settings.ElectionTimeout
-            && (bond.IsDurable || departure.Waiting.Exists(member => roster.Contains(member) && !HasDisk(member)));
+        foreach (var bond in bonds)
+        {
+            if (IsStandby(bond, roster))
+                return true;
+        }
+
+        return false;
     }
+
+    private bool IsStandby(BondView bond, VoterSet roster) => bond.IsStayingVoter && !roster.Contains(bond.Member)
+        && (roster.Count < settings.TargetSizeOf(roster)
+            ? departure.Selection.MayFillVacancy(bond)
+            : departure.Waiting.Exists(member => roster.Contains(member) && departure.Selection.MayReplace(bond, member)));
 }

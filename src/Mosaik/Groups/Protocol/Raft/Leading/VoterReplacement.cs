@@ -4,14 +4,14 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Majority: chooses the next membership change. Voters that are lost, leaving or in a crowded zone are replaced one at a time through the log: the
+/// Majority: chooses the next membership change. Voters that are lost, leaving or outranked by a standby are replaced one at a time through the log: the
 /// leader first adds a standby, and then removes a voter (docs/protocol/groups.md#replacing-voters).
 /// </summary>
 internal sealed class VoterReplacement(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, LostVoters absences, VoterProgress progress, Departure departure,
     VoteHandover handover)
 {
-    private readonly Zones _zones = new(settings, bonds);
+    private readonly VoterSelection _selection = departure.Selection;
     private readonly SizeAgreement _agreement = new(settings, bonds);
 
     // The removal that was proposed last.
@@ -36,10 +36,12 @@ internal sealed class VoterReplacement(
         var size = settings.TargetSizeOf(roster);
         if (ProposeResize(roster, size, committed) is { } resize)
             return resize;
+        if (roster.Count <= size && handover.MayReduce(roster) && ProposeReduction(roster, size) is { } reduction && CanCommit(reduction))
+            return reduction;
         if (roster.Count < size)
             return ProposeRebuild(roster, committed);
         var change = roster.Count <= size ? ProposeAdd(roster, committed) : ProposeRemove(roster);
-        return change is not null && CanCommit(change.VoterSet) ? change : null;
+        return change is not null && CanCommit(change) ? change : null;
     }
 
     /// <summary>Records that a voter's removal is committed. Returns the reason if this leader proposed it.</summary>
@@ -56,27 +58,42 @@ internal sealed class VoterReplacement(
     private ConfigEntry? ProposeResize(VoterSet roster, int size, ulong committed)
     {
         var wanted = _agreement.Of(size);
-        if (wanted == size || !CanCommit(roster))
+
+        // A resize ends the rules of a reduced set, so the set's own quorum must be enough for the new size.
+        if (wanted == size || (configs.IsReduced && roster.Quorum <= wanted / 2) || !CanCommit(Resize(roster, wanted)))
             return null;
         var available = 0;
         foreach (var member in roster.Members)
             available += departure.PhaseOf(member) == DeparturePhase.None ? 1 : 0;
         foreach (var bond in bonds)
-            available += IsCandidate(bond, roster, committed) ? 1 : 0;
-        return wanted < size || available >= wanted ? new ConfigEntry(ConfigChangeKind.Resize, settings.Member, new VoterSet(roster.Members, wanted)) : null;
+            available += IsCandidate(bond, roster, committed) && _selection.MayFillVacancy(bond) ? 1 : 0;
+        return wanted < size || available >= wanted ? Resize(roster, wanted) : null;
     }
 
-    /// <summary>Adds a caught-up standby to a voter set that is below its target size after a recovery or a resize.</summary>
+    private ConfigEntry Resize(VoterSet roster, int size) => new(ConfigChangeKind.Resize, settings.Member, new VoterSet(roster.Members, size));
+
+    // Only an entry with a target size can describe a reduced set, so the target is recorded first.
+    private ConfigEntry? ProposeReduction(VoterSet roster, int size)
+    {
+        if (_selection.NextToDrop(roster) is not { } dropped)
+            return null;
+        _removal = (dropped, ReasonOf(dropped) ?? (IsPresent(dropped) ? VoterRemoval.Leaving : VoterRemoval.Absent));
+        return roster.TargetSize is null ? Resize(roster, size) : new ConfigEntry(ConfigChangeKind.Remove, dropped, roster.Without(dropped));
+    }
+
+    /// <summary>Adds a caught-up standby to a voter set that is below its target size after a recovery, a resize or a reduction.</summary>
     private ConfigEntry? ProposeRebuild(VoterSet roster, ulong committed)
     {
         BondView? chosen = null;
         foreach (var bond in bonds)
         {
-            if ((IsCandidate(bond, roster, committed) || handover.CanTakeOver(bond, roster)) && CanCommit(roster.With(bond.Member)))
+            if ((IsCandidate(bond, roster, committed) || handover.CanTakeOver(bond, roster)) && _selection.MayFillVacancy(bond) && CanCommit(Adding(bond)))
                 chosen = Better(chosen, bond, roster);
         }
 
-        return chosen is null ? null : new ConfigEntry(ConfigChangeKind.Rebuild, chosen.Member, roster.With(chosen.Member));
+        return chosen is null ? null : Adding(chosen);
+
+        ConfigEntry Adding(BondView bond) => new(configs.IsReduced ? ConfigChangeKind.Add : ConfigChangeKind.Rebuild, bond.Member, roster.With(bond.Member));
     }
 
     private ConfigEntry? ProposeAdd(VoterSet roster, ulong committed)
@@ -87,25 +104,21 @@ internal sealed class VoterReplacement(
 
     private BondView? ReplaceLost(VoterSet roster, ulong committed)
     {
-        var isAnyLost = false;
+        BondView? chosen = null;
         foreach (var member in roster.Members)
         {
             if (ReasonOf(member) is null)
                 continue;
-            isAnyLost = true;
+            foreach (var bond in bonds)
+            {
+                if (!IsCandidate(bond, roster, committed) || !_selection.MayReplace(bond, member))
+                    continue;
 
-            // Prefer the restarted node with the lost voter's peer id.
-            if (bonds.Find(member.PeerId) is { } restarted && IsCandidate(restarted, roster, committed))
-                return restarted;
-        }
-
-        if (!isAnyLost)
-            return null;
-        BondView? chosen = null;
-        foreach (var bond in bonds)
-        {
-            if (IsCandidate(bond, roster, committed))
+                // Prefer the restarted node with the lost voter's peer id.
+                if (bond.Peer == member.PeerId)
+                    return bond;
                 chosen = Better(chosen, bond, roster);
+            }
         }
 
         return chosen;
@@ -125,36 +138,29 @@ internal sealed class VoterReplacement(
         return chosen;
     }
 
-    /// <summary>Finds a standby whose zone has at least two voters fewer than another. Each swap evens out the zones, so swaps terminate.</summary>
+    /// <summary>Finds a standby that improves a voter set whose members are all present and staying.</summary>
     private BondView? Rebalance(VoterSet roster, ulong committed)
     {
-        if (!_zones.AreSeveral)
+        if (bonds.Count < roster.Count)
             return null;
-        var needsDisk = false;
         foreach (var member in roster.Members)
         {
             if (departure.PhaseOf(member) != DeparturePhase.None)
                 return null;
-            needsDisk |= handover.HasDisk(member);
         }
 
         BondView? chosen = null;
-        var most = _zones.MostBeside(roster);
         foreach (var bond in bonds)
         {
-            if (most > 0 && (bond.IsDurable || !needsDisk) && IsCandidate(bond, roster, committed) && IsAnswering(bond.Member)
-                && _zones.VotersBeside(bond.Member, roster) < most)
+            if (IsCandidate(bond, roster, committed) && IsAnswering(bond.Member) && _selection.Improves(bond, roster))
                 chosen = Better(chosen, bond, roster);
         }
 
         return chosen;
     }
 
-    // Bonds come in ascending order, so the smallest id wins among zones with equally many voters.
     private BondView Better(BondView? best, BondView next, VoterSet roster) =>
-        best is null || Crowding(next.Member, roster) < Crowding(best.Member, roster) ? next : best;
-
-    private int Crowding(GroupMember member, VoterSet roster) => _zones.VotersBeside(member, roster, countsSelf: departure.Phase == DeparturePhase.None);
+        best is null || _selection.Rank(next.Member, roster).CompareTo(_selection.Rank(best.Member, roster)) < 0 ? next : best;
 
     private bool IsCandidate(BondView bond, VoterSet roster, ulong committed)
     {
@@ -168,7 +174,8 @@ internal sealed class VoterReplacement(
     {
         (GroupMember Member, VoterRemoval Reason)? chosen = null;
         var isAnyAbsent = false;
-        foreach (var member in roster.Members)
+        var removable = _selection.Removable(roster);
+        foreach (var member in removable)
         {
             if (ReasonOf(member) is { } reason)
             {
@@ -183,35 +190,31 @@ internal sealed class VoterReplacement(
 
         var isReplacing = configs.Last?.Change == ConfigChangeKind.Add;
         if (chosen is null && isAnyAbsent && !isReplacing)
-            chosen = (roster.Members.First(member => !IsPresent(member)), VoterRemoval.Absent);
-        chosen ??= NextLeaving(roster);
+            chosen = (removable.First(member => !IsPresent(member)), VoterRemoval.Absent);
+        chosen ??= NextLeaving(removable);
         if (chosen is null && isAnyAbsent)
             return null;
-        _removal = chosen ?? (isReplacing ? Displaced(roster) : (MostCrowded(roster), VoterRemoval.Surplus));
+        var worst = removable.MaxBy(member => _selection.Rank(member, roster));
+        _removal = chosen ?? (isReplacing ? Displaced(worst, roster) : (worst, VoterRemoval.Surplus));
         var removed = _removal.Value.Member;
         return roster.Contains(removed) ? new ConfigEntry(ConfigChangeKind.Remove, removed, roster.Without(removed)) : null;
     }
 
     // Members that may be gone at any moment come first. The leader comes last, so that the leadership changes only once.
-    private (GroupMember, VoterRemoval)? NextLeaving(VoterSet roster)
+    private (GroupMember, VoterRemoval)? NextLeaving(GroupMember[] removable)
     {
-        GroupMember[] leaving = [.. roster.Members.Where(member => departure.PhaseOf(member) > DeparturePhase.None)];
+        GroupMember[] leaving = [.. removable.Where(member => departure.PhaseOf(member) > DeparturePhase.None)];
         return leaving.Length == 0
             ? null
-            : (leaving.MinBy(m => (departure.PhaseOf(m) != DeparturePhase.Final, handover.HasDisk(m), m == settings.Member)), VoterRemoval.Leaving);
+            : (leaving.MinBy(m => (departure.PhaseOf(m) != DeparturePhase.Final, _selection.HasDisk(m), m == settings.Member)), VoterRemoval.Leaving);
     }
 
-    /// <summary>Chooses the voter to remove if all are present after an addition. The addition is undone unless it evened out the zones.</summary>
-    private (GroupMember, VoterRemoval) Displaced(VoterSet roster)
+    /// <summary>Chooses the voter to remove if all are present after an addition. The addition is undone unless it improved the set.</summary>
+    private (GroupMember, VoterRemoval) Displaced(GroupMember worst, VoterSet roster)
     {
         var added = configs.Last?.Subject ?? default;
-        var crowded = MostCrowded(roster);
-        return Crowding(crowded, roster) > Crowding(added, roster) ? (crowded, VoterRemoval.Rebalanced) : (added, VoterRemoval.Surplus);
+        return _selection.Displaces(added, worst, roster) ? (worst, VoterRemoval.Rebalanced) : (added, VoterRemoval.Surplus);
     }
-
-    // Never the leader: removing it would cost an election, and a crowded zone always has another voter.
-    private GroupMember MostCrowded(VoterSet roster) =>
-        roster.Members.Where(member => member != settings.Member).MaxBy(member => (Crowding(member, roster), !handover.HasDisk(member), member));
 
     // Superseded voters go first, then departed ones, then the one absent longest. Ties keep the ascending order of the members.
     private bool IsBefore(GroupMember one, VoterRemoval oneReason, GroupMember other, VoterRemoval otherReason)
@@ -237,12 +240,12 @@ internal sealed class VoterReplacement(
     private TimeSpan AbsentSince(GroupMember member) => absences.Since(member, progress.BeganAt);
 
     // A change that cannot be committed would block the group permanently.
-    private bool CanCommit(VoterSet proposed)
+    private bool CanCommit(ConfigEntry proposed)
     {
         var answering = 0;
-        foreach (var member in proposed.Members)
+        foreach (var member in proposed.VoterSet.Members)
             answering += IsAnswering(member) && departure.PhaseOf(member) != DeparturePhase.Final ? 1 : 0;
-        return answering >= proposed.Quorum;
+        return answering >= proposed.Quorum();
     }
 
     private bool IsAnswering(GroupMember member) => member == settings.Member || (bonds.HasVoter(member)

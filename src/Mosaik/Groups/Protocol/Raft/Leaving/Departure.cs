@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Protocol.Raft.Leaving;
 
@@ -7,10 +8,17 @@ namespace Mosaik.Groups.Protocol.Raft.Leaving;
 /// The leader releases each leaving member, because only the leader knows whether a membership change is about to depend on that member. The rules
 /// here decide when there is no leader, when the leader is of an earlier version, and when it does not respond.
 /// </remarks>
-internal sealed class Departure(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs)
+internal sealed class Departure(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, KnownMembers known)
 {
     // When the running grace period expires.
     private TimeSpan? _due;
+    private bool _isUrgent;
+
+    /// <summary>The rule that chooses voters, which depends on who is leaving.</summary>
+    public VoterSelection Selection => field ??= new VoterSelection(settings, bonds, configs, known, this);
+
+    /// <summary>Whether the time of a waiting member is nearly over.</summary>
+    public bool IsUrgent => _isUrgent || HasBond(static (_, bond) => bond is { Departure: DeparturePhase.Announced, IsUrgent: true });
 
     /// <summary>The phase of this node's own departure.</summary>
     public DeparturePhase Phase { get; private set; }
@@ -41,7 +49,8 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     }
 
     /// <summary>Whether <see cref="RaftSettings.HoldsQuorum"/> applies, because a voter or standby is not leaving.</summary>
-    public bool HoldsQuorum => settings.HoldsQuorum && (Phase == DeparturePhase.None || HasBond(static (_, bond) => bond.IsStayingVoter));
+    public bool HoldsQuorum => settings.HoldsQuorum && !configs.IsMinority
+        && (Phase == DeparturePhase.None || HasBond(static (_, bond) => bond.IsStayingVoter));
 
     // Long enough for a response, and for simultaneous announcements to arrive.
     private TimeSpan GracePeriod => settings.HeartbeatInterval / 2;
@@ -55,6 +64,14 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
 
     /// <summary>Announces that this node is leaving.</summary>
     public void Announce() => Reach(DeparturePhase.Announced);
+
+    /// <summary>Announces that this node's time is nearly over, so that the leader no longer postpones a reduction of the voter set.</summary>
+    public void Urge()
+    {
+        _isUrgent = true;
+        foreach (var bond in bonds)
+            Tell(bond);
+    }
 
     /// <summary>Makes this node's departure final.</summary>
     public void Finish() => Reach(DeparturePhase.Final);
@@ -76,7 +93,7 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     public void Tell(BondView bond)
     {
         if (Phase != DeparturePhase.None && bond.AnnouncesDeparture)
-            step.Send(bond, RaftFrames.Leaving(Phase == DeparturePhase.Final ? LeavingStep.Final : LeavingStep.Announced));
+            step.Send(bond, RaftFrames.Leaving(Phase == DeparturePhase.Final ? LeavingStep.Final : LeavingStep.Announced, _isUrgent));
     }
 
     /// <summary>Handles the message Leaving; false if it is malformed.</summary>
@@ -84,6 +101,7 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     {
         if (!bond.AnnouncesDeparture || message is not [_, <= (byte)LeavingStep.Released and var phase, ..])
             return false;
+        bond.IsUrgent |= message is [_, _, 1, ..];
         if ((LeavingStep)phase == LeavingStep.Final)
             bond.Departure = DeparturePhase.Final;
         else if ((LeavingStep)phase == LeavingStep.Announced && bond.Departure == DeparturePhase.None)
@@ -101,14 +119,14 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
         if (Phase != DeparturePhase.Announced)
             return;
         var roster = configs.Current;
-        if (settings.IsMajority && (roster is null || Remaining(roster) < roster.Quorum))
+        if (settings.IsMajority && (roster is null || Remaining(roster) < configs.Quorum))
         {
             Finish();   // no membership change can be committed, with or without this node
             return;
         }
 
         var isNeeded = roster is not null && IsNeeded(roster);
-        var isReleasing = leader is { } known && bonds.Find(known) is not { AnnouncesDeparture: false };
+        var isReleasing = leader is { } leading && bonds.Find(leading) is not { AnnouncesDeparture: false };
         if (awaitsSuccessor)
             _due = null;
         else if (!isNeeded && !isReleasing)
@@ -141,9 +159,13 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     private bool IsChanging(VoterSet roster) => roster != configs.Committed || roster.Count > settings.TargetSizeOf(roster);
 
     private bool IsNeeded(VoterSet roster) => HasVote(settings.Member)
-        && (IsChanging(roster) || HoldsQuorum || HasBond(static (self, bond) => self.IsStandby(bond)));
+        && (IsChanging(roster) || HoldsQuorum || HasBond(static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
+            || Selection.ExpectsStandbyFor(settings.Member) || Selection.NextToDrop(roster) is not null);
 
-    private bool IsStandby(BondView bond) => bond.IsStayingVoter && !HasVote(bond.Member) && (bond.IsDurable || !settings.IsDurable);
+    // A voter without a disk takes its vote away permanently, and only a leader knows whether the other voters can spare it.
+    private bool DependsOnRelease(BondView bond) => !settings.IsDurable && bond is { IsStayingVoter: true, SupportsReduction: true };
+
+    private bool IsStandby(BondView bond) => bond.IsStayingVoter && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
 
     // A leader of an earlier version replaces a voter only after it has departed. Leaving voters therefore depart one at a time, by id, each when
     // the others and one standby are a quorum of the enlarged voter set.

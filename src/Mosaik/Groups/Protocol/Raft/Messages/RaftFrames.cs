@@ -144,11 +144,13 @@ internal static class RaftFrames
         return Seal(frame, ref writer);
     }
 
-    public static SharedFrame Leaving(LeavingStep step)
+    public static SharedFrame Leaving(LeavingStep step, bool isUrgent = false)
     {
         var frame = SharedFrame.Rent(MaxSmall);
         var writer = Begin(frame, RaftMessageKind.Leaving);
         writer.WriteByte((byte)step);
+        if (isUrgent)
+            writer.WriteByte(1);
         return Seal(frame, ref writer);
     }
 

@@ -32,18 +32,4 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
 
     /// <summary>Uses the old rule once a voter of an earlier version connects: exactly n voters bootstrap, and only the voter set counts.</summary>
     public void OnBondUp(BondView bond) => _knowsOnlyRosters |= bond is { IsVoter: true, SupportsBootstrapQuorum: false };
-
-    /// <summary>Chooses the first voter set: the leader, then voters with a disk, then those in the least crowded zone, then by id.</summary>
-    public VoterSet Choose(Election election, BondTable bonds)
-    {
-        var zones = new Zones(settings, bonds);
-        var roster = new VoterSet([settings.Member]);
-        while (roster.Count < settings.Voters)
-        {
-            roster = roster.With(election.Granted.Where(m => !roster.Contains(m))
-                .MinBy(m => (bonds.Find(m) is not { IsDurable: true }, zones.VotersBeside(m, roster), m)));
-        }
-
-        return roster;
-    }
 }

@@ -64,7 +64,9 @@ internal sealed class MajorityQuorumPolicy(
                     forgetful++;
             }
 
-            return new QuorumStatus(roster.Count, roster.Quorum, present, forgetful);
+            return configs.Last is { } last && last.IsMinority() && present >= roster.Quorum
+                ? new QuorumStatus(settings.TargetSizeOf(roster), last.WriteQuorum(), present, 0) { AwaitsStandbys = true }
+                : new QuorumStatus(roster.Count, configs.Quorum, present, forgetful);
         }
     }
 
@@ -126,7 +128,7 @@ internal sealed class MajorityQuorumPolicy(
         if (_rule.IsInForce && election.Granted.Count < _rule.BootstrapQuorumSize)
             return false;
         if (configs.Current is { } roster)
-            return roster.Members.Count(election.IsGranted) >= roster.Quorum;
+            return roster.Members.Count(election.IsGranted) >= configs.Quorum;
         if (_rule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse || (_rule.NeedsEveryVote && !HasEveryVote(election)))
             return false;
         return election.Granted.Count >= settings.Voters;
@@ -137,7 +139,7 @@ internal sealed class MajorityQuorumPolicy(
     public override ProgressTracker Elect(Election election, LogCursor last)
     {
         var opening = configs.Current is null
-            ? new ConfigEntry(ConfigChangeKind.Bootstrap, default, _rule.Choose(election, bonds)).Encode()
+            ? new ConfigEntry(ConfigChangeKind.Bootstrap, default, departure.Selection.ChooseFirst(election.Granted)).Encode()
             : ConfigEntry.NoOp;
         return new MajorityProgressTracker(settings, step, bonds, configs, this, _absences, opening);
     }
@@ -150,13 +152,13 @@ internal sealed class MajorityQuorumPolicy(
             step.Raise(new RaftEvent.WaitsForData());
         }
 
-        if (configs.Current is not { } roster || step.Now < _nextNoQuorum)
+        if (configs.Last is not { } last || step.Now < _nextNoQuorum)
             return;
-        var present = roster.Members.Count(IsPresent);
-        if (present >= roster.Quorum)
+        var (present, needed) = (last.VoterSet.Members.Count(IsPresent), last.WriteQuorum());
+        if (present >= needed)
             return;
         _nextNoQuorum = step.Now + ReportInterval;
-        step.Raise(new RaftEvent.NoQuorum(present, roster.Quorum));
+        step.Raise(new RaftEvent.NoQuorum(present, needed));
     }
 
     /// <summary>Raises an event if more voters are running than are allowed after the bootstrap.</summary>

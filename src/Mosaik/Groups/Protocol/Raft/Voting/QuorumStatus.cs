@@ -11,6 +11,9 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct QuorumStatus(int Members, int Needed, int Present, int Forgetful, bool MayFound = true)
 {
+    /// <summary>Whether the voter set is reduced to a minority that any new member can enlarge. The counts then refer to its target size.</summary>
+    public bool AwaitsStandbys { get; init; }
+
     /// <summary>Whether the group is bootstrapping, so that the counts refer to the bootstrap quorum.</summary>
     public bool IsBootstrapping => Members == 0 && Needed > 0;
 

@@ -1,0 +1,31 @@
+using System.Buffers;
+using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Primitives;
+using Mosaik.Storage;
+
+namespace Mosaik.Groups.Persistence.Protocol;
+
+/// <summary>The optional text file <c>voters</c>, with one line per voter: peer id and incarnation in hex, <c>disk</c> or <c>memory</c>, and name.</summary>
+internal static class VotersFile
+{
+    public const string FileName = "voters";
+
+    public static string Format(IEnumerable<VoterRecord> voters) => string.Concat(
+        from voter in voters
+        where voter.HasDisk is not null
+        select $"{Convert.ToHexStringLower(voter.Member.PeerId.AsSpan())}{voter.Member.Incarnation} {(voter.HasDisk == true ? "disk" : "memory")} {voter.Name}\n");
+
+    /// <summary>Reads the file. The voter of a corrupted line is unknown until this node meets it again.</summary>
+    public static IReadOnlyList<VoterRecord> Read(IDisk disk) =>
+        [.. (TextFile.ReadText(disk, FileName) ?? "").Split('\n').Select(Parse).OfType<VoterRecord>().DistinctBy(static voter => voter.Member)];
+
+    private static VoterRecord? Parse(string line)
+    {
+        Span<byte> id = stackalloc byte[GroupMember.Length];
+        if (line.Split(' ', 3) is not [{ Length: 2 * GroupMember.Length } hex, ("disk" or "memory") and var storage, var name]
+            || Convert.FromHexString(hex, id, out _, out _) != OperationStatus.Done)
+            return null;
+        var member = new GroupMember(PeerId.FromRawUnchecked(id[..PeerId.Length]), Incarnation.FromRaw(id[PeerId.Length..]));
+        return new VoterRecord(member, RecentNames.IsName(name) ? name : null, storage is "disk");
+    }
+}

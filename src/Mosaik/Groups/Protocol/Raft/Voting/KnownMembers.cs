@@ -1,0 +1,68 @@
+using Mosaik.Groups.Protocol.Raft.Durability;
+
+namespace Mosaik.Groups.Protocol.Raft.Voting;
+
+/// <summary>Majority: remembers the names and disks of voters and standbys after their bonds have closed, because the log records neither.</summary>
+internal sealed class KnownMembers(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, RollbackDetector watermarks)
+{
+    private const int MaxAbsent = 64;
+
+    /// <summary>How long a standby that has vanished without leaving is expected back.</summary>
+    private static readonly TimeSpan ReturnTime = TimeSpan.FromSeconds(30);
+
+    // The oldest comes first.
+    private readonly List<(VoterRecord Record, TimeSpan ExpectedUntil)> _absent = [.. settings.StoredVoters.Select(static voter => (voter, TimeSpan.MinValue))];
+    private (VoterSet? Of, IReadOnlyList<VoterRecord> Records) _voters = (null, []);
+
+    /// <summary>The members of the current voter set. The instance stays the same until that set or the bonds change.</summary>
+    public IReadOnlyList<VoterRecord> Voters
+    {
+        get
+        {
+            if (configs.Current is not { } roster)
+                return [];
+            if (_voters.Of != roster)
+                _voters = (roster, [.. roster.Members.Select(Describe)]);
+            return _voters.Records;
+        }
+    }
+
+    /// <summary>Whether a member keeps its log on a disk; null if that is unknown.</summary>
+    public bool? HasDisk(GroupMember member) => watermarks.HasDisk(member) ? true
+        : member == settings.Member || bonds.Contains(member) ? false
+        : FindAbsent(member)?.HasDisk;
+
+    /// <summary>Whether a standby has lost its bond recently without leaving, as in a long pause.</summary>
+    public bool ExpectsStandby(bool withDisk) => _absent.Exists(absent =>
+        step.Now < absent.ExpectedUntil && (absent.Record.HasDisk == true || !withDisk) && configs.Current?.Contains(absent.Record.Member) == false);
+
+    public void OnBondUp(BondView bond)
+    {
+        _voters.Of = null;
+        for (var i = 0; i < _absent.Count; i++)
+        {
+            if (_absent[i].Record.Member.PeerId == bond.Peer)
+                _absent[i] = (_absent[i].Record, TimeSpan.MinValue);
+        }
+    }
+
+    public void OnBondDown(BondView bond)
+    {
+        _voters.Of = null;
+        if (!settings.IsMajority || !bond.IsVoter)
+            return;
+        var record = new VoterRecord(bond.Member, bond.Profile.Name ?? FindAbsent(bond.Member)?.Name, bond.IsDurable);
+        _absent.RemoveAll(absent => absent.Record.Member == bond.Member);
+        _absent.Add((record, bond is { IsStayingVoter: true, HasDeparted: false } ? step.Now + ReturnTime : TimeSpan.MinValue));
+        if (_absent.Count > MaxAbsent + (configs.Current?.Count ?? 0))
+            _absent.RemoveAt(_absent.FindIndex(absent => configs.Current?.Contains(absent.Record.Member) != true));
+    }
+
+    private VoterRecord? FindAbsent(GroupMember member) => _absent.Find(absent => absent.Record.Member == member).Record;
+
+    private VoterRecord Describe(GroupMember member) => new(
+        member,
+        member.PeerId == settings.Self ? settings.Name : bonds.Find(member.PeerId)?.Profile.Name ?? FindAbsent(member)?.Name,
+        HasDisk(member),
+        member == settings.Member || bonds.HasVoter(member));
+}

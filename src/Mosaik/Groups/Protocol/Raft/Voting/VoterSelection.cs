@@ -1,0 +1,109 @@
+using Mosaik.Groups.Protocol.Raft.Leaving;
+
+namespace Mosaik.Groups.Protocol.Raft.Voting;
+
+/// <summary>
+/// Majority: the one rule that chooses voters at the bootstrap, in a handover, for a replacement and when the group is resized
+/// (docs/protocol/groups.md#choosing-voters). A vote never moves from a disk into memory, because the group could then not restart.
+/// </summary>
+internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, ConfigLog configs, KnownMembers known, Departure departure)
+{
+    private readonly Zones _zones = new(settings, bonds);
+
+    /// <summary>Whether a current voter is known to have a disk.</summary>
+    public bool UsesDisks
+    {
+        get
+        {
+            foreach (var member in configs.Current?.Members ?? [])
+            {
+                if (known.HasDisk(member) == true)
+                    return true;
+            }
+
+            return false;
+        }
+    }
+
+    /// <summary>Whether a member has a disk. A voter that this node has never met is assumed to have one if another voter has.</summary>
+    public bool HasDisk(GroupMember member) => known.HasDisk(member) ?? UsesDisks;
+
+    /// <summary>Whether a standby may take a voter's place.</summary>
+    public bool MayReplace(BondView standby, GroupMember voter) => standby.IsDurable || !HasDisk(voter);
+
+    /// <summary>Whether a standby may take a vacant place. The vacancies of a reduced voter set never had disks.</summary>
+    public bool MayFillVacancy(BondView standby) => standby.IsDurable || configs.IsReduced || !UsesDisks;
+
+    /// <summary>Whether a standby that could take a voter's place has lost its bond recently, and may return.</summary>
+    public bool ExpectsStandbyFor(GroupMember voter) => known.ExpectsStandby(HasDisk(voter));
+
+    /// <summary>
+    /// Orders this node and bonded members; the lowest is added first and removed last. The leader precedes the zones, because removing it
+    /// costs an election, and a crowded zone always has another voter.
+    /// </summary>
+    public (bool IsLeaving, bool LacksDisk, bool IsFollower, int Crowding, GroupMember Member) Rank(GroupMember member, VoterSet roster) =>
+        (departure.PhaseOf(member) > DeparturePhase.None, !HasDisk(member), member != settings.Member, Crowding(member, roster), member);
+
+    /// <summary>Chooses the first voter set, which need not contain the leader.</summary>
+    public VoterSet ChooseFirst(IReadOnlyCollection<GroupMember> candidates)
+    {
+        var roster = new VoterSet([]);
+        while (roster.Count < settings.Voters)
+            roster = roster.With(candidates.Where(member => !roster.Contains(member)).MinBy(member => Rank(member, roster)));
+        return roster;
+    }
+
+    /// <summary>
+    /// Whether a standby should displace a voter: it adds a disk, or its zone has at least two voters fewer than another. Each swap adds a disk
+    /// or evens out the zones, so swaps terminate.
+    /// </summary>
+    public bool Improves(BondView standby, VoterSet roster)
+    {
+        foreach (var member in roster.Members)
+        {
+            if (standby.IsDurable != HasDisk(member))
+                return standby.IsDurable;
+        }
+
+        return _zones.AreSeveral && _zones.VotersBeside(standby.Member, roster) < _zones.MostBeside(roster);
+    }
+
+    /// <summary>Whether a member that was just added is a better voter than another member of the enlarged set.</summary>
+    public bool Displaces(GroupMember added, GroupMember voter, VoterSet roster) =>
+        HasDisk(added) == HasDisk(voter) ? Crowding(voter, roster) > Crowding(added, roster) : HasDisk(added);
+
+    /// <summary>The members that an oversized voter set may lose. A disk is given up only for another disk, or if all voters have one.</summary>
+    public GroupMember[] Removable(VoterSet roster)
+    {
+        GroupMember[] diskless = [.. roster.Members.Where(member => !HasDisk(member))];
+        var hasGainedDisk = configs.Last is { Change: ConfigChangeKind.Add } last && HasDisk(last.Subject);
+        return hasGainedDisk || diskless.Length == 0 ? [.. roster.Members] : diskless;
+    }
+
+    /// <summary>
+    /// The next voter to remove without a replacement, or null. A voter without a disk never returns, so the voter set is reduced if the voters
+    /// that remain would not be its quorum. An ordinary rolling update does not get that far.
+    /// </summary>
+    public GroupMember? NextToDrop(VoterSet roster)
+    {
+        GroupMember[] gone = [.. roster.Members.Where(member => !HasDisk(member) && departure.PhaseOf(member) != DeparturePhase.None)];
+        var remaining = roster.Count - gone.Length;
+        if (gone.Length == 0 || remaining == 0 || (remaining >= roster.Quorum && !configs.IsReduced))
+            return null;
+        foreach (var bond in bonds)
+        {
+            if (bond.Profile.DesiredVoters is null)
+                return null; // this member cannot read a target size
+        }
+
+        return roster.Members.Except(gone).All(CanLeadReducedSet)
+            ? gone.MinBy(member => (departure.PhaseOf(member) == DeparturePhase.Announced, member == settings.Member))
+            : null;
+    }
+
+    // A leader of an earlier version would acknowledge writes with too few voters.
+    private bool CanLeadReducedSet(GroupMember member) =>
+        departure.PhaseOf(member) < DeparturePhase.Final && bonds.Find(member) is not { SupportsReduction: false };
+
+    private int Crowding(GroupMember member, VoterSet roster) => _zones.VotersBeside(member, roster, countsSelf: departure.Phase == DeparturePhase.None);
+}

@@ -1,0 +1,149 @@
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Leaving;
+using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Simulation.Raft.Cluster;
+
+namespace Mosaik.Tests.Groups.Raft;
+
+/// <summary>Voters with and without disks, silent members and reduced voter sets, event by event.</summary>
+public sealed class VoterSelectionTests
+{
+    [Theory]
+    [InlineData(true), InlineData(false)]
+    public void A_voter_with_a_disk_is_replaced_only_by_a_standby_with_one(bool departs)
+    {
+        var stage = new RosterStage("ABC", static (_, s) => s with { VoterReplacementDelay = TimeSpan.Zero }, disks: "ABCE");
+        stage.Join("D");
+        stage.Cluster.Crash("B", departs);
+        stage.Cluster.Settle();
+        Assert.Equal("ABC", stage.VoterSet);
+        stage.Join("E");
+        Assert.Equal("ACE", stage.VoterSet);
+    }
+
+    [Fact]
+    public void A_standby_without_a_disk_takes_the_place_that_had_none()
+    {
+        var stage = new RosterStage("ABCDE", disks: "ABC");
+        stage.Cluster.Crash("B", departs: true);
+        stage.Cluster.Crash("E", departs: true);
+        stage.Join("FG");
+        Assert.Equal("ABCDF", stage.VoterSet);
+    }
+
+    [Theory]
+    [InlineData("A", "D"), InlineData("ABC", "DEF")]
+    public void Standbys_with_disks_displace_voters_without_and_the_leader_names_a_successor(string voters, string disks)
+    {
+        var stage = new RosterStage(voters, disks: disks);
+        stage.Join(disks);
+        Assert.Equal(disks, stage.VoterSet);
+        Assert.Equal(2UL, stage.Leader.Core.Term.Value);
+        stage.AssertWritable();
+    }
+
+    [Fact]
+    public void A_leader_without_a_disk_leaves_itself_out_of_the_first_voter_set()
+    {
+        var cluster = new RaftCluster { Announces = static _ => true, Traits = static _ => BondTraits.SupportsBootstrapQuorum };
+        cluster.Start("A", static s => s with { Voters = 1, Members = 2 });
+        cluster.Start("B", static s => s with { Voters = 1, Members = 2, IsDurable = true });
+        cluster.Mesh();
+        cluster.Pass("A", cluster["A"].Core.ElectionDeadline - cluster["A"].Now);
+        cluster.DeliverAll();
+        Assert.Equal(cluster["B"].Member, Assert.Single(cluster["A"].Events.OfType<RaftEvent.VoterAdded>()).Member);
+        Assert.True(cluster["B"].IsLeader);
+    }
+
+    [Fact]
+    public void A_group_with_disks_grows_only_by_members_with_disks()
+    {
+        var stage = new RosterStage("A", disks: "ADE");
+        stage.Join("BC", desired: 3);
+        Assert.Equal(1, stage.Leader.Core.Status.TargetVoters);
+        stage.Join("DE", desired: 3);
+        Assert.Equal("ADE", stage.VoterSet);
+    }
+
+    [Fact]
+    public void A_group_that_shrinks_keeps_its_disk_rather_than_its_leader()
+    {
+        var stage = new RosterStage("ABC", static (name, s) => s with { DesiredVoters = name == "B" ? 3 : 1 }, disks: "C");
+        stage.Cluster.Crash("B", departs: true);
+        stage.Cluster.Settle();
+        Assert.Equal("C", stage.VoterSet);
+    }
+
+    [Theory]
+    [InlineData("AB", "B", "A"), InlineData("ABC", "CB", "A"), InlineData("ABC", "AB", "C"), InlineData("ABCDE", "EDC", "AB"), InlineData("ABCDE", "ABCD", "E")]
+    public void A_minority_takes_no_writes_until_new_members_make_it_a_majority(string voters, string stopping, string remaining)
+    {
+        var stage = new RosterStage(voters);
+        stage.Stop(stopping);
+        Assert.Equal(remaining, stage.VoterSet);
+        foreach (var name in RosterStage.Names("XY").Take((voters.Length / 2) + 1 - remaining.Length))
+        {
+            Assert.All(stage.Cluster.Nodes, static n => Assert.True(n.Core.Status is { IsOnline: false, Leader: null, QuorumStatus.LacksQuorum: true }));
+            Assert.False(stage.Leader.Commands[stage.Cluster.Execute(stage.Leader.Name, $"before {name}")].IsDone);
+            stage.Join(name);
+        }
+
+        stage.AssertWritable();
+    }
+
+    [Fact]
+    public void Three_voters_of_five_must_all_have_a_write()
+    {
+        var stage = new RosterStage("ABCDE");
+        stage.Stop("EDC");
+        stage.Join("F");
+        stage.Cluster.Cut("A", "F");
+        var call = stage.Cluster.Execute("A", "x");
+        stage.Cluster.DeliverAll();
+        Assert.False(stage["A"].Commands.ContainsKey(call));
+    }
+
+    [Fact]
+    public void A_rolling_update_writes_no_target_size()
+    {
+        var stage = new RosterStage("ABC");
+        stage.Restart("ABC", desired: 3);
+        Assert.False(stage.Leader.Core.IsResized);
+    }
+
+    [Fact]
+    public void A_member_that_would_write_alone_is_not_left_as_a_minority()
+    {
+        var stage = new RosterStage("ABC");
+        stage.Stop("C");
+        stage.Cluster.Traits = static name => name == "D" ? BondTraits.None : BondTraits.Reduction;
+        stage.Join("D");
+        stage.Stop("BA");
+        Assert.Equal(3, stage["D"].Core.VotersInForce.Count);
+    }
+
+    [Fact]
+    public void A_voter_without_a_disk_stays_until_a_silent_voter_is_known_to_be_gone()
+    {
+        var stage = new RosterStage("ABC");
+        stage.Cluster.Cut("A", "C");
+        stage.Cluster.Pass("A", TimeSpan.FromMilliseconds(1));
+        stage.Announce("B");
+        stage.Cluster.DeliverAll();
+        stage.Cluster.Pass("B", stage["B"].Settings.HeartbeatInterval);
+        Assert.Equal(DeparturePhase.Announced, stage["B"].Core.Departure);
+        stage.Cluster.Crash("C");
+        stage.Depart("B");
+        Assert.Equal("A", stage.VoterSet);
+    }
+
+    [Fact]
+    public void The_disk_of_a_voter_that_was_never_met_is_unknown()
+    {
+        var stage = new RosterStage("ABC", static (name, s) => s with { Name = name }, disks: "ABC");
+        stage.Stop("C");
+        stage.Join("D");
+        Assert.Equal("; missing: C (with a disk)", VoterRecord.DescribeMissing(stage["A"].Core.VoterRecords));
+        Assert.EndsWith("(disk unknown)", VoterRecord.DescribeMissing(stage["D"].Core.VoterRecords), StringComparison.Ordinal);
+    }
+}
