@@ -15,7 +15,7 @@ namespace Mosaik.DistributedLock;
 /// </summary>
 /// <remarks>
 /// This class is thread-safe. Create one instance per node and <see cref="MosaikLockOptions.Name"/>. Waiters acquire a
-/// lock in first-in, first-out order.
+/// lock in first-in, first-out order. Under overload, a new caller may take the place of a waiter that has timed out.
 /// </remarks>
 public sealed class MosaikLockProvider : IDistributedLockProvider, IDistributedSemaphoreProvider, IDistributedReaderWriterLockProvider, IAsyncDisposable
 {

@@ -51,13 +51,20 @@ internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null)
 
         // However short the time-out is, a lock that is free is taken. But no answer can come while too few replicas have the locks.
         var (start, patience) = (driver.Time.GetTimestamp(), timeout > driver.Lease || driver.Group.IsAwaitingReplicas ? timeout : driver.Lease);
-        var (handle, isAnswered) = await RequestAsync(waits: false, patience, cancellationToken).ConfigureAwait(false);
-        if (!isAnswered)
-            LocksLog.NoAnswer(driver.Logger, SettingText.Visible(name), patience);
-        var left = timeout - driver.Time.GetElapsedTime(start);
-        return handle is not null || left <= TimeSpan.Zero
-            ? handle
-            : (await RequestAsync(waits: true, left, cancellationToken).ConfigureAwait(false)).Handle;
+        for (var before = TimeSpan.Zero; ;)
+        {
+            var (handle, isAnswered) = await RequestAsync(waits: false, patience - before, cancellationToken).ConfigureAwait(false);
+            if (!isAnswered)
+                LocksLog.NoAnswer(driver.Logger, SettingText.Visible(name), patience);
+            var elapsed = driver.Time.GetElapsedTime(start);
+            if (handle is not null || !isAnswered || elapsed >= timeout)
+                return handle;
+
+            // A waiter that times out before the table can answer only blocks the others, so the caller tries again instead.
+            if (timeout - elapsed > 2 * (elapsed - before))
+                return (await RequestAsync(waits: true, timeout - elapsed, cancellationToken).ConfigureAwait(false)).Handle;
+            before = elapsed;
+        }
     }
 
     private async Task<(MosaikLockHandle? Handle, bool IsAnswered)> RequestAsync(bool waits, TimeSpan timeout, CancellationToken cancellationToken)

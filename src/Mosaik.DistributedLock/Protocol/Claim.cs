@@ -46,9 +46,9 @@ internal enum ClaimNews
 /// <param name="caller">Whom to tell; null for one that this process has found in the table, and does not want.</param>
 internal sealed class Claim(ulong number, string name, bool waits, object? caller)
 {
-    public ulong Number => number;
+    public ulong Number { get; private set; } = number;
 
-    public string Name => name;
+    public string Name { get; private set; } = name;
 
     public bool Waits => waits;
 
@@ -66,4 +66,16 @@ internal sealed class Claim(ulong number, string name, bool waits, object? calle
 
     /// <summary>Whether it was ever sent, and so may be in the table.</summary>
     public bool WasSent { get; set; }
+
+    /// <summary>Whether its ticket was left out of a batch because the resource seemed to be taken.</summary>
+    public bool IsDeferred { get; set; }
+
+    /// <summary>Whether its caller stopped waiting without ever holding the lock, so that its fencing token is unused.</summary>
+    public bool HasGivenUp { get; set; }
+
+    /// <summary>What it asks for. Waiting claims with equal targets are interchangeable.</summary>
+    public object Target => (object?)Ticket ?? Name;
+
+    /// <summary>Adopts the request of a claim whose release was never sent.</summary>
+    public void TakePlaceOf(Claim other) => (Number, Name, WasSent) = (other.Number, other.Name, true);
 }

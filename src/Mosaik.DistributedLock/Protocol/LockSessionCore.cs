@@ -12,10 +12,8 @@ namespace Mosaik.DistributedLock.Protocol;
 /// </remarks>
 /// <param name="self">The session.</param>
 /// <param name="lease">Its lease.</param>
-internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserver
+internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILockObserver
 {
-    private const int MaxBatch = 1024;
-
     private readonly SortedDictionary<ulong, Claim> _claims = [];
     private readonly SortedSet<ulong> _unsent = [];
     private readonly List<Claim> _granted = [];
@@ -63,6 +61,7 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
             return;
         }
 
+        claim.HasGivenUp = claim is { Waits: true, Phase: not (ClaimPhase.Held or ClaimPhase.Lost) };
         Move(claim, ClaimPhase.Leaving);
         _unsent.Add(claim.Number);
     }
@@ -100,25 +99,6 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
         return open;
     }
 
-    /// <summary>What has to be sent now.</summary>
-    public List<LockCommand> TakeCommands()
-    {
-        List<LockCommand> commands = [];
-        foreach (var number in _unsent.Take(MaxBatch).ToArray())
-        {
-            var claim = _claims[number];
-            var verb = claim.Phase == ClaimPhase.Leaving ? LockVerb.Release : claim.Waits ? LockVerb.Acquire : LockVerb.TryAcquire;
-            commands.Add(new LockCommand(verb, self, Now, _lease, number, verb == LockVerb.Release ? "" : claim.Name));
-            claim.WasSent = true;
-            _unsent.Remove(number);
-        }
-
-        if (commands.Count == 0 && Now >= RenewalAt)
-            commands.Add(new LockCommand(LockVerb.Renew, self, Now, _lease));
-        commands.AddRange(_leases.GetExpired(Now).Select(static lease => new LockCommand(LockVerb.Expire, lease.Holder, lease.Renewal)));
-        return commands;
-    }
-
     /// <inheritdoc/>
     public void OnSign(ulong session, TimeSpan sign, TimeSpan lease)
     {
@@ -143,6 +123,10 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
             _claims.Add(request, claim = new Claim(request, name, waits: false, caller: null) { WasSent = true });
             Close(claim);
         }
+        else if (claim is { HasGivenUp: true, Ticket: null })
+        {
+            NoteWastedGrant(claim);
+        }
         else if (claim.Phase == ClaimPhase.Wanted)
         {
             claim.FencingToken = fencingToken;
@@ -166,8 +150,14 @@ internal sealed class LockSessionCore(ulong self, TimeSpan lease) : ILockObserve
     /// <inheritdoc/>
     public void OnAbsent(ulong session, ulong request, Absence why)
     {
-        foreach (var admitted in _tickets.Remove(session, request).Where(static claim => claim.Phase == ClaimPhase.Queued))
-            Grant(admitted);
+        foreach (var admitted in _tickets.Remove(session, request))
+        {
+            if (admitted.Phase == ClaimPhase.Queued)
+                Grant(admitted);
+            else if (admitted.HasGivenUp)
+                NoteWastedGrant(admitted);
+        }
+
         if (session != self || !_claims.TryGetValue(request, out var claim))
             return;
         if (claim.Phase is ClaimPhase.Held or ClaimPhase.Lost or ClaimPhase.Leaving)

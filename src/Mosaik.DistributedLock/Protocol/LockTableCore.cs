@@ -71,10 +71,10 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
     {
         _lines.Clear();
         _sessions.Clear();
-        Count = 0;
+        (Count, _lastToken) = (0, 0);
         foreach (var piece in pieces)
         {
-            (_lastToken, var requests) = PostcardSerializer.Default.Decode<SavedLocks>(piece.Span);
+            (_lastToken, var requests) = PostcardSerializer.Default.Decode<SavedLocks>(piece.Span, PostcardForm.Canonical);
             foreach (var (request, sign, lease) in requests)
             {
                 _sessions.TryAdd(request.Session, new Session { Sign = sign, Lease = lease });

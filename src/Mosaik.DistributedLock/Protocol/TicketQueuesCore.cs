@@ -34,6 +34,18 @@ internal sealed class TicketQueuesCore
         };
     }
 
+    /// <summary>Counts a new ticket among those of a batch, unless the recorded and the planned tickets would keep it from being admitted.</summary>
+    public bool TryPlan(Ticket ticket, Dictionary<string, (int All, int NotReading)> planned)
+    {
+        if (!planned.TryGetValue(ticket.Resource, out var ahead) && _lines.TryGetValue(ticket.Resource, out var line))
+            ahead = (line.All.Count, line.NotReading.Count);
+        var isReader = ticket.Kind == TicketKind.Read;
+        if (isReader ? ahead.NotReading > 0 : ahead.All >= Math.Max(1, ticket.Permits))
+            return false;
+        planned[ticket.Resource] = (ahead.All + 1, ahead.NotReading + (isReader ? 0 : 1));
+        return true;
+    }
+
     /// <summary>Has <see cref="Remove"/> return a claim of this process once its ticket is admitted.</summary>
     public void Wait(Ticket ticket, Claim claim) => _lines[ticket.Resource].Waiting[claim.FencingToken] = (ticket, claim);
 

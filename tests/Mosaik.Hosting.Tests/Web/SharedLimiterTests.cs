@@ -24,6 +24,18 @@ public sealed class SharedLimiterTests : IDisposable
     }
 
     [Fact]
+    public void A_hundred_times_the_limit_still_gets_the_limit() => _world.Run(async () =>
+    {
+        var servers = await StartAsync();
+        for (var window = 0; window < 3; window++)
+        {
+            var leases = await Task.WhenAll(Enumerable.Range(0, 1000).Select(i => servers[i % 3].Limiter.AcquireAsync().AsTask()));
+            Assert.Equal(10, leases.Count(static lease => lease.IsAcquired));
+            await _world.DelayAsync(TimeSpan.FromSeconds(61));
+        }
+    });
+
+    [Fact]
     public void Without_a_leader_each_server_goes_on_from_what_it_knew_and_with_a_new_one_they_count_together_again() => _world.Run(async () =>
     {
         var servers = await StartAsync();

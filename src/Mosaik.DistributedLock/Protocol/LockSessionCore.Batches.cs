@@ -1,0 +1,76 @@
+namespace Mosaik.DistributedLock.Protocol;
+
+// Builds the batches. A request that nobody wants blocks its lock until its release is committed, so under overload such requests could block it
+// all the time. The session avoids them by itself, because a new rule in the table would make an upgrade irreversible (docs/web/locks.md#overload).
+internal sealed partial class LockSessionCore
+{
+    private const int MaxBatch = 1024;
+
+    private static readonly TimeSpan CongestionTime = TimeSpan.FromSeconds(1);
+
+    // The targets that were recently granted to a caller that had given up, and until when they count as congested.
+    private readonly Dictionary<object, TimeSpan> _congested = [];
+
+    /// <summary>Returns the next batch. It may also refuse claims, which adds to <see cref="News"/>.</summary>
+    public List<LockCommand> TakeCommands()
+    {
+        if (_congested.Count > 0)
+            ReuseAbandonedPlaces();
+        List<LockCommand> commands = [];
+        List<Claim> refused = [];
+        var planned = new Dictionary<string, (int All, int NotReading)>(StringComparer.Ordinal);
+        var needsRoundTrip = Now >= RenewalAt;
+        foreach (var claim in _unsent.TakeWhile(_ => commands.Count < MaxBatch).Select(number => _claims[number]))
+        {
+            if (claim is { Waits: false, WasSent: false, Ticket: { } ticket } && !_tickets.TryPlan(ticket, planned))
+            {
+                // This node's table may lag. Once this batch is applied, the table has every release that preceded the call.
+                if (claim.IsDeferred)
+                    refused.Add(claim);
+                else
+                    claim.IsDeferred = needsRoundTrip = true;
+                continue;
+            }
+
+            var verb = claim.Phase == ClaimPhase.Leaving ? LockVerb.Release : claim.Waits ? LockVerb.Acquire : LockVerb.TryAcquire;
+            commands.Add(new LockCommand(verb, self, Now, _lease, claim.Number, verb == LockVerb.Release ? "" : claim.Name));
+            claim.WasSent = true;
+        }
+
+        commands.ForEach(command => _unsent.Remove(command.Request));
+        refused.ForEach(claim => Forget(claim, ClaimNews.Taken));
+        if (commands.Count == 0 && needsRoundTrip)
+            commands.Add(new LockCommand(LockVerb.Renew, self, Now, _lease));
+        commands.AddRange(_leases.GetExpired(Now).Select(static lease => new LockCommand(LockVerb.Expire, lease.Holder, lease.Renewal)));
+        return commands;
+    }
+
+    private void NoteWastedGrant(Claim claim)
+    {
+        if (_congested.Count < MaxBatch)
+            _congested[claim.Target] = Now + CongestionTime;
+    }
+
+    /// <summary>
+    /// In an overloaded queue, the first waiter is always the one that is just timing out. New callers therefore take over such places. Their
+    /// request repeats the original one, so the table reports a grant again if it has already made one.
+    /// </summary>
+    private void ReuseAbandonedPlaces()
+    {
+        foreach (var claims in _unsent.Select(number => _claims[number]).Where(claim => _congested.GetValueOrDefault(claim.Target) > Now).ToLookup(static claim => claim.Target))
+        {
+            foreach (var (abandoned, heir) in claims.Where(static claim => claim.HasGivenUp).Zip(claims.Where(static claim => claim is { Waits: true, WasSent: false })))
+            {
+                Forget(abandoned, ClaimNews.Released);
+                _claims.Remove(heir.Number);
+                _unsent.Remove(heir.Number);
+                heir.TakePlaceOf(abandoned);
+                _claims.Add(heir.Number, heir);
+                _unsent.Add(heir.Number);
+            }
+        }
+
+        foreach (var (target, _) in _congested.Where(entry => entry.Value <= Now))
+            _congested.Remove(target);
+    }
+}

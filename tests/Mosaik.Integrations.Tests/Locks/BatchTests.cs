@@ -1,0 +1,56 @@
+using Mosaik.DistributedLock.Protocol;
+using Mosaik.Postcard;
+
+namespace Mosaik.Integrations.Tests.Locks;
+
+/// <summary>What a session sends for callers that are refused or give up.</summary>
+public sealed class BatchTests
+{
+    private static readonly TimeSpan Lease = TimeSpan.FromSeconds(10);
+
+    private readonly LockSessionCore _session = new(1, Lease);
+    private readonly LockTableCore _table;
+
+    public BatchTests() => _table = new LockTableCore(_session);
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void An_attempt_is_refused_without_a_ticket_but_never_by_a_stale_table(bool wasReleased)
+    {
+        var ticket = Ticket.For(TicketKind.Permit, "a", 1);
+        _table.Apply(new LockCommand(LockVerb.Acquire, 2, default, Lease, 1, ticket.NameOf(2, 1)), 0);
+        var claim = _session.Open("", waits: false, this, ticket);
+        var barrier = Assert.Single(_session.TakeCommands());
+        Assert.Equal(LockVerb.Renew, barrier.Verb);
+        if (wasReleased)
+            _table.Apply(new LockCommand(LockVerb.Release, 2, default, Lease, 1), 0);
+        _table.Apply(barrier, 0);
+        Commit();
+        Assert.Equal((claim, wasReleased ? ClaimNews.Held : ClaimNews.Taken), Assert.Single(_session.News));
+        Assert.Equal(wasReleased, claim.WasSent);
+    }
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void A_new_caller_overtakes_only_after_a_wasted_grant(bool isWasted)
+    {
+        _table.Apply(new LockCommand(LockVerb.Acquire, 2, default, Lease, 1, "a"), 0);
+        var (first, second) = (_session.Open("a", waits: true, this), _session.Open("a", waits: true, this));
+        Commit();
+        _session.Close(first);
+        var third = _session.Open("a", waits: true, this);
+        if (!isWasted)
+            Commit();
+        _table.Apply(new LockCommand(LockVerb.Release, 2, default, Lease, 1), 0);
+        Commit();
+        Assert.Equal([(first, ClaimNews.Released), (isWasted ? third : second, ClaimNews.Held)], _session.News);
+    }
+
+    [Fact]
+    public void A_snapshot_with_an_appended_field_is_rejected() =>
+        Assert.Throws<PostcardDecodeException>(() => _table.Load([(byte[])[.. _table.Save().Single().Span, 0]]));
+
+    private void Commit()
+    {
+        _session.TakeCommands().ForEach(command => _table.Apply(command, 0));
+        _session.Advance();
+    }
+}
