@@ -82,7 +82,8 @@ internal static class InspectCommand
         if (group.HasRoster)
         {
             if (ConfigEntry.TryRead(entry, group.Safety.RosterSize, out var change) && change is not null)
-                return $"voters{(change.VoterSet.TargetSize is { } size ? $" (target {size})" : "")}: {string.Join(", ", change.VoterSet.Members)}";
+                return $"voters{(change.VoterSet.TargetSize is { } size ? $" (target {size})" : "")}: {string.Join(", ", change.VoterSet.Members)}"
+                    + (change.Level > 1 ? $"; feature level {change.Level}" : "");
             if (entry.SequenceEqual(ConfigEntry.NoOp.Span))
                 return "no-op of a new leader";
             entry = entry[Math.Min(entry.Length, 1)..];

@@ -167,6 +167,7 @@ internal sealed class LockDriver : IAsyncDisposable
                 commands = _session.TakeCommands();
             }
 
+            _signal.Set(); // refused callers need not wait for this batch
             if (commands.Count > 0)
                 await Group.ExecuteManyAsync(commands, UntilApplied, _stop.Token).ConfigureAwait(false);
         }
@@ -227,11 +228,13 @@ internal sealed class LockDriver : IAsyncDisposable
 
     /// <summary>The table as the group sees it. A query tells the number of requests.</summary>
     [WireName("mosaik::locks")]
-    private sealed class Machine(LockDriver driver) : IStateMachine<LockCommand, Unit, int>, ISnapshotable
+    private sealed class Machine(LockDriver driver) : IStateMachine<LockCommand, Unit, int>, ISnapshotable, IResettable, IFeatureLevels<LockCommand>
     {
         private readonly LockTableCore _table = new(driver._session);
 
         public UniqueId Signature { get; } = UniqueId.From("mosaik.net/locks/1");
+
+        public int MaxFeatureLevel => 1;
 
         public IStateSync StateSync { get; } = new SnapshotSync(typeof(Machine)) { RetainedCommands = 10_000 };
 
@@ -245,6 +248,8 @@ internal sealed class LockDriver : IAsyncDisposable
 
             driver._signal.Set();
         }
+
+        public void Reset() => Load([]);
 
         public int Query(Unit query) => _table.Count;
 

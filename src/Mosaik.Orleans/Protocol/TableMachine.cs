@@ -19,7 +19,8 @@ internal enum TableReply
 /// <summary>The table of members of one cluster, as its silos replicate it.</summary>
 /// <param name="capacity">How many rows it keeps; for a new silo the one goes that has been dead for longest.</param>
 [WireName("mosaik::orleans_members")]
-internal sealed class TableMachine(int capacity = TableMachine.Capacity) : IStateMachine<TableCommand, TableQuery, Table, TableReply>, ISnapshotable
+internal sealed class TableMachine(int capacity = TableMachine.Capacity)
+    : IStateMachine<TableCommand, TableQuery, Table, TableReply>, ISnapshotable, IResettable, IFeatureLevels<TableCommand>
 {
     public const int Capacity = 10_000;
 
@@ -30,6 +31,8 @@ internal sealed class TableMachine(int capacity = TableMachine.Capacity) : IStat
     private long _revision;
 
     public UniqueId Signature { get; } = UniqueId.From("mosaik.net/orleans/members/1");
+
+    public int MaxFeatureLevel => 1;
 
     public IStateSync StateSync { get; } = new SnapshotSync(typeof(TableMachine)) { RetainedCommands = 10_000 };
 
@@ -55,6 +58,12 @@ internal sealed class TableMachine(int capacity = TableMachine.Capacity) : IStat
         return TableReply.Done;
     }
 
+    public void Reset()
+    {
+        _rows.Clear();
+        (_version, _revision) = (0, 0);
+    }
+
     public Table Query(TableQuery query) =>
         new(_version, _revision, query.Silo is null ? [.. _rows.Values] : _rows.TryGetValue(query.Silo, out var row) ? [row] : []);
 
@@ -70,7 +79,7 @@ internal sealed class TableMachine(int capacity = TableMachine.Capacity) : IStat
         _rows.Clear();
         foreach (var piece in pieces)
         {
-            (_version, _revision, var rows) = PostcardSerializer.Default.Decode<Table>(piece.Span);
+            (_version, _revision, var rows) = PostcardSerializer.Default.Decode<Table>(piece.Span, PostcardForm.Canonical);
             foreach (var row in rows)
                 _rows.Add(row.Silo, row);
         }

@@ -1,5 +1,7 @@
 using System.Buffers;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 
@@ -8,6 +10,25 @@ namespace Mosaik.Groups;
 // Calls in a group whose members run different releases.
 public partial class Group<TCommand, TQuery, TResult>
 {
+    /// <summary>
+    /// Activates a feature level permanently. Releases that do not support it can then no longer join
+    /// the group or open its directory. Call it before each use of a new feature: it completes synchronously if the level is active.
+    /// </summary>
+    /// <param name="level">The level, which this node's state machine must support.</param>
+    /// <param name="cancellationToken">Cancels the wait. The level may still be activated.</param>
+    /// <exception cref="GroupOfflineException">
+    /// A member does not support the level, or a voter or the leader was missing for 15 seconds. In the latter case the level may still be activated.
+    /// </exception>
+    /// <exception cref="NotSupportedException">The group uses <see cref="Safety.Available"/>, which always has level 1.</exception>
+    internal async ValueTask ActivateFeatureLevelAsync(int level, CancellationToken cancellationToken = default)
+    {
+        ThrowIfDisposed();
+        ArgumentOutOfRangeException.ThrowIfLessThan(level, 1);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(level, _instance.Machine.MaxLevel);
+        if (level > Math.Max(1, Status.Core.ActiveLevel))
+            await RequestLevelAsync(level, cancellationToken).ConfigureAwait(false);
+    }
+
     /// <summary>The layout that covers the releases of all bonded members; null if none has sent one, or if they are incompatible.</summary>
     internal async ValueTask<Layout?> GetPeerLayoutAsync()
     {
@@ -34,6 +55,39 @@ public partial class Group<TCommand, TQuery, TResult>
         }
 
         return null;
+    }
+
+    private async Task RequestLevelAsync(int level, CancellationToken cancellationToken)
+    {
+        if (Options.Safety == Safety.Available)
+            throw new NotSupportedException($"The group {Id:N} cannot activate feature level {level} without a quorum. Set Replicas, or use Safety.Majority.");
+        var deadline = _groups.Context.Now + RetrySettings.DefaultTimeout;
+        LevelObstacle? obstacle = null;
+        while (_groups.Context.Now < deadline)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            await Loop.AskAsync(() => (obstacle = _driver.RequestLevel(level)) is null).ConfigureAwait(false);
+
+            // A node that is still catching up may find the level active, although an older member is connected to it.
+            if (obstacle is { NeedsUpgrade: true } && IsOnline)
+                break;
+            try
+            {
+                await GroupCondition.On(When.Status, status => status.Core.ActiveLevel >= level)
+                    .WaitAsync(Options.Consensus.HeartbeatInterval, cancellationToken).ConfigureAwait(false);
+                return;
+            }
+            catch (TimeoutException)
+            {
+                // The leader drops a request that it cannot carry out immediately, so the request is repeated.
+            }
+        }
+
+        var (reason, detail) = IsOnline
+            ? (OfflineReason.UpgradePending, obstacle?.Reason ?? $"the leader has not activated feature level {level}; it may be connected to an older member")
+            : (OfflineReason.NoLeader, MissingVoters);
+        if (Status.Core.ActiveLevel < level)
+            throw new GroupOfflineException<TCommand>(Id, [], OfflineOutcome.NotSubmitted, reason, null, detail);
     }
 
     private MosaikDecodeException? FindQueryConflict() => Leader is { } leader && _driver.Context.Layouts?.Members.FindQueryConflict(leader) is { } conflict

@@ -390,7 +390,7 @@ public sealed class NetworkGroups
         adapter.Watch = context.ApplyWatch;
         var log = options.LogStore ?? new InMemoryLogStore();
         var data = options.IsStored == false ? null : Context.Data;
-        var settings = SettingsOf(context, sync as LogReplaySync) with { IsDurable = data is not null && context.CountsVoters };
+        var settings = SettingsOf(context, sync as LogReplaySync) with { IsDurable = data is not null && context.CountsVoters, MaxLevel = adapter.MaxLevel };
         var driver = new GroupDriver(context, new CoreParts(settings, log, adapter, scheme), listing, data, OnFailed);
         adapter.Traces = driver.Traces;
         return new GroupInstance<TCommand, TQuery, TResult>(driver, listing, options, adapter);

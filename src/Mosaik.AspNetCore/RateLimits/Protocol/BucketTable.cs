@@ -22,7 +22,8 @@ internal sealed partial record SavedBuckets(KeyValuePair<BucketKey, Bucket>[] Bu
 /// <summary>The state machine of all rate limits: the buckets that are not full. A query tells their number.</summary>
 /// <param name="capacity">The most that it keeps; beyond that the one is forgotten that would have been full first.</param>
 [WireName("mosaik::rate_limits")]
-internal sealed class BucketTable(int capacity = BucketTable.Capacity) : IStateMachine<Take, Unit, int, Decision>, ISnapshotable
+internal sealed class BucketTable(int capacity = BucketTable.Capacity)
+    : IStateMachine<Take, Unit, int, Decision>, ISnapshotable, IFeatureLevels<Take>
 {
     public const int Capacity = 250_000;
 
@@ -34,6 +35,8 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity) : IStateM
     private readonly PriorityQueue<BucketKey, (long End, ulong High, ulong Low)> _ends = new();
 
     public UniqueId Signature { get; } = UniqueId.From("mosaik.net/rate-limits/1");
+
+    public int MaxFeatureLevel => 1;
 
     public IStateSync StateSync { get; } = new SnapshotSync(typeof(BucketTable)) { RetainedCommands = 20_000 };
 
@@ -70,7 +73,7 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity) : IStateM
     {
         _buckets.Clear();
         _ends.Clear();
-        foreach (var (key, bucket) in pieces.SelectMany(static piece => PostcardSerializer.Default.Decode<SavedBuckets>(piece.Span).Buckets))
+        foreach (var (key, bucket) in pieces.SelectMany(static piece => PostcardSerializer.Default.Decode<SavedBuckets>(piece.Span, PostcardForm.Canonical).Buckets))
         {
             _buckets.Add(key, bucket);
             Enqueue(key, bucket.End);

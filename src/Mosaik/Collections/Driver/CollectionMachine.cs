@@ -13,10 +13,12 @@ namespace Mosaik.Collections.Driver;
 [WireName("mosaik::collections::Machine")]
 internal sealed class CollectionMachine(
     UniqueId signature, CollectionSync sync, Replica replica, bool requiresExtendedPeers, Func<LeadershipPreference> preference)
-    : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable, IHousekeeping
+    : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable, IHousekeeping, IFeatureLevels<byte[]>
 {
     /// <inheritdoc/>
     public UniqueId Signature => signature;
+
+    public int MaxFeatureLevel => 1;
 
     /// <inheritdoc/>
     public IStateSync StateSync => sync;

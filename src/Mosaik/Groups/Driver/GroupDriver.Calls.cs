@@ -1,4 +1,5 @@
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
@@ -27,6 +28,9 @@ internal sealed partial class GroupDriver
     }
 
     public void Submit(CommandCall call) => _calls.Submit(call, _batches.Filling);
+
+    /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestLevel"/>
+    public LevelObstacle? RequestLevel(int level) => IsStalled || _context.IsSuspended ? null : _core.RequestLevel(level, _context.Now, _batches.Filling);
 
     /// <summary>Starts a strong query.</summary>
     public void Ask(StrongQueryCall call)

@@ -212,7 +212,7 @@ internal sealed partial class GroupDriver : IBondObserver
             Journal?.Persist(_batches.Filling.Write);
             EndMemberStep();
             _isHeld = Journal?.MustSync == true;
-            return _isHeld ? null : _batches.HandOver(_membership.Publish(_core));
+            return _isHeld ? null : _batches.HandOver(_bonds.WithLevelRefusal(_membership.Publish(_core)));
         }
         finally
         {

@@ -7,6 +7,7 @@ using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Networking;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 
@@ -32,7 +33,9 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         _use = MachineUse.Of(machine);
         _factory = factory;
         Format = MachineFormat.Of(machine, format);
-        Commands = machine.CommandCodec ?? MachineFormat.CodecOf<TCommand>(Format);
+        Commands = machine.CommandCodec ?? (machine is IFeatureLevels<TCommand> && Format.IsPostcard
+            ? new PostcardDatumCodec<TCommand> { Form = PostcardForm.Canonical }
+            : MachineFormat.CodecOf<TCommand>(Format));
         Queries = machine.QueryCodec ?? MachineFormat.CodecOf<TQuery>(Format);
         Results = machine.ResultCodec ?? MachineFormat.CodecOf<TResult>(Format);
     }
@@ -45,6 +48,9 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     public IDatumCodec<TQuery> Queries { get; }
 
     public IDatumCodec<TResult> Results { get; }
+
+    /// <inheritdoc cref="RaftSettings.MaxLevel"/>
+    public int MaxLevel => (Machine as IFeatureLevels<TCommand>)?.MaxFeatureLevel ?? 1;
 
     /// <summary>The id of the group that the state machine belongs to.</summary>
     public GroupId GroupId => _context?.GroupId ?? default;
@@ -207,6 +213,10 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     }
 
     /// <inheritdoc/>
+    public int LevelOf(ReadOnlySpan<byte> command) =>
+        Machine is IFeatureLevels<TCommand> levels && TryDecode(command, out _, out var decoded) ? levels.GetFeatureLevel(decoded) : 1;
+
+    /// <inheritdoc/>
     public ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => Time is null ? commands : Time.Stamp(commands);
 
     /// <inheritdoc/>
@@ -315,7 +325,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         if (first == end)
             return;
         Watch?.Begin(_batch[first]?.GetType() ?? typeof(TCommand), end - first);
-        var start = new ApplyContext(GroupId, _context?.NetworkId ?? default, context.Committed, context.Term, context.LogPosition);
+        var start = new ApplyContext(GroupId, _context?.NetworkId ?? default, context.Committed, context.Term, context.LogPosition) { FeatureLevel = context.Level };
         if (Time is not null)
             start = start with { Time = Time.Current };
         Apply(_batch.AsSpan(first, end - first), entries[first..end], first, start.After(first));

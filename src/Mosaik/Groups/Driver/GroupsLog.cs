@@ -148,6 +148,19 @@ internal static partial class GroupsLog
         "Group {Group:N} could not write its file 'voters'. After a restart, this node may not know the names of missing voters.")]
     public static partial void VotersNotRecorded(ILogger logger, Exception error, GroupId group);
 
+    [LoggerMessage(4320, LogLevel.Information,
+        "Group {Group:N}: feature level {FeatureLevel} was activated at log index {Index}. Releases that do not support it can no longer join " +
+        "the group or open its directory.")]
+    public static partial void LevelActivated(ILogger logger, GroupId group, int featureLevel, LogIndex index);
+
+    [LoggerMessage(4321, LogLevel.Warning,
+        "Group {Group:N}: refused {Peer:N}, because feature level {Active} is active and the peer's release supports only level {Supported}. " +
+        "Update the peer.")]
+    public static partial void MemberBelowLevel(ILogger logger, GroupId group, PeerId peer, int active, int supported);
+
+    [LoggerMessage(4322, LogLevel.Error, "Group {Group:N} is offline on this node, because {Reason}.")]
+    public static partial void LevelUnsupported(ILogger logger, GroupId group, string reason);
+
     [LoggerMessage(4232, LogLevel.Warning,
         "Group {Group:N}: this voter leaves after {Time} without having been replaced. The group loses its quorum if more voters stop. " +
         "Stop replicas only when their replacements are ready, or raise ShutdownTimeout.")]

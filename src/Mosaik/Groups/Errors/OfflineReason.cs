@@ -46,7 +46,7 @@ public enum OfflineReason
 
     /// <summary>
     /// A command uses a property, an enum value, a union case or an integer range that the release of another member does not know. The same
-    /// call succeeds once all members have been upgraded.
+    /// call succeeds once all members have been upgraded. It is also the reason when a feature level is not active, or cannot be activated yet.
     /// </summary>
     UpgradePending,
 

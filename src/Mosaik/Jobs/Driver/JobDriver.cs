@@ -219,9 +219,12 @@ internal sealed partial class JobDriver : IAsyncDisposable
 
     /// <summary>The state machine. Status reports show its name.</summary>
     [WireName(QueueIdentity.MachineName)]
-    private sealed class WorkQueue(JobDriver driver) : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping
+    private sealed class WorkQueue(JobDriver driver)
+        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, IFeatureLevels<JobCommand>
     {
         public UniqueId Signature => driver.Identity.Signature;
+
+        public int MaxFeatureLevel => 1;
 
         public IStateSync StateSync => QueueIdentity.Sync;
 

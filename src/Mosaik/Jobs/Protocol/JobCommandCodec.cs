@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Jobs.Protocol;
@@ -7,7 +8,7 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>Postcard with a check of the bounds, so that the leader rejects a command that the state machine could not apply.</summary>
 internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
 {
-    private readonly PostcardDatumCodec<JobCommand> _postcard = new();
+    private readonly PostcardDatumCodec<JobCommand> _postcard = new() { Form = PostcardForm.Canonical };
 
     public static JobCommandCodec Instance { get; } = new();
 

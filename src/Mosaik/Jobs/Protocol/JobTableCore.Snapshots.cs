@@ -35,7 +35,7 @@ internal sealed partial class JobTableCore
         for (var read = LoadSessions(pieces); read > 0; read--)
             pieces.Dequeue();
         while (pieces.TryDequeue(out var bytes))
-            Load(PostcardSerializer.Default.Decode<SavedPiece>(bytes.Span));
+            Load(PostcardSerializer.Default.Decode<SavedPiece>(bytes.Span, PostcardForm.Canonical));
         return this;
     }
 

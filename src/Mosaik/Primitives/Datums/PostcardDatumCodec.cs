@@ -22,6 +22,9 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
     /// <summary>The converter of the type.</summary>
     public PostcardConverter<T> Converter => _converter;
 
+    /// <summary>How strictly it decodes. The default accepts the appended members of other releases.</summary>
+    public PostcardForm Form { get; init; } = PostcardForm.Delimited;
+
     /// <inheritdoc/>
     public Layout Layout => field ??= Layout.Of(("datum", LayoutUse.Message, _converter));
 
@@ -30,14 +33,14 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
 
     /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum) =>
-        _converter.TryDecode(payload, out datum, PostcardForm.Delimited).IsSuccess;
+        _converter.TryDecode(payload, out datum, Form).IsSuccess;
 
     /// <summary>Why a payload is not accepted.</summary>
     internal string Explain(ReadOnlySpan<byte> payload)
     {
         try
         {
-            _converter.Decode(payload, PostcardForm.Delimited);
+            _converter.Decode(payload, Form);
             return "decoding failed once but succeeded on a second attempt.";
         }
         catch (PostcardDecodeException error)

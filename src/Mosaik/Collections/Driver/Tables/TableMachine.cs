@@ -8,9 +8,12 @@ namespace Mosaik.Collections.Driver.Tables;
 
 /// <summary>A table as the state machine of a group. Callers find their outcomes in the session table, so the replies are unused.</summary>
 [WireName("mosaik::collections::Table")]
-internal sealed class TableMachine(UniqueId signature, TableDriver driver) : IStateMachine<byte[], Unit, Unit, bool>, ISnapshotable, IResettable, IHousekeeping
+internal sealed class TableMachine(UniqueId signature, TableDriver driver)
+    : IStateMachine<byte[], Unit, Unit, bool>, ISnapshotable, IResettable, IHousekeeping, IFeatureLevels<byte[]>
 {
     public UniqueId Signature => signature;
+
+    public int MaxFeatureLevel => 1;
 
     public IStateSync StateSync { get; } = CollectionKind.TableSync with { RetainedCommands = driver.Limits.RetainedCommands };
 

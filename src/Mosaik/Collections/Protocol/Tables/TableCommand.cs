@@ -16,7 +16,7 @@ internal abstract partial record TableCommand
 {
     /// <summary>Decodes a command, or returns null if it is malformed or exceeds a limit.</summary>
     public static TableCommand? Decode(ReadOnlySpan<byte> bytes) =>
-        PostcardSerializer.Default.TryDecode<TableCommand>(bytes, out var command).IsSuccess && command switch
+        PostcardSerializer.Default.TryDecode<TableCommand>(bytes, out var command, PostcardForm.Canonical).IsSuccess && command switch
         {
             Batch batch => batch.Number.Session != 0 && batch.Proposals.Length <= TableLimits.BatchProposals
                 && Array.TrueForAll(batch.Proposals, static proposal => proposal.IsValid()),

@@ -26,9 +26,10 @@ internal sealed partial class TableCore
         {
             for (var read = Sessions.Load([.. pieces]); read > 0; read--)
                 pieces.Dequeue();
-            var header = PostcardSerializer.Default.Decode<SavedTable>(pieces.TryDequeue(out var first) ? first.Span : []);
+            var header = PostcardSerializer.Default.Decode<SavedTable>(pieces.TryDequeue(out var first) ? first.Span : [], PostcardForm.Canonical);
             (Revision, _horizon, Time, _epochs) = (header.Revision, header.Horizon, header.Time, [.. header.Epochs]);
-            foreach (var row in Enumerable.Range(0, pieces.Count).SelectMany(_ => PostcardSerializer.Default.Decode<SavedRows>(pieces.Dequeue().Span).Rows))
+            foreach (var row in Enumerable.Range(0, pieces.Count)
+                .SelectMany(_ => PostcardSerializer.Default.Decode<SavedRows>(pieces.Dequeue().Span, PostcardForm.Canonical).Rows))
             {
                 Require(row.Kind != TableChangeKind.Reset && row.Revision > 0 && row.Revision <= Revision
                     && new RowWrite(WriteKind.Set, row.SortKey, row.Content, LifetimeKind.Until, row.ExpiresAt).IsValid());

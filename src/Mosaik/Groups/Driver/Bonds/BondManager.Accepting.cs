@@ -49,6 +49,13 @@ internal sealed partial class BondManager
             return CloseCode.GroupNotAllowed;
         if (offer.Link.Connection.CloseInfo is not null)
             return CloseCode.Cancelled; // it left while it was being judged
+        if (!AdmitsLevel(peer, extension))
+        {
+            // A version without feature levels would mistake the explanation for an admission.
+            offer.Explanation = extension?.Profile.Levels is null ? null : EncodeEnd(offer.Link, []);
+            return CloseCode.GroupNotAllowed;
+        }
+
         if (!AdmitsTypes(offer.Caller, extension))
         {
             offer.Explanation = EncodeEnd(offer.Link, []);

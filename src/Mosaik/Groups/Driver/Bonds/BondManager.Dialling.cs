@@ -171,7 +171,8 @@ internal sealed partial class BondManager
     {
         var number = ++_lastBond;
         var entry = _context.Discovery.Catalog.GetSigned(dial.Peer) ?? _evidence.GetValueOrDefault(dial.Peer)?.Entry;
-        var isIncompatible = entry is not null && _table.IsCurrentDial(dial.Peer, dial.Number) && !AdmitsTypes(entry, end.Extension);
+        var isIncompatible = entry is not null && _table.IsCurrentDial(dial.Peer, dial.Number)
+            && !(AdmitsLevel(dial.Peer, end.Extension) && AdmitsTypes(entry, end.Extension));
         if (isIncompatible)
             _table.OnDialFailed(dial.Peer, dial.Number, isRefused: true, _context.Now);
         var isWanted = !_stopped && entry is not null

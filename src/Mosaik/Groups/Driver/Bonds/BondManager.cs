@@ -108,6 +108,7 @@ internal sealed partial class BondManager : IBondOwner
     {
         CheckIdentity();
         CheckExpirations();
+        CheckLevels();
         _table.Advance(_context.Now);
         CarryOut();
         CheckRoom();

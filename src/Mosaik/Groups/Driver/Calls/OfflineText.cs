@@ -25,7 +25,8 @@ internal static class OfflineText
             + "leave the group and rejoin with a factory or an IResettable state machine",
         OfflineReason.TooLarge => "the commands exceed the 64 MiB limit of a message to the leader; submit fewer "
             + "commands per call",
-        OfflineReason.UpgradePending => "not all members run a release that can read the command; finish the upgrade first",
+        OfflineReason.UpgradePending => "not all members run a release that can read the command, or its feature level is not active; "
+            + "finish the upgrade first",
         OfflineReason.MigrationPending => "the migration of the collection is not complete",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, null),
     };

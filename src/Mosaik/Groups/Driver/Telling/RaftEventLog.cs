@@ -55,6 +55,9 @@ internal sealed class RaftEventLog(GroupContext context)
             case RaftEvent.WaitsForKnownPeers e:
                 StorageLog.WaitsForKnownPeers(logger, group, context.Options.RejoinTimeout, e.Missing.Select(static p => p.ToString("N", null)));
                 break;
+            case RaftEvent.LevelActivated e:
+                GroupsLog.LevelActivated(logger, group, e.Level, e.Index);
+                break;
             case RaftEvent.Resized e:
                 GroupsLog.Resized(logger, group, e.Voters, e.Index);
                 break;

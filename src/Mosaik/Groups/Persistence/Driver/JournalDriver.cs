@@ -263,7 +263,7 @@ internal sealed class JournalDriver
 
         var record = _context.Layouts?.RecordAtOpen(disk);
         var about = _context.About with { ConvertedFrom = seed?.ToString(null, null), Layout = record?.Text };
-        var folder = new GroupFolder(disk, _id, about, settings.Voters);
+        var folder = new GroupFolder(disk, _id, about, settings.Voters) { MaxLevel = settings.MaxLevel };
         _folder = folder;
         _recorder = new GroupFileRecorder(_context, _jobs, folder, record);
         if (Replaces is { } yield)

@@ -15,6 +15,9 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
 {
     private GroupFile _about = about;
 
+    /// <summary>The highest feature level that may be opened. Tools that apply no commands can open every level.</summary>
+    public int MaxLevel { get; init; } = int.MaxValue;
+
     /// <summary>Replays the journal. An empty directory gets a new journal with a new incarnation.</summary>
     /// <param name="log">Receives the entries.</param>
     /// <param name="mayQuarantine">Whether a corrupted journal may be quarantined and replaced, because other members may have its data.</param>
@@ -54,16 +57,16 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
     /// <param name="journal">The journal of a stopped member. It must contain entries.</param>
     /// <param name="self">The member's peer id.</param>
     public static void Recover(OpenedJournal journal, PeerId self) =>
-        Recover(journal.Files, journal.Log.Last.Index, journal.HardState.Term, self, TargetSizeOf(journal));
+        Recover(journal.Files, journal.Log.Last.Index, journal.HardState.Term, self, LastSizedEntryOf(journal));
 
     /// <summary>Appends and commits the recovery configuration entry, given the journal's last index and current term.</summary>
-    public static void Recover(JournalFiles files, LogIndex last, Term current, PeerId self, int? targetSize = null)
+    public static void Recover(JournalFiles files, LogIndex last, Term current, PeerId self, ConfigEntry? previous = null)
     {
         if (last.IsZero)
             throw new InvalidOperationException("This member has no data for the group.");
         var (member, term) = (new GroupMember(self, files.Incarnation), RaftCore.RecoveryTermAfter(current));
         var (index, batch) = (last.Next, new JournalBatch());
-        batch.Append(index, term, ConfigEntry.Recovery(member, targetSize).Encode());
+        batch.Append(index, term, ConfigEntry.Recovery(member, previous).Encode());
         files.Write(batch, term, member, index);
         files.Write(new JournalBatch(), term, member, index);
     }
@@ -99,15 +102,16 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
         (_about with { Condition = GroupFile.Read(disk)?.Condition ?? FolderCondition.Whole }).Write(disk);
     }
 
-    private static int? TargetSizeOf(OpenedJournal journal)
+    /// <summary>The last configuration entry. It may be null if that entry has neither a target size nor a feature level.</summary>
+    private static ConfigEntry? LastSizedEntryOf(OpenedJournal journal)
     {
         for (var index = journal.Log.Last.Index; journal.Log.TryGet(index, out var entry); index = index.Previous)
         {
             if (ConfigEntry.IsConfigEntry(entry.Bytes.Span))
-                return ConfigEntry.TargetSizeOf(entry.Bytes.Span);
+                return ConfigEntry.TryRead(entry.Bytes.Span, 0, out var sized) ? sized : null;
         }
 
-        return journal.VoterSet?.Entry.VoterSet.TargetSize;
+        return journal.VoterSet?.Entry;
     }
 
     private OpenedJournal Renew(string damage, ILogStore log, RandomSource random, SegmentSizes sizes)
@@ -128,15 +132,18 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
                 throw new JournalDamagedException("all log segments are missing");
             if (isNew)
                 files.Write(new JournalBatch(), Term.Zero, null, LogIndex.Zero);
-            if (_about with { Condition = condition } is var wanted && wanted != found)
-                wanted.Write(disk);
-            return new OpenedJournal(files, log, restored, restored.HardState)
+            var journal = new OpenedJournal(files, log, restored, restored.HardState)
             {
                 VoterSet = RosterOf(restored),
                 IsRenewed = condition == FolderCondition.Renewed,
                 IsNew = isNew,
                 History = _about.History,
             };
+            if (voters > 0 && LastSizedEntryOf(journal) is { } last && last.Level > MaxLevel)
+                throw new JournalFormatException(last.Level, MaxLevel);
+            if (_about with { Condition = condition } is var wanted && wanted != found)
+                wanted.Write(disk);
+            return journal;
         }
         catch
         {

@@ -22,7 +22,7 @@ internal sealed partial class JournalBatch
 
     private static bool TryReadRecord(Kind kind, ref PostcardReader reader, IJournalReader target)
     {
-        if (kind == Kind.Resized)
+        if (kind is Kind.Resized or Kind.FeatureLevel)
             return true;
         if (kind == Kind.KnownPeers)
             return TryReadKnownPeers(ref reader, target);

@@ -32,6 +32,7 @@ internal sealed partial class JournalBatch
         KnownPeers = 5,
         Watermarks = 6,
         Resized = 7,
+        FeatureLevel = 8,
     }
 
     /// <summary>Whether entries begin with their <see cref="EntryKind"/>, as in Majority.</summary>
@@ -97,6 +98,15 @@ internal sealed partial class JournalBatch
         // An earlier release cannot read the configuration entry of a resized group. This record makes it report a newer format.
         if (HasEntryKinds && ConfigEntry.IsSized(bytes.Span))
             _records.Add(new Record(Kind.Resized, default, default, 0));
+        if (HasEntryKinds)
+            MarkLevel(ConfigEntry.LevelOf(bytes.Span));
+    }
+
+    /// <summary>Makes releases without feature levels report a newer format if the level is above 1.</summary>
+    public void MarkLevel(int level)
+    {
+        if (level > 1)
+            _records.Add(new Record(Kind.FeatureLevel, default, default, 0));
     }
 
     /// <inheritdoc cref="IJournalReader.Truncate"/>
@@ -147,7 +157,7 @@ internal sealed partial class JournalBatch
         foreach (ref readonly var record in CollectionsMarshal.AsSpan(_records))
         {
             writer.WriteByte((byte)record.Kind);
-            if (record.Kind == Kind.Resized)
+            if (record.Kind is Kind.Resized or Kind.FeatureLevel)
                 continue;
             if (record.Kind == Kind.Lineage)
             {

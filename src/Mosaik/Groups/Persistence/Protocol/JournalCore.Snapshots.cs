@@ -71,6 +71,7 @@ internal sealed partial class JournalCore
         if (_pending.NeedsSnapshot)
             suffix.Truncate(LogIndex.One);
         suffix.StartAfterSnapshot(cursor);
+        suffix.MarkLevel(_applied.VoterSet?.Entry.Level ?? 1);
         suffix.Append(_log, after: cursor.Index, _log.Last.Index);
         return _machine is null
             ? new SnapshotSaver(_applied with { VoterSet = null }, new EntrySnapshot(_log, cursor.Index), suffix)

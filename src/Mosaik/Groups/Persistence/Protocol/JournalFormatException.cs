@@ -9,6 +9,11 @@ internal sealed class JournalFormatException : IOException
     {
     }
 
+    public JournalFormatException(int level, int maxLevel)
+        : base($"A newer release has activated feature level {level} in it; this release supports level {maxLevel}.")
+    {
+    }
+
     public JournalFormatException(string place)
         : base($"A newer version of Mosaik wrote data in {place} that this version cannot read.")
     {

@@ -53,6 +53,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private const uint NameType = 9;
     private const uint LayoutsType = 6;
     private const uint HistoryType = 7;
+    private const uint LevelsType = 8;
     private const int MaxZoneBytes = 256;
     private const int LongestTlvs = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes;
 
@@ -147,6 +148,12 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
             BinaryPrimitives.WriteInt32LittleEndian(tlvs.Take(sizeof(int)), voters);
         }
 
+        if (profile.Levels is var (max, active))
+        {
+            tlvs.WriteUInt32(LevelsType);
+            tlvs.WriteBytes([(byte)max, (byte)active]);
+        }
+
         if (profile.Zone is { } zone)
         {
             tlvs.WriteUInt32(ZoneType);
@@ -191,6 +198,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
                 case NameType when Encoding.UTF8.GetString(value) is var name && RecentNames.IsName(name):
                     profile = profile with { Name = name };
                     break;
+                case LevelsType when value is [var max, > 0 and var active, ..] && active <= max:
+                    profile = profile with { Levels = (max, active) };
+                    break;
                 case ZoneType when value.Length <= MaxZoneBytes && Utf8.IsValid(value):
                     profile = profile with { Zone = Encoding.UTF8.GetString(value) };
                     break;
@@ -200,7 +210,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
                 case HistoryType when HistoryClaim.Decode(value) is { } claim:
                     history = claim;
                     break;
-                case RoleType or IncarnationType or DesiredVotersType or ZoneType or HistoryType:
+                case RoleType or IncarnationType or DesiredVotersType or ZoneType or HistoryType or LevelsType:
                     return false;
             }
         }

@@ -132,7 +132,8 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
 
     // An abandoned call in doubt stays: if it ended as unknown, the calls before it could not be retried.
     private static bool IsFutile(RetriedCall call) =>
-        (call.IsAbandoned && call.Phase != RetryPhase.InDoubt) || call.Failure.Reason is OfflineReason.Diverged or OfflineReason.TooLarge;
+        (call.IsAbandoned && call.Phase != RetryPhase.InDoubt)
+        || call.Failure.Reason is OfflineReason.Diverged or OfflineReason.TooLarge or OfflineReason.UpgradePending;
 
     private void Send(RetriedCall call, TimeSpan now, RaftEffects effects)
     {

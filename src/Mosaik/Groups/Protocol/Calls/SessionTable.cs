@@ -67,7 +67,7 @@ internal sealed class SessionTable(int capacity = 4096)
         _sessions.Clear();
         for (var i = 0; i < pieces.Count; i++)
         {
-            (_position, _evicted, var entries, var isLast) = PostcardSerializer.Default.Decode<SavedSessions>(pieces[i].Span);
+            (_position, _evicted, var entries, var isLast) = PostcardSerializer.Default.Decode<SavedSessions>(pieces[i].Span, PostcardForm.Canonical);
             foreach (var entry in entries)
                 _sessions[entry.Session] = entry;
             if (isLast)

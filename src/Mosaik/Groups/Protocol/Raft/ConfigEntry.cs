@@ -18,19 +18,26 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     // on its own disk, and count quorums by an outdated voter set.
     private const byte SizedOperation = 2;
 
+    // This operation has a feature level, followed by a complete entry of a resized group.
+    private const byte LevelOperation = 3;
+    private const int LevelPrefixBytes = 3;
+
     private static readonly ReadOnlyMemory<byte> NoOpEntry = new byte[] { (byte)EntryKind.NoOp };
 
     public static ReadOnlyMemory<byte> NoOp => NoOpEntry;
 
+    /// <summary>The feature level from this entry onward. Every later entry repeats it, so that snapshots contain it.</summary>
+    public int Level { get; init; } = 1;
+
     /// <summary>Creates the entry that makes one survivor the only voter after a permanent loss of quorum. Only an operator writes it.</summary>
-    public static ConfigEntry Recovery(GroupMember survivor, int? targetSize = null) =>
-        new(ConfigChangeKind.Rebuild, survivor, new VoterSet([survivor], targetSize));
+    public static ConfigEntry Recovery(GroupMember survivor, ConfigEntry? previous = null) =>
+        new(ConfigChangeKind.Rebuild, survivor, new VoterSet([survivor], previous?.VoterSet.TargetSize)) { Level = previous?.Level ?? 1 };
 
     /// <summary>Whether an entry is a configuration entry of a resized group, which earlier versions cannot read.</summary>
     public static bool IsSized(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, SizedOperation, ..];
 
-    /// <summary>The target size that an entry carries; null if it carries none.</summary>
-    public static int? TargetSizeOf(ReadOnlySpan<byte> entry) => IsSized(entry) && TryRead(entry, 0, out var read) ? read?.VoterSet.TargetSize : null;
+    /// <summary>The feature level that an entry carries; 1 if it carries none.</summary>
+    public static int LevelOf(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, LevelOperation, > 1 and var level, ..] ? level : 1;
 
     /// <summary>Adds commands, each prefixed with its kind byte. They share buffers, because a call may have many small commands.</summary>
     public static void AddCommands(ReadOnlySpan<ReadOnlyMemory<byte>> commands, List<ReadOnlyMemory<byte>> entries)
@@ -83,8 +90,10 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
 
     public ReadOnlyMemory<byte> Encode()
     {
-        var room = new byte[3 + GroupMember.Length + 10 + (VoterSet.Count * GroupMember.Length)];
+        var room = new byte[LevelPrefixBytes + 3 + GroupMember.Length + 10 + (VoterSet.Count * GroupMember.Length)];
         var writer = new PostcardWriter(room);
+        if (Level > 1)
+            writer.WriteRaw([(byte)EntryKind.ConfigChange, LevelOperation, (byte)Level]);
         if (VoterSet.TargetSize is { } size)
         {
             writer.WriteRaw([(byte)EntryKind.ConfigChange, SizedOperation, (byte)Change]);
@@ -117,9 +126,15 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     public static bool TryRead(ReadOnlySpan<byte> entry, int voters, out ConfigEntry? value)
     {
         value = null;
+        var level = LevelOf(entry);
+        entry = level > 1 ? entry[LevelPrefixBytes..] : entry;
+        if (level > 1 && !IsSized(entry))
+            return false;
         var reader = new PostcardReader(entry, PostcardForm.Canonical);
         int? size = null;
         if (!(IsSized(entry) ? TryReadSizedHead(ref reader, out var change, out var subject, out size) : TryReadHead(ref reader, out change, out subject)))
+            return false;
+        if (change == ConfigChangeKind.Activate && level == 1)
             return false;
         var expected = change == ConfigChangeKind.Add ? voters + 1 : voters;
         if (!reader.TryReadCount(GroupMember.Length, out var count)
@@ -136,7 +151,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         if (!reader.IsAtEnd || (change != ConfigChangeKind.Bootstrap
             && roster.Contains(subject) != (change != ConfigChangeKind.Remove)))
             return false;
-        value = new ConfigEntry(change, subject, roster);
+        value = new ConfigEntry(change, subject, roster) { Level = level };
         return true;
     }
 
@@ -145,7 +160,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     {
         ConfigChangeKind.Bootstrap => before is null,
         ConfigChangeKind.Rebuild when VoterSet.Count == 1 => true, // also the first voter set of a group that had none before
-        ConfigChangeKind.Resize => before is not null && before.IsSameAs(VoterSet),
+        ConfigChangeKind.Resize or ConfigChangeKind.Activate => before is not null && before.IsSameAs(VoterSet),
         _ when before?.TargetSize != VoterSet.TargetSize => false,
         ConfigChangeKind.Add or ConfigChangeKind.Rebuild => before is not null && before.Count == VoterSet.Count - 1 && before.With(Subject).IsSameAs(VoterSet),
         _ => before is not null && before.Count == VoterSet.Count + 1 && before.Without(Subject).IsSameAs(VoterSet),
@@ -176,7 +191,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         if (!reader.TryReadRaw(3, out var head) || !GroupMember.TryRead(ref reader, out subject) || !reader.TryReadUInt32(out var target))
             return false;
         (change, size) = ((ConfigChangeKind)head[2], (int)target);
-        return change is >= ConfigChangeKind.Add and <= ConfigChangeKind.Resize && target is > 0 and < int.MaxValue;
+        return change is >= ConfigChangeKind.Add and <= ConfigChangeKind.Activate && target is > 0 and < int.MaxValue;
     }
 }
 
@@ -197,4 +212,7 @@ internal enum ConfigChangeKind
 
     /// <summary>Changes only the target size. The subject is the leader that decided it.</summary>
     Resize = 4,
+
+    /// <summary>Raises the feature level. The subject is the leader that decided it.</summary>
+    Activate = 5,
 }

@@ -29,11 +29,16 @@ internal sealed class ConfigLog
     /// <inheritdoc cref="Reduction.Quorum"/>
     public int Quorum => Last?.Quorum() ?? 0;
 
+    /// <summary>The feature level of the last configuration entry, committed or not.</summary>
+    public int Level => Last?.Level ?? 1;
+
     /// <summary>Records an appended configuration entry. Returns false if it may not follow the current voter set.</summary>
     public bool TryAppend(ulong index, ConfigEntry entry)
     {
         // Only the first entry of the log can be the bootstrap entry.
         if (!entry.Follows(Current) || (entry.Change == ConfigChangeKind.Bootstrap && index != 1))
+            return false;
+        if (entry.Change == ConfigChangeKind.Activate ? entry.Level <= Level : entry.Level != Level)
             return false;
         _entries.Add((index, entry));
         return true;

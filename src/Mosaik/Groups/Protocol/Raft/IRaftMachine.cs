@@ -43,4 +43,7 @@ internal interface IRaftMachine
 
     /// <summary>Whether a command from another member may be appended. The check must be cheap and must not throw.</summary>
     bool IsWellFormed(ReadOnlySpan<byte> command);
+
+    /// <summary>The feature level that a command needs.</summary>
+    int LevelOf(ReadOnlySpan<byte> command) => 1;
 }

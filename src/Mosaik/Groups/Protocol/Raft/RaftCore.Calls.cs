@@ -50,6 +50,8 @@ internal sealed partial class RaftCore
             effects.Commands.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
         else if (_election is not null)
             _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Candidate);
+        else if (!_log.FitsLevel(commands, _log.ActiveLevel))
+            _step.Fail(token, OfflineOutcome.NotSubmitted, Online ? OfflineReason.UpgradePending : OfflineReason.NoLeader);
         else if (IsMinority || !_provider.TryPrepare(commands[0]))
             _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
         else if (_leading is { } leading)
@@ -93,6 +95,33 @@ internal sealed partial class RaftCore
         Leave();
     }
 
+    /// <summary>
+    /// Asks the leader to activate a feature level, unless this node knows an obstacle. The leader neither answers nor remembers the request, so
+    /// the caller repeats it until <see cref="RaftStatus.ActiveLevel"/> has reached the level.
+    /// </summary>
+    public LevelObstacle? RequestLevel(int level, TimeSpan now, RaftEffects effects)
+    {
+        Enter(now, effects);
+        var obstacle = LevelObstacle.Find(level, _settings, _bonds, _log.Configs);
+        if (obstacle is null && Online)
+        {
+            _leading?.Activate(level, _settings);
+            if (LeaderBond is { } leader)
+                _step.Send(leader, RaftFrames.ActivateLevel(level));
+        }
+
+        Leave();
+        return obstacle;
+    }
+
+    private bool OnActivateLevel(ReadOnlySpan<byte> message)
+    {
+        if (message is not [_, var level, ..] || level > _settings.MaxLevel)
+            return false;
+        _leading?.Activate(level, _settings);
+        return true;
+    }
+
     private bool OnForward(BondView bond, ForwardMessage message)
     {
         if (message is ForwardMessage.CommandAck && _carried.TermOfAnswersOn(bond) is { } earlier)
@@ -122,6 +151,9 @@ internal sealed partial class RaftCore
                 return false;
         }
 
+        // A new leader may not know yet that its last configuration entry is committed, but the commands follow that entry either way.
+        if (!_log.FitsLevel(CollectionsMarshal.AsSpan(call.Commands), _log.Configs.Level))
+            return false;
         leading.Take(null, bond, call.RequestId, CollectionsMarshal.AsSpan(call.Commands), SubmitMode.Feed);
         return true;
     }

@@ -44,7 +44,7 @@ internal sealed partial class RaftCore
     {
         Enter(now, effects);
         BecomeFollower(RecoveryTermAfter(_term));
-        var entry = ConfigEntry.Recovery(_settings.Member, _log.Configs.Current?.TargetSize);
+        var entry = ConfigEntry.Recovery(_settings.Member, _log.Configs.Last);
         Invariant.Always(_log.TryAppend(new LogEntry(_term, entry.Encode())), "a recovery may follow any voter set");
         BecomeCandidate();
         Leave();

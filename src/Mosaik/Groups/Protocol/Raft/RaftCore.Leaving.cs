@@ -15,8 +15,9 @@ internal sealed partial class RaftCore
     /// <summary>Whether the voter set was ever resized, so that members of earlier versions cannot read the log.</summary>
     public bool IsResized => _log.Configs.Current?.TargetSize is not null;
 
-    /// <summary>The voter count, zone and name that this node announces in a handshake.</summary>
-    public MemberProfile Profile => _settings.IsMajority ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name) : default;
+    /// <summary>The voter count, zone, name and feature levels that this node announces in a handshake.</summary>
+    public MemberProfile Profile =>
+        _settings.IsMajority ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name) { Levels = (_settings.MaxLevel, _log.ActiveLevel) } : default;
 
     /// <summary>Whether the voter set is reduced too far for writes. The application then sees a group without a quorum or a leader.</summary>
     public bool IsMinority => _log.Configs.IsMinority;

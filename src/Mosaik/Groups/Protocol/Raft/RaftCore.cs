@@ -152,6 +152,7 @@ internal sealed partial class RaftCore
         QuorumStatus = _quorum.QuorumStatus,
         HasPeerWithLog = _log.Last.Index.IsZero && _bonds.AnyHasLog,
         CommitteeSize = CommitteeSize,
+        ActiveLevel = _log.ActiveLevel,
         Committed = Committed,
         Log = _log.Last,
         DivergedAt = DivergedAt,
@@ -362,6 +363,7 @@ internal sealed partial class RaftCore
             RaftMessageKind.Forward =>
                 ForwardMessage.Read(message, bond.IsExtended) is { } forward && OnForward(bond, forward),
             RaftMessageKind.StateSync => OnStateSync(bond, message),
+            RaftMessageKind.ActivateLevel => OnActivateLevel(message.Span),
             RaftMessageKind.DurableWatermark => _rollbackDetector.TryReceive(bond, message.Span, _term),
             RaftMessageKind.Wake => bond.IsPulsed,
             RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span),

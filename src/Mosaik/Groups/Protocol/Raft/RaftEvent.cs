@@ -50,6 +50,9 @@ internal abstract record RaftEvent
 
     /// <summary>Majority: a new target size of the voter set was committed.</summary>
     public sealed record Resized(int Voters, LogIndex Index) : RaftEvent;
+
+    /// <summary>The entry that raises the feature level was committed.</summary>
+    public sealed record LevelActivated(int Level, LogIndex Index) : RaftEvent;
 }
 
 /// <summary>Why the leader removes a member from the voter set.</summary>

@@ -26,6 +26,18 @@ internal sealed partial class RaftLog
     /// <summary>Whether a command from another member may be appended.</summary>
     public bool IsCommand(ReadOnlySpan<byte> command) => _machine.IsWellFormed(command);
 
+    /// <summary>Whether no command needs a higher feature level than the given one.</summary>
+    public bool FitsLevel(ReadOnlySpan<ReadOnlyMemory<byte>> commands, int level)
+    {
+        foreach (var command in level < _settings.MaxLevel ? commands : [])
+        {
+            if (_machine.LevelOf(command.Span) > level)
+                return false;
+        }
+
+        return true;
+    }
+
     /// <inheritdoc cref="IRaftMachine.Stamp"/>
     public ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => _machine.Stamp(commands);
 
@@ -56,7 +68,7 @@ internal sealed partial class RaftLog
             if (_run.Count > 0)
             {
                 var awaited = isReplay ? null : _pending.AwaitedIn(first, next - 1);
-                var context = new RaftApplyContext(Committed, Last, term, awaited);
+                var context = new RaftApplyContext(Committed, Last, term, awaited, ActiveLevel);
                 _machine.ApplyBatch(CollectionsMarshal.AsSpan(_run), context);
                 _run.Clear();
                 Committed = new LogCursor(term, new LogIndex(next - 1));
@@ -112,6 +124,9 @@ internal sealed partial class RaftLog
                 break;
             case ConfigChangeKind.Add or ConfigChangeKind.Rebuild:
                 _step.Raise(new RaftEvent.VoterAdded(entry.Subject, at, members));
+                break;
+            case ConfigChangeKind.Activate:
+                _step.Raise(new RaftEvent.LevelActivated(entry.Level, at));
                 break;
             case ConfigChangeKind.Resize:
                 if (entry.VoterSet.TargetSize != sizeBefore)

@@ -48,6 +48,9 @@ internal sealed partial class RaftLog
     /// <summary>Majority: the configuration entries in the log.</summary>
     public ConfigLog Configs { get; } = new();
 
+    /// <summary>The active feature level, which is that of the last applied configuration entry.</summary>
+    public int ActiveLevel => Configs.LastCommitted(Committed.Index.Value)?.Entry.Level ?? 1;
+
     /// <summary>The lineage to send with entries of this log; null while the log is empty.</summary>
     public UniqueId? LineageToSend => Last.Index.IsZero ? null : _history.Lineage;
 
@@ -146,6 +149,8 @@ internal sealed partial class RaftLog
     public void Install(
         PeerId leader, LogCursor anchor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? roster, LogCursor? shared)
     {
+        if (roster?.Entry.Level > _settings.MaxLevel)
+            throw new InvalidDataException($"The snapshot from {leader:N} has feature level {roster.Value.Entry.Level}, which this release does not support.");
         if (KeptBefore(anchor, lineage, shared) is { } kept)
         {
             // The state machine has loaded the snapshot already, but the journal still has the committed entries.
@@ -176,7 +181,7 @@ internal sealed partial class RaftLog
     }
 
     private bool TryTrackConfig(ulong index, ReadOnlySpan<byte> entry) => !ConfigEntry.IsConfigEntry(entry)
-        || (ConfigEntry.TryRead(entry, _settings.Voters, out var roster) && roster is not null && Configs.TryAppend(index, roster));
+        || (ConfigEntry.TryRead(entry, _settings.Voters, out var roster) && roster?.Level <= _settings.MaxLevel && Configs.TryAppend(index, roster));
 
     /// <summary>The last committed entry that survives the installation of a snapshot; null if no entry is known to be lost.</summary>
     public LogCursor? KeptBefore(LogCursor anchor, UniqueId? lineage, LogCursor? shared)

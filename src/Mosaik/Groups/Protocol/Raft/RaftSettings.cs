@@ -80,6 +80,9 @@ internal sealed record RaftSettings
     /// <summary>Majority: how long a voter may have no bond with the leader before it is replaced. It may be infinite.</summary>
     public TimeSpan VoterReplacementDelay { get; init; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>The highest feature level that this node's state machine supports.</summary>
+    public int MaxLevel { get; init; } = 1;
+
     /// <summary>Whether verification compares bytes, not only terms.</summary>
     public bool VerifyEntryBytes { get; init; } = true;
 

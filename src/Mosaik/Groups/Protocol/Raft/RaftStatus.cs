@@ -76,6 +76,9 @@ internal readonly record struct RaftStatus
     /// <summary>On a leader, the number of members from which quorums are formed. Otherwise 0.</summary>
     public int CommitteeSize { get; init; }
 
+    /// <inheritdoc cref="RaftLog.ActiveLevel"/>
+    public int ActiveLevel { get; init; }
+
     /// <summary>The last committed and applied entry.</summary>
     public LogCursor Committed { get; init; }
 

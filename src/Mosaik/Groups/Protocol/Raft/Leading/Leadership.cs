@@ -91,6 +91,17 @@ internal sealed class Leadership
             _reads.Answer(read);
     }
 
+    /// <summary>Appends the entry that activates a feature level, if that is possible now.</summary>
+    public void Activate(int level, RaftSettings settings)
+    {
+        if (level <= _log.Configs.Level || _log.Configs.Current is not { } roster || !IsConfigCommitted || _isLeaving
+            || !roster.Contains(settings.Member) || LevelObstacle.Find(level, settings, _bonds, _log.Configs) is not null)
+            return;
+        Quiescence.End();
+        var voters = new VoterSet(roster.Members, settings.TargetSizeOf(roster));
+        AppendOwn(new ConfigEntry(ConfigChangeKind.Activate, settings.Member, voters) { Level = level }.Encode());
+    }
+
     /// <summary>Handles an AppendEntries response of this term.</summary>
     public void OnAnswer(BondView bond, in AppendEntriesResponse answer)
     {
@@ -217,7 +228,7 @@ internal sealed class Leadership
             Quiescence.End();
             _isDraining = change.IsMinority() && _log.Committed != _log.Last;
             if (!_isDraining)
-                AppendOwn(change.Encode());
+                AppendOwn((change with { Level = _log.Configs.Level }).Encode());
         }
 
         return true;

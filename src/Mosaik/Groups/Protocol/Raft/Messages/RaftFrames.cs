@@ -137,6 +137,14 @@ internal static class RaftFrames
         return Seal(frame, ref writer);
     }
 
+    public static SharedFrame ActivateLevel(int level)
+    {
+        var frame = SharedFrame.Rent(MaxSmall);
+        var writer = Begin(frame, RaftMessageKind.ActivateLevel);
+        writer.WriteByte((byte)level);
+        return Seal(frame, ref writer);
+    }
+
     public static SharedFrame Wake()
     {
         var frame = SharedFrame.Rent(MaxSmall);

@@ -103,4 +103,7 @@ internal enum RaftMessageKind : byte
 
     /// <summary>The sender's history has changed; only between members whose handshakes had a claim. Raft itself never sees it.</summary>
     History = 69,
+
+    /// <summary>Asks the leader to activate a feature level. It is sent only to a leader that supports that level.</summary>
+    ActivateLevel = 70,
 }

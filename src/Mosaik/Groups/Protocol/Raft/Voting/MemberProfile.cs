@@ -7,4 +7,12 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// <param name="Zone">Its failure domain; null = unknown.</param>
 /// <param name="Name">The name of its node, for reports about missing voters; null = unknown.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct MemberProfile(int? DesiredVoters, string? Zone, string? Name = null);
+internal readonly record struct MemberProfile(int? DesiredVoters, string? Zone, string? Name = null)
+{
+    /// <summary>The highest feature level that the member supports, and the one that is active on it; null from an earlier version.</summary>
+    public (int Max, int Active)? Levels { get; init; }
+
+    public int MaxLevel => Levels?.Max ?? 1;
+
+    public int ActiveLevel => Levels?.Active ?? 1;
+}
