@@ -46,7 +46,7 @@ public static class MosaikRateLimitExtensions
                 options = options with { Safety = Safety.Available, IsStored = options.IsStored ?? false };
                 return (configure?.Invoke(options) ?? options) with { AgreesOnTime = true, Format = DatumFormat.Postcard };
             },
-            GroupKey.FromSecret(UniqueId.From("mosaik.net/rate-limits")));
+            GroupKey.FromName(UniqueId.From("mosaik.net/rate-limits")));
         mosaik.Services.AddSingleton(services =>
         {
             var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.RateLimits");

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Help;
+using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Consoles;
@@ -101,6 +102,7 @@ internal static class Program
             TopCommand.Create(),
             UiCommand.Create(),
             GroupCommands.Create(),
+            ClusterCommands.Create(),
             JobsCommand.Create(),
             DhtCommand.Create(),
             BenchStreamsCommand.Create(),

@@ -44,7 +44,7 @@ public sealed class MosaikLockProvider : IDistributedLockProvider, IDistributedS
             throw Invalid(nameof(options.Name), "must not be empty");
         _driver = new LockDriver(
             network,
-            GroupKey.FromSecret(UniqueId.From("mosaik.net/locks").Derive(options.Name)),
+            GroupKey.FromName(UniqueId.From("mosaik.net/locks").Derive(options.Name)),
             new GroupOptions { Name = options.Name, Safety = safety, AgreesOnTime = true, AffectsReadiness = options.AffectsReadiness, Format = DatumFormat.Postcard },
             options.Lease,
             logger ?? NullLogger<MosaikLockProvider>.Instance);

@@ -83,7 +83,7 @@ public sealed partial class MosaikBuilder
     /// <summary>Where the network has a key, the name of a group is enough: strangers do not get so far. Its data outlives a change of that key.</summary>
     private static GroupKey KeyOf(NodeStarter starter, string name, GroupKey? key) =>
         SectionOf(starter, name).Value("Key", GroupKey.FromSecret, null) ?? key
-        ?? (starter.Options?.Key is null ? null : GroupKey.FromSecret(UniqueId.Hash("mosaik.net/hosting/group/1"u8).Derive(name)))
+        ?? (starter.Options?.Key is null ? null : GroupKey.FromName(UniqueId.Hash("mosaik.net/hosting/group/1"u8).Derive(name)))
         ?? throw SectionOf(starter, name).Wrong(
             "Key", "is missing. Set the same group key on all members (GroupKey.Generate().ToSecretText() creates one), "
             + $"or set {RootSection}:Key for the whole network");

@@ -15,6 +15,7 @@ using Mosaik.Mainline;
 using Mosaik.Mdns.Driver;
 using Mosaik.Monitoring;
 using Mosaik.Monitoring.Driver;
+using Mosaik.Monitoring.Driver.Operations;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Networking.Protocol;
@@ -218,7 +219,9 @@ public sealed partial class Network
         _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, HasSockets ? PortKnock.IsClosedAsync : null));
         if (_options.Name is not null)
             Local.PartnerMet = acquaintances.Meet;
-        if (_options.SharesStatus)
-            Local.Router.Register(WireProtocol.Figures, new FiguresHandler(NetworkId, source, Local.Links));
+        if (!_options.SharesStatus)
+            return;
+        Local.Router.Register(WireProtocol.Figures, new FiguresHandler(NetworkId, source, Local.Links));
+        Local.Router.Register(WireProtocol.Cluster, new ClusterHandler(Groups, Collections));
     }
 }

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Groups;
 using Mosaik.Cli.Values;
@@ -125,10 +126,14 @@ internal static class CollectionCommands
             command.Options.Add(option);
         if (kind == "table" && verb.Name is "set" or "dump" or "export")
             command.Options.Add(verb.Writes ? Ttl : Prefix);
+        if (verb == Export)
+            command.Options.Add(StaleExport.From);
         Secret.AddTo(command);
         NodeOptions.AddTo(command);
         command.Validators.Add(result =>
         {
+            if (result.GetResult(StaleExport.From) is not null && (result.GetResult(Prefix) is not null || result.GetResult(Member) is { Implicit: false }))
+                result.AddError("--from cannot be used with --prefix or --member");
             if (kind == "set" && TypeOf(result, "ELEMENT")?.Name == NoKey)
                 result.AddError(
                     $"--value {NoKey} is not supported for the elements of a set; use an integer type or string");
@@ -140,7 +145,7 @@ internal static class CollectionCommands
         });
         command.SetAction((parsed, cancellation) =>
         {
-            var settings = NodeSettings.Of(parsed) with
+            var settings = (parsed.GetValue(StaleExport.From) is null ? NodeSettings.Of(parsed) : NodeSettings.OfObserver(parsed)) with
             {
                 ShowsAddress = parsed.GetValue(Member) || verb == Watch,
                 Goal = verb == Watch ? null
@@ -159,10 +164,13 @@ internal static class CollectionCommands
         var import = verb == Import ? await ItemImport.ReadAsync(parsed.GetRequiredValue(verb.File!), errors, cancellation).ConfigureAwait(false) : null;
         var title = $"{kind} '{parsed.GetRequiredValue(Name)}'";
         var wait = parsed.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
+        var secret = SecretOf(parsed);
+        if (parsed.GetValue(StaleExport.From) is not null && await TryExportCopyAsync(node, kind, secret, wait, cancellation).ConfigureAwait(false))
+            return ExitCode.Success;
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(wait);
-        var (shape, safety) = await FindAsync(node, kind, title, wait, limit.Token, cancellation).ConfigureAwait(false);
-        var collection = Open(node, shape, safety, verb);
+        var (shape, safety) = await FindAsync(node, kind, title, secret, wait, limit.Token, cancellation).ConfigureAwait(false);
+        var collection = Open(node, shape, safety, secret, verb);
         await using var open = collection.Reader.ConfigureAwait(false);
         try
         {
@@ -170,6 +178,9 @@ internal static class CollectionCommands
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
+            if (verb == Export && safety != Safety.Available && parsed.GetValue(Prefix) is null
+                && await TryExportCopyAsync(node, kind, secret, wait, cancellation).ConfigureAwait(false))
+                return ExitCode.Success;
             throw new ToolException(
                 $"the {title} has no leader, or its data did not arrive within {DurationText.Of(wait)}; run 'mosaik status' to see why, or increase --wait");
         }
@@ -196,9 +207,15 @@ internal static class CollectionCommands
         return ExitCode.Success;
     }
 
+    private static async Task<bool> TryExportCopyAsync(Node node, string kind, UniqueId? secret, TimeSpan wait, CancellationToken cancellation)
+    {
+        await using var session = new ClusterSession(node, wait, secret, groupKey: null);
+        return await StaleExport.TryRunAsync(session, CollectionShape.KindOf(kind), node.Parsed.GetRequiredValue(Name), cancellation).ConfigureAwait(false);
+    }
+
     /// <summary>A command that is not a member needs one: a value that is written to nobody would be gone with this process.</summary>
     private static async Task<(CollectionShape Shape, Safety Safety)> FindAsync(
-        Node node, string kind, string title, TimeSpan wait, CancellationToken limit, CancellationToken cancellation)
+        Node node, string kind, string title, UniqueId? secret, TimeSpan wait, CancellationToken limit, CancellationToken cancellation)
     {
         var (parsed, known) = (node.Parsed, CollectionShape.KindOf(kind));
         var arguments = Array.ConvertAll(CollectionShape.RolesOf(known), static role => role.ToUpperInvariant());
@@ -213,7 +230,7 @@ internal static class CollectionCommands
         var search = new CollectionSearch(node, parsed.GetRequiredValue(Name), assumed, isGiven)
         {
             Safety = parsed.GetValue(HowSafe),
-            Secret = SecretOf(parsed),
+            Secret = secret,
             Capacity = parsed.GetValue(Capacity) ?? ulong.MaxValue,
         };
         try
@@ -235,13 +252,13 @@ internal static class CollectionCommands
         }
     }
 
-    private static TextCollection Open(Node node, CollectionShape shape, Safety safety, Verb verb)
+    private static TextCollection Open(Node node, CollectionShape shape, Safety safety, UniqueId? secret, Verb verb)
     {
         var (parsed, isMember) = (node.Parsed, node.Parsed.GetValue(Member));
         var options = new CollectionOptions
         {
             Safety = safety,
-            Secret = SecretOf(parsed),
+            Secret = secret,
             TypeNames = shape.WireNames,
             Format = JsonForm.IsFormat(shape.WireNames[^1]) ? RawBytes.Format : DatumFormat.Postcard,
             MaxCommandBytes = RaftWire.MaxCommand,
@@ -256,7 +273,7 @@ internal static class CollectionCommands
         }.Open(shape);
     }
 
-    private static UniqueId? SecretOf(ParseResult parsed) => Secret.ValueOf(parsed) is { } secret ? UniqueId.From(secret) : default(UniqueId?);
+    public static UniqueId? SecretOf(ParseResult parsed) => Secret.ValueOf(parsed) is { } secret ? UniqueId.From(secret) : default(UniqueId?);
 
     private static (Option<string> Option, string Default) OptionOf(string argument) => argument switch
     {

@@ -43,6 +43,10 @@ internal sealed record CollectionShape(CollectionKind Kind, TextType[] Types)
             ? new CollectionShape(kind, Array.ConvertAll(names, wireName => typeOf(wireName)))
             : null;
 
+    /// <summary>Converts the encoded parts of an item for an export. All types must be a <see cref="RawType"/>.</summary>
+    public TextRow RowOf(Func<int, byte[]> part, long expiresAt) => new(
+        [.. Types.Cast<RawType>().Select((type, i) => type.Show(Kind == CollectionKind.Vec ? "element" : Roles[i], new(part(i)))), .. TextPart.ExpiryOf(expiresAt)]);
+
     /// <summary>Gives the application's types their JSON forms.</summary>
     /// <param name="layout">The layout of the collection; null if it has none.</param>
     public void Describe(Layout? layout)

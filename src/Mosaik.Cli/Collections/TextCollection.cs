@@ -52,10 +52,13 @@ internal sealed record TextPart(string Name, string Text, string Json)
     public bool IsStructured { get; init; }
 
     /// <summary>The field that says when a row of a table expires, if it does.</summary>
-    public static TextPart[] ExpiryOf(TableItem row)
+    public static TextPart[] ExpiryOf(TableItem row) => row.Owner != 0 ? [new("ephemeral", "ephemeral", "true") { IsStructured = true }] : ExpiryOf(row.ExpiresAt);
+
+    /// <summary>The same for a Unix time in milliseconds, where 0 means never.</summary>
+    public static TextPart[] ExpiryOf(long expiresAt)
     {
-        var time = DateTimeOffset.FromUnixTimeMilliseconds(row.ExpiresAt).ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
-        return row.Owner != 0 ? [new("ephemeral", "ephemeral", "true") { IsStructured = true }] : row.ExpiresAt != 0 ? [new(Expiry, time, $"\"{time}\"")] : [];
+        var time = DateTimeOffset.FromUnixTimeMilliseconds(expiresAt).ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+        return expiresAt != 0 ? [new(Expiry, time, $"\"{time}\"")] : [];
     }
 }
 

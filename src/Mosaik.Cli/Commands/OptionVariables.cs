@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Text.RegularExpressions;
+using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Collections;
 using Mosaik.Hosting.Settings;
 using Mosaik.Primitives;
@@ -45,6 +46,7 @@ internal static partial class OptionVariables
     [
         .. ((SecretOption[])[
             NodeOptions.Secret, NodeOptions.Key, NodeOptions.PreviousKey, NodeOptions.RelayToken, RelayCommand.Token, CollectionCommands.Secret,
+            ClusterCommands.Key,
         ]).SelectMany(static secret => OfSecret(secret.Variable, secret)),
     ];
 

@@ -39,12 +39,7 @@ internal static class ExportCommand
         var items = shape.Kind == CollectionKind.Table
             ? RowsOf(group, cancellation)
             : ItemsOf(group, new Replica(RulesOf(shape), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero), cancellation);
-        var fields = shape.Kind == CollectionKind.Vec ? ["element"] : shape.Roles;
-        var rows = items.Select(item => new TextRow(
-        [
-            .. shape.Types.Cast<RawType>().Select((type, i) => type.Show(fields[i], new(item.Part(i).ToArray()))),
-            .. item is TableItem row ? TextPart.ExpiryOf(row) : [],
-        ]));
+        var rows = items.Select(item => shape.RowOf(i => item.Part(i).ToArray(), (item as TableItem)?.ExpiresAt ?? 0));
         ItemExport.Write(parsed, rows, items.Count, cancellation);
     }
 

@@ -36,7 +36,7 @@ internal sealed class TableGroup : IAsyncDisposable
         NodeId = network.Local.Id.ToString(null, null);
         var name = UniqueId.From("mosaik.net/orleans").Derive(cluster.ServiceId).Derive(cluster.ClusterId);
         _group = network.Groups.Join(
-            GroupKey.FromSecret(name),
+            GroupKey.FromName(name),
             static () => new TableMachine(), // with a factory, a client can follow silos that have bootstrapped the table again
             new GroupOptions
             {

@@ -40,6 +40,13 @@ public sealed partial class NetworkCollections
         return instance is null ? null : (instance.Table.Value, instance.Read());
     }
 
+    /// <summary>The local state of a collection, even if reads are refused, and the number of parts in an item; null for another group.</summary>
+    internal (CollectionState State, int Parts)? CopyOf(GroupId group)
+    {
+        lock (_lock)
+            return _open.GetValueOrDefault(ConfiguredIdOf(group)) is { } instance ? (instance.State, instance.Types.Length) : null;
+    }
+
     /// <summary>Whether a collection has changes of a history that has ended here, which are still to be written.</summary>
     internal bool IsMerging(GroupId group)
     {

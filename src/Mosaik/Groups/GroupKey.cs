@@ -28,6 +28,12 @@ public sealed class GroupKey : IEquatable<GroupKey>
     /// <summary>The secret itself, for the proof of membership.</summary>
     internal UniqueId Secret => _secret;
 
+    /// <summary>False if the key follows from names that every node of the network may know, so that an operator need not prove it.</summary>
+    internal bool IsSecret { get; private init; } = true;
+
+    /// <summary>Creates a key that only identifies its group, and does not protect it.</summary>
+    internal static GroupKey FromName(UniqueId name) => new(name) { IsSecret = false };
+
     /// <summary>Creates a key from 32 bytes.</summary>
     /// <param name="secret">The bytes.</param>
     /// <returns>The key.</returns>

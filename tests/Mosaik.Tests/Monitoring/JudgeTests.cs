@@ -40,7 +40,7 @@ public sealed class JudgeTests
     [InlineData("B", 2, false, 1, "b does not answer.", "carts still accepts writes with 2 of 3 voters, but cannot lose another one.", "Restart b.")]
     [InlineData("CDEF", 2, false, 1, "c, d and 2 more do not answer.", "with 2 of 3 voters", "They rejoin")]
     [InlineData("BC", 1, true, 2, "carts has lost its quorum: 2 of 3 voters are unavailable.", "Local reads still work on a.", "Restart b and c with their data directories")]
-    [InlineData("BC", 1, false, 2, "carts has lost its quorum: 2 of 3 voters are unavailable.", "Writes wait or fail.", "a restart does not restore the quorum: save the data that is still readable on a")]
+    [InlineData("BC", 1, false, 2, "carts has lost its quorum: 2 of 3 voters are unavailable.", "Writes wait or fail.", "a restart does not restore the quorum: keep a running, and run 'mosaik cluster recover'")]
     [InlineData("bcD", 1, false, 2, "carts has lost its quorum: 2 of 3 voters are unavailable.", "Writes wait or fail.", "Check the processes of b and c.")]
     [InlineData("ABC", 0, false, 2, "carts has lost its quorum: 3 of 3 voters are unavailable.", "carts has no other member.", "The state of a, b and c was held in memory only")]
     [InlineData("abcdef", 0, false, 1, "No node answers.", "is unknown", "Check the network connection of this host")]

@@ -221,7 +221,7 @@ public sealed class PreparedNetworkTests
         foreach (var name in new[] { "orders-2", "orders-3" })
             (await shop.RestartAsync(name)).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
         var problem = await shop.SaysAsync("carts has lost its quorum: 2 of 3 voters have restarted without their state.");
-        Assert.Contains("save the data that is still readable on orders-1, stop all members", problem?.Cure, StringComparison.Ordinal);
+        Assert.Contains("keep orders-1 running, and run 'mosaik cluster recover'", problem?.Cure, StringComparison.Ordinal);
     });
 
     [Fact]

@@ -88,7 +88,7 @@ internal sealed record CollectionKind(string Name, string Prefix, string Machine
     /// <param name="store">The collection's name.</param>
     /// <param name="secret">The secret.</param>
     public static GroupKey KeyOf(StoreId store, UniqueId? secret) =>
-        GroupKey.FromSecret(secret is { } id ? store.Derive(id) : (UniqueId)store);
+        secret is { } id ? GroupKey.FromSecret(store.Derive(id)) : GroupKey.FromName(store);
 
     private static CollectionKind Of(string name, string machine) =>
         new(name, $"mosaik_collections_{name}", $"mosaik::collections::{machine}");

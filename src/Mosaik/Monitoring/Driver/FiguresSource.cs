@@ -7,6 +7,7 @@ using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Telling;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Jobs;
+using Mosaik.Monitoring.Driver.Operations;
 using Mosaik.Monitoring.Protocol;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Networking;
@@ -74,6 +75,7 @@ internal sealed class FiguresSource(
                        select (figure.Id, voter),
                 ],
                 Contacts = _prober.Keep(question.ProbeFor),
+                Conflicts = [.. groups.Drivers.Where(static one => one.Status.Current.Core.Conflict is not null).OrderBy(static one => one.GroupId).Select(one => MemberReports.Of(one, collections))],
                 Events = EventsAfter(question.EventsAfter),
                 Configuration = ReadConfiguration() with { Groups = [.. figures.Groups.Take(FiguresCodec.MaxListed).Select(ConfigurationOf)] },
                 Queues = [.. jobs.Opened.Where(static queue => queue.Options.Secret is null).Select(static queue => (queue.Group.Id, queue.GetStatistics()))],
@@ -127,7 +129,13 @@ internal sealed class FiguresSource(
     {
         if (group.Status.Current.Suspension is not { Kind: var kind, Reason: var reason } || Describe(group.GroupId) is not { } figures)
             return null;
-        return new SuspendedGroup(group.GroupId, kind == SuspensionKind.Rejoining ? SuspensionCause.Rejoining : SuspensionCause.DefinitionConflict, reason)
+        var cause = kind switch
+        {
+            SuspensionKind.Rejoining => SuspensionCause.Rejoining,
+            SuspensionKind.HistoryConflict => SuspensionCause.HistoryConflict,
+            _ => SuspensionCause.DefinitionConflict,
+        };
+        return new SuspendedGroup(group.GroupId, cause, reason)
         {
             Name = group.Account.Name ?? "",
             Type = figures.Machine,

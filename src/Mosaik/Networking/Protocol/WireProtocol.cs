@@ -101,6 +101,16 @@ internal sealed class WireProtocol
             ConnectionsInTotal = 512, // while a network is watched, all partners of a node ask it too
         };
 
+    /// <summary>An operator's requests to recover or export groups. Rust nodes do not have it.</summary>
+    public static WireProtocol Cluster { get; } =
+        new("cluster", "/mosaik/cluster/1")
+        {
+            MaxInboundPayload = 64 * MiB, // a reply may hold the largest item of a collection; the handler limits requests
+            ConnectionsPerPeer = 4,
+            ConnectionsInTotal = 16,
+            WhenFull = Overflow.Wait,
+        };
+
     /// <summary>To which traces the commands of groups belong. Rust nodes do not have it.</summary>
     public static WireProtocol Traces { get; } =
         new("traces", "/mosaik/traces/1")
@@ -122,7 +132,7 @@ internal sealed class WireProtocol
         };
 
     /// <summary>All of them. Of those that a peer offers the first one here is taken.</summary>
-    public static ImmutableArray<WireProtocol> All { get; } = [Announce, Sync, Ping, Streams, SharedGroups, Groups, Figures, Traces, Address];
+    public static ImmutableArray<WireProtocol> All { get; } = [Announce, Sync, Ping, Streams, SharedGroups, Groups, Figures, Traces, Address, Cluster];
 
     private const int MiB = 1024 * 1024;
 

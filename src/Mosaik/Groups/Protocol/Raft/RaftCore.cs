@@ -143,6 +143,7 @@ internal sealed partial class RaftCore
         IsAuthorized = _authorized,
         IsVoterSetComplete = IsVoterSetComplete,
         IsSettled = Online && _quorum.IsSettled && (!_settings.IsMajority || Committed.Term == _term),
+        CanVote = IsVoter,
         IsVoter = IsEffectiveVoter,
         Voters = Voters,
         VoterRecords = VoterRecords,

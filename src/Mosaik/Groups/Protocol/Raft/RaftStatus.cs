@@ -37,6 +37,9 @@ internal readonly record struct RaftStatus
     /// <remarks>Majority also needs an applied entry of the current term. Until then, acknowledged writes of earlier terms may be missing.</remarks>
     public bool IsSettled { get; init; }
 
+    /// <summary>Whether this node is a voter or a standby voter, and not a learner.</summary>
+    public bool CanVote { get; init; }
+
     /// <summary>Whether this node is in the last committed voter set; always true in Available.</summary>
     public bool IsVoter { get; init; }
 

@@ -46,6 +46,7 @@ internal static class DetailsCodec
         ConfigurationCodec.Write(ref writer, configuration);
         QueuesCodec.Write(ref writer, details.Queues);
         AbsentVotersCodec.Write(ref writer, details.AbsentVoters);
+        ConflictsCodec.Write(ref writer, details.Conflicts);
     }
 
     public static NodeFigures Read(ref PostcardReader reader, NodeFigures figures) => figures with
@@ -66,6 +67,7 @@ internal static class DetailsCodec
         Configuration = reader.TryReadMark(ConfigurationMark) ? ConfigurationCodec.Read(ref reader) : null,
         Queues = reader.TryReadMark(QueuesCodec.Mark) ? reader.ReadList(MaxListed, QueuesCodec.ReadQueue) : [],
         AbsentVoters = AbsentVotersCodec.Read(ref reader),
+        Conflicts = ConflictsCodec.Read(ref reader),
     };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)

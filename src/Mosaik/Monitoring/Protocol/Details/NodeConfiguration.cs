@@ -55,4 +55,7 @@ internal enum SuspensionCause : byte
 
     /// <summary>The member stopped because of a transient fault, and will join again.</summary>
     Rejoining = 2,
+
+    /// <summary>The member is fenced, because the group has an older history.</summary>
+    HistoryConflict = 3,
 }

@@ -1,6 +1,7 @@
 using Mosaik.Diagnostics;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Jobs;
+using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Details;
@@ -22,6 +23,9 @@ internal sealed record NodeDetails
 
     /// <summary>One for each group of the figures, in their order; or none.</summary>
     public IReadOnlyList<GroupDetails> Groups { get; init; } = [];
+
+    /// <summary>Its groups that have conflicting histories.</summary>
+    public IReadOnlyList<MemberReport> Conflicts { get; init; } = [];
 
     /// <summary>How it reaches those that it works with.</summary>
     public IReadOnlyList<Contact> Contacts { get; init; } = [];

@@ -56,10 +56,12 @@ internal sealed partial class Judge
     {
         if (stopped.TrueForAll(IsMinority))
             return $"Start {Words.Count(stopped.Max(static group => group.Needed - group.Present), "more replica")}; writes then resume automatically. Keep the remaining replicas running.";
-        const string recover = "If their disks are lost, stop all members and run 'mosaik group recover' on the one with the longest log.";
         var (isStored, names) = (stopped.TrueForAll(MayRestart), silent.Count > 0 ? NamesOf(silent) : "the missing voters");
         var readers = ReadersOf(stopped).ToList();
-        var anew = (readers.Count > 0 ? $"save the data that is still readable on {NamesOf(readers)}, " : "") + "stop all members, and restart them with data directories.";
+        var anew = readers.Count > 0
+            ? $"keep {NamesOf(readers)} running, and run 'mosaik cluster recover'. Writes that only the missing voters had are then lost."
+            : "no running member has the data, so restore a backup, or restart all members to start empty.";
+        var recover = $"If their disks are lost, {anew}";
         if (stopped.Exists(HasForgotten))
             return isStored ? $"Restart these voters with their original data directories. {recover}" : $"The group cannot recover automatically: {anew}";
         if (silent.Count == 0 || HasEnded(silent))
@@ -76,7 +78,7 @@ internal sealed partial class Judge
     /// <summary>The member has stopped because of a transient fault, and retries by itself.</summary>
     private void FindRejoiningGroups()
     {
-        foreach (var node in _picture.Suspensions.Where(static one => one.What.Cause != SuspensionCause.DefinitionConflict).GroupBy(static one => one.Node))
+        foreach (var node in _picture.Suspensions.Where(static one => one.What.Cause is not (SuspensionCause.DefinitionConflict or SuspensionCause.HistoryConflict)).GroupBy(static one => one.Node))
         {
             var (name, first) = (_picture.NameOf(node.Key), node.MinBy(static one => one.Name, Words.Order) ?? node.First());
             var names = Words.List(node.Select(static one => one.Name));

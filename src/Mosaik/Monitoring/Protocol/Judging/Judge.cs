@@ -30,6 +30,7 @@ internal sealed partial class Judge
         judge.FindKeyMismatches();
         if (!judge.FindWatcherCutOff())
         {
+            judge.FindHistoryConflicts();
             judge.FindSharedIdentities();
             judge.FindSeparateClusters();
             judge.FindUnresolvedPeers();

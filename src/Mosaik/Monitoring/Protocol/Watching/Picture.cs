@@ -2,6 +2,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Jobs;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
@@ -32,6 +33,9 @@ internal sealed record Picture(NetworkId Network, DateTimeOffset At)
 
     /// <summary>The groups that a node has opened but takes no part in.</summary>
     public IReadOnlyList<SuspensionView> Suspensions { get; init; } = [];
+
+    /// <summary>The members that report conflicting histories.</summary>
+    public IReadOnlyList<MemberReport> Conflicts { get; init; } = [];
 
     /// <summary>Sets of nodes that do not know each other, the largest first; empty if all nodes are one cluster, or if that is unknown.</summary>
     public IReadOnlyList<IReadOnlyList<PeerId>> Clusters { get; init; } = [];

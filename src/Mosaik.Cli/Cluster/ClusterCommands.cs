@@ -1,0 +1,95 @@
+using System.CommandLine;
+using Mosaik.Cli.Collections;
+using Mosaik.Cli.Commands;
+using Mosaik.Cli.Watching;
+using Mosaik.Collections.Json;
+using Mosaik.Groups;
+using Mosaik.Monitoring.Protocol.Operations;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli.Cluster;
+
+/// <summary><c>mosaik cluster …</c>: the options and steps that the repairs of a running cluster share.</summary>
+internal static class ClusterCommands
+{
+    public static readonly SecretOption Key = new(
+        "--group-key", "MOSAIK_GROUP_KEY", SettingText.Read, "The key of a group that the application joins with its own GroupKey. Default: none.");
+
+    public static readonly Argument<string?> Group = new("GROUP")
+    {
+        Description = "The name of a group or collection, or at least the first 6 digits of its id. Default: all groups.",
+        Arity = ArgumentArity.ZeroOrOne,
+    };
+
+    private static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Skips the confirmation prompt." };
+
+    private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer(
+        "--wait", "The longest time to wait for the nodes to be found, and for a change to take effect. Default: 30s.");
+
+    public static Command Create() => new("cluster", "Recovers a running cluster from a lost quorum or a split brain.")
+    {
+        ClusterRecoverCommand.Create(), ClusterResolveCommand.Create(),
+    };
+
+    public static Command Create(string name, string description, Func<ClusterSession, CancellationToken, Task<int>> run)
+    {
+        var command = new Command(name, description) { Group, NodeOptions.Network, Yes, Wait };
+        CollectionCommands.Secret.AddTo(command);
+        Key.AddTo(command);
+        NodeOptions.AddTo(command, keepsData: false);
+        command.SetAction((parsed, cancellation) => Node.RunAsync(
+            parsed, NodeSettings.OfObserver(parsed) with { ShowsAddress = false, Goal = "the command was complete; run it again to see what is left" }, RunAsync, cancellation));
+        return command;
+
+        async Task<int> RunAsync(Node node, CancellationToken cancellation)
+        {
+            var key = Key.ValueOf(node.Parsed) is { } text ? GroupKey.FromSecret(text) : null;
+            await using var session = new ClusterSession(node, node.Parsed.GetValue(Wait) ?? TimeSpan.FromSeconds(30), CollectionCommands.SecretOf(node.Parsed), key);
+            return await run(session, cancellation);
+        }
+    }
+
+    /// <summary>Prints a table, or with <c>--json</c> one object per row.</summary>
+    public static void Print(Node node, string[] columns, List<string[]> rows)
+    {
+        var table = new TextTable([.. columns.Select(static column => (column.ToUpperInvariant(), 0))]);
+        rows.ForEach(table.Add);
+        var json = rows.Select(row => $"{{{string.Join(',', columns.Zip(row, static (name, cell) => $"\"{name}\":{JsonText.Quote(cell)}"))}}}");
+        foreach (var line in node.Json ? json : table.Lines(int.MaxValue, rows.Count))
+            node.Parsed.InvocationConfiguration.Output.WriteLine(line);
+    }
+
+    /// <summary>Shows the risks, and returns only if the operator accepts them.</summary>
+    public static async Task ConfirmAsync(ParseResult parsed, IEnumerable<string> risks, CancellationToken cancellation)
+    {
+        var (errors, word) = (parsed.InvocationConfiguration.Error, parsed.CommandResult.Command.Name);
+        foreach (var risk in risks)
+            await errors.WriteLineAsync($"- {risk}");
+        if (parsed.GetValue(Yes))
+            return;
+        await errors.WriteLineAsync($"To continue, type '{word}':");
+
+        // Reading the console cannot be canceled.
+        if ((await Task.Run(Console.In.ReadLine, cancellation).WaitAsync(cancellation))?.Trim() != word)
+            throw new ToolException("the change was not confirmed, so nothing was changed; use --yes in scripts");
+    }
+
+    /// <summary>Sends one request and reports a failure, so that one group does not keep the others from being repaired.</summary>
+    public static async Task<bool> TryAsync(Node node, MemberReport group, Func<Task<string?>> request)
+    {
+        string? problem;
+        try
+        {
+            problem = await request() is { } refusal ? $"was not changed: {refusal}" : null;
+        }
+        catch (Exception error) when (error is LinkException or MosaikTimeoutException)
+        {
+            problem = $"may or may not have been changed: {error.Message}";
+        }
+
+        if (problem is not null)
+            await node.Parsed.InvocationConfiguration.Error.WriteLineAsync($"mosaik: {group.Title} {problem}");
+        return problem is null;
+    }
+}

@@ -1,0 +1,83 @@
+using System.CommandLine;
+using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Operations;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli.Cluster;
+
+/// <summary><c>mosaik cluster recover</c>: promotes the best running survivor of each group that has lost its quorum.</summary>
+internal static class ClusterRecoverCommand
+{
+    public static Command Create() => ClusterCommands.Create(
+        "recover", "Makes a running survivor the only voter of each group that has permanently lost its quorum. Acknowledged writes may be lost.", RunAsync);
+
+    private static async Task<int> RunAsync(ClusterSession session, CancellationToken cancellation)
+    {
+        var node = session.Node;
+        var steps = await PlanAsync(session, cancellation);
+        ClusterCommands.Print(node, ["group", "id", "survivor", "disk", "last", "committed", "action"], steps.ConvertAll(step => RowOf(session, step)));
+        var (chosen, lost) = (steps.FindAll(static step => step.Obstacle is null), steps.Count(static step => step.Plan.Verdict != RecoveryVerdict.HasQuorum));
+        if (chosen.Count == 0)
+            throw new ToolException($"{(lost == 0 ? "every group has a reachable quorum" : "no group can be recovered")}, so nothing was changed");
+        await ClusterCommands.ConfirmAsync(node.Parsed, RisksOf(session, chosen), cancellation);
+
+        // Voters may have returned while the operator was reading.
+        var (current, recovered) = (await PlanAsync(session, cancellation), new List<GroupId>());
+        foreach (var survivor in chosen.Select(static step => step.Member))
+        {
+            var isUnchanged = current.Exists(step => step is { Obstacle: null, Member: var now } && (now.Group, now.Node, now.Log) == (survivor.Group, survivor.Node, survivor.Log));
+            if (await ClusterCommands.TryAsync(node, survivor, async () => isUnchanged ? await session.Client.RecoverAsync(survivor, cancellation) : "its members have changed in the meantime"))
+                recovered.Add(survivor.Group);
+        }
+
+        if (!await session.UntilAsync(recovered, static members => MemberReport.Holders(members).Exists(static member => member.Has(MemberFacts.HasLeader)), cancellation))
+            throw new ToolException("the recovery has started, but not every group has a leader yet; run 'mosaik status'");
+        if (recovered.Count < lost)
+            throw new ToolException($"{recovered.Count} of the {lost} groups without a quorum were recovered");
+        await node.Parsed.InvocationConfiguration.Error.WriteLineAsync(
+            $"recovered {Words.Count(lost, "group")}; start the missing replicas, which copy the data and become voters");
+        return ExitCode.Success;
+    }
+
+    private static async Task<List<Step>> PlanAsync(ClusterSession session, CancellationToken cancellation) =>
+    [
+        .. from members in await session.SurveyAsync(session.Node.Parsed.GetValue(ClusterCommands.Group), cancellation)
+           let plan = RecoveryPlan.Of(members)
+           select new Step(plan.Survivor ?? members[0], plan, plan.Verdict switch
+           {
+               RecoveryVerdict.HasQuorum => "a quorum is reachable",
+               RecoveryVerdict.Disconnected => "a quorum of its voters is running, so restore the connection between them",
+               RecoveryVerdict.Conflict => "it has several histories, so connect its members and run 'mosaik cluster resolve'",
+               RecoveryVerdict.NoSurvivor => "no running voter has a usable copy, so start one that has, or restore a backup",
+               _ => session.ObstacleOf(members[0]),
+           }),
+    ];
+
+    private static string[] RowOf(ClusterSession session, Step step) =>
+    [
+        step.Member.Title, $"{step.Member.Group:S}",
+        .. step.Plan.Survivor is { } survivor
+            ? [session.NameOf(survivor.Node), survivor.Has(MemberFacts.IsStored) ? "yes" : "no", $"{survivor.Log.Index}", $"{survivor.Committed}"]
+            : (string[])["-", "-", "-", "-"],
+        step.Obstacle is { } obstacle ? $"none: {obstacle}" : "recover",
+    ];
+
+    private static IEnumerable<string> RisksOf(ClusterSession session, List<Step> steps)
+    {
+        var missing = steps.SelectMany(static step => step.Member.Unreached).Select(voter => session.NameOf(voter.PeerId)).ToList();
+        yield return $"Acknowledged writes that reached only the missing voters{(missing.Count > 0 ? $" ({Words.List(missing)})" : "")} will be lost. "
+            + "Their revisions and fencing tokens may be issued again, and their jobs may run again.";
+        yield return "If the missing voters are still running behind a network partition, stop them first: their writes are discarded when it heals.";
+        if (steps.Exists(static step => step.Member.Committed < step.Member.Log.Index))
+            yield return "The entries after COMMITTED will be applied, even if their callers received an error.";
+        yield return "Until more replicas have joined, writes are acknowledged by the survivor alone. Do not restart a survivor without a disk before then.";
+        foreach (var ahead in steps.Select(static step => step.Plan.Ahead).OfType<MemberReport>())
+        {
+            yield return $"{session.NameOf(ahead.Node)} has {ahead.Title} up to entry {ahead.Log.Index}, but is a learner or is suspended. "
+                + "Its copy will be discarded, so save it first with 'export --from'.";
+        }
+    }
+
+    /// <summary>The plan for one group, with its survivor or else any member, and the reason why it is skipped.</summary>
+    private sealed record Step(MemberReport Member, RecoveryPlan Plan, string? Obstacle);
+}

@@ -1,0 +1,105 @@
+using System.CommandLine;
+using System.Globalization;
+using Mosaik.Monitoring.Protocol.Judging;
+using Mosaik.Monitoring.Protocol.Operations;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli.Cluster;
+
+/// <summary><c>mosaik cluster resolve</c>: lists conflicting histories, and keeps one side.</summary>
+internal static class ClusterResolveCommand
+{
+    private const string Older = "older", Younger = "younger";
+
+    private static readonly Option<string> Keep = new("--keep")
+    {
+        HelpName = "older|younger|NODE",
+        Description = "The history to keep: the oldest, the youngest, or the one on the node with this name or id. Default: the conflicts are only listed.",
+    };
+
+    public static Command Create()
+    {
+        var command = ClusterCommands.Create(
+            "resolve", "Lists the groups that have conflicting histories (split brain), and exits with code 4 if there are any. With --keep, discards all histories but one.", RunAsync);
+        command.Options.Add(Keep);
+        return command;
+    }
+
+    private static async Task<int> RunAsync(ClusterSession session, CancellationToken cancellation)
+    {
+        var (node, errors, choice) = (session.Node, session.Node.Parsed.InvocationConfiguration.Error, session.Node.Parsed.GetValue(Keep));
+        var conflicts = await FindAsync(session, cancellation);
+        if (conflicts.Count == 0)
+        {
+            await errors.WriteLineAsync("no node reports conflicting histories");
+            return ExitCode.Success;
+        }
+
+        ClusterCommands.Print(
+            node, ["group", "id", "side", "history", "created", "last", "state", "nodes", "action"],
+            [.. conflicts.SelectMany(conflict => conflict.Plan.Sides.Select(side => RowOf(session, conflict, side)))]);
+        if (choice is null)
+        {
+            await errors.WriteLineAsync("Save what you need with 'export --from NODE'. Then run this command with --keep older or --keep younger.");
+            return ExitCode.Broken;
+        }
+
+        // Groups often depend on each other, so the operator decides whether some of them are resolved without the rest.
+        foreach (var conflict in conflicts)
+        {
+            if ((conflict.Kept is { Members.Count: > 0 } ? session.ObstacleOf(conflict.Any) : $"no running member matches --keep {choice}") is { } obstacle)
+                throw new ToolException($"nothing was changed, because {conflict.Any.Title} cannot be resolved: {obstacle}. Name a group to resolve only that one");
+        }
+
+        await ClusterCommands.ConfirmAsync(
+            node.Parsed,
+            ["The writes of a discarded history are not merged. A node with a disk sets its files aside, and a node without one loses them."],
+            cancellation);
+        var (current, resolved) = (await FindAsync(session, cancellation), new List<GroupId>());
+        foreach (var (any, plan, kept) in conflicts)
+        {
+            // Another operator may have chosen the other side while this one was reading.
+            var isUnchanged = current.Exists(now => now.Any.Group == any.Group && now.Kept?.Id == kept?.Id);
+            if (await ClusterCommands.TryAsync(
+                node, any, async () => isUnchanged && kept is not null ? await session.Client.KeepAsync(plan, kept, cancellation) : "its histories have changed in the meantime"))
+                resolved.Add(any.Group);
+        }
+
+        if (!await session.UntilAsync(resolved, static members => members.All(static member => member.Rival is null), cancellation))
+            throw new ToolException("the decision has been made, but has not reached all members yet; run 'mosaik status'");
+        if (resolved.Count < conflicts.Count)
+            throw new ToolException($"{resolved.Count} of {conflicts.Count} conflicts were resolved");
+        await errors.WriteLineAsync($"resolved {Words.Count(resolved.Count, "conflict")}");
+        return ExitCode.Success;
+    }
+
+    private static async Task<List<Conflict>> FindAsync(ClusterSession session, CancellationToken cancellation) =>
+    [
+        .. from members in await session.SurveyAsync(session.Node.Parsed.GetValue(ClusterCommands.Group), cancellation)
+           let plan = ConflictPlan.Of(members)
+           where plan is not null
+           select new Conflict(members[0], plan, session.Node.Parsed.GetValue(Keep) switch
+           {
+               null => null,
+               Older => plan.Sides[0],
+               Younger => plan.Sides[^1],
+               var name => plan.Sides.FirstOrDefault(side => side.Members.Any(member => session.IsNamed(member.Node, name))),
+           }),
+    ];
+
+    private static string[] RowOf(ClusterSession session, Conflict conflict, ConflictSide side)
+    {
+        var best = side.Members is [var first, ..] ? first : null;
+        return
+        [
+            conflict.Any.Title, $"{conflict.Any.Group:S}", side == conflict.Plan.Sides[0] ? Older : side == conflict.Plan.Sides[^1] ? Younger : "between", $"{side.Id:S}",
+            best?.History is { CreatedAt: > 0 } history ? DateTimeOffset.FromUnixTimeMilliseconds(history.CreatedAt).ToString("u", CultureInfo.InvariantCulture) : "-",
+            best is null ? "-" : $"{best.Log.Index}",
+            best is null ? "unreachable" : best.Has(MemberFacts.IsFenced) ? "fenced" : best.Has(MemberFacts.HasLeader) ? "serving" : "no leader",
+            string.Join(',', side.Members.Select(member => session.NameOf(member.Node)).Order(Words.Order).DefaultIfEmpty("-")),
+            conflict.Kept is null ? "-" : side == conflict.Kept ? "keep" : "discard",
+        ];
+    }
+
+    private sealed record Conflict(MemberReport Any, ConflictPlan Plan, ConflictSide? Kept);
+}

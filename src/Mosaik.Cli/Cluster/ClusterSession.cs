@@ -1,0 +1,88 @@
+using Mosaik.Cli.Commands;
+using Mosaik.Cli.Folders;
+using Mosaik.Collections.Protocol;
+using Mosaik.Groups;
+using Mosaik.Monitoring.Driver;
+using Mosaik.Monitoring.Driver.Operations;
+using Mosaik.Monitoring.Protocol.Operations;
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+
+namespace Mosaik.Cli.Cluster;
+
+/// <summary>Finds the running nodes of a network, and asks them about their groups with a quorum.</summary>
+internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret, GroupKey? groupKey) : IAsyncDisposable
+{
+    private readonly Watcher _watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = TimeSpan.FromMilliseconds(200) });
+    private PeerId[] _mute = [];
+
+    public Node Node => node;
+
+    public ClusterClient Client => field ??= new ClusterClient(node.Network.Local, KeyOf);
+
+    public string NameOf(PeerId peer) => _watcher.Picture.NameOf(peer);
+
+    /// <summary>Whether a word is the name of a node, or at least six digits of its id.</summary>
+    public bool IsNamed(PeerId peer, string word) => NameOf(peer) == word || (word.Length >= 6 && $"{peer}".StartsWith(word, StringComparison.OrdinalIgnoreCase));
+
+    /// <summary>Returns the reports of each group that has this name or id, or of all groups.</summary>
+    public async Task<List<MemberReport[]>> SurveyAsync(string? group, CancellationToken cancellation)
+    {
+        var picture = await WatchOptions.SettleAsync(node, _watcher, wait, cancellation);
+        PeerId[] running = [.. picture.Nodes.Where(peer => peer.State != NodeState.Silent && peer.Id != node.Network.Local.Id).Select(static peer => peer.Id)];
+        var answers = await Task.WhenAll(running.Select(TrySurveyAsync));
+        _mute = [.. running.Where((_, i) => answers[i] is null)];
+        if (_mute.Length == running.Length)
+            throw new ToolException("no node has answered; the nodes must be reachable, run a version with 'mosaik cluster', and have SharesStatus enabled");
+        var groups = answers.SelectMany(static answer => answer ?? []).GroupBy(static member => member.Group)
+            .Where(members => group is null || GroupWord.Begins(members.Key, group) || members.Any(member => member.Name == group || member.Store == StoreId.From(group)))
+            .Select(static members => members.ToArray()).OrderBy(static members => members[0].Title, StringComparer.Ordinal).ToList();
+        return groups.Count > 0 || group is null ? groups : throw new ToolException($"no running node has a group '{group}' with the safety mode Majority or Strict");
+
+        async Task<List<MemberReport>?> TrySurveyAsync(PeerId peer)
+        {
+            try
+            {
+                return await Client.SurveyAsync(peer, cancellation);
+            }
+            catch (Exception error) when (error is LinkException or MosaikTimeoutException)
+            {
+                return null; // ObstacleOf reports the node for each group that it belongs to
+            }
+        }
+    }
+
+    /// <summary>Waits until the members of some groups report the effect of a request. Returns false if they do not in time.</summary>
+    public async Task<bool> UntilAsync(List<GroupId> groups, Func<MemberReport[], bool> isDone, CancellationToken cancellation)
+    {
+        var began = TimeProvider.System.GetTimestamp();
+        while ((await SurveyAsync(null, cancellation)).Count(members => groups.Contains(members[0].Group) && isDone(members)) < groups.Count)
+        {
+            if (TimeProvider.System.GetElapsedTime(began) > wait)
+                return false;
+            await _watcher.NextAsync(cancellation);
+        }
+
+        return true;
+    }
+
+    /// <summary>Why this command must not change a group, as a clause; null if it may.</summary>
+    public string? ObstacleOf(MemberReport member)
+    {
+        if (member.Has(MemberFacts.NeedsTicket))
+            return "it admits only nodes with a ticket, so stop its members and use 'mosaik group recover'";
+        if (member.KeyCheck is not null && KeyOf(member) is null)
+            return "its secret is missing or wrong; pass --collection-secret-file or --group-key-file";
+
+        // Such a member may have a quorum or later writes, and an earlier version would not yield to the new history.
+        return node.Network.Discovery.Catalog.PeersOf(member.Group).FirstOrDefault(peer => _mute.Contains(peer.Id)) is { } mute
+            ? $"its member {NameOf(mute.Id)} is running, but is unreachable, has an earlier version or has SharesStatus disabled; correct that, or stop it"
+            : null;
+    }
+
+    public ValueTask DisposeAsync() => _watcher.DisposeAsync();
+
+    private GroupKey? KeyOf(MemberReport member) =>
+        Array.Find<GroupKey?>([CollectionKind.KeyOf(member.Store, secret), groupKey], key => key is not null && MemberReport.CheckOf(key) == member.KeyCheck);
+}

@@ -1,0 +1,96 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Monitoring.Protocol.Operations;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Driver.Operations;
+
+/// <summary>Sends an operator's requests to running nodes (docs/protocol/cluster.md). A refusal is returned as a clause, and null means success.</summary>
+/// <param name="node">The operator's node.</param>
+/// <param name="keyOf">Finds the secret key of a group; null if the operator does not have it.</param>
+internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?> keyOf)
+{
+    private const int MaxGroups = 65_536;
+
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
+
+    /// <summary>Asks a node about all of its groups with a quorum.</summary>
+    public async Task<List<MemberReport>> SurveyAsync(EndpointAddress peer, CancellationToken cancellationToken)
+    {
+        List<MemberReport> reports = [];
+        await AskAsync(peer, ClusterOperation.Survey, null, [], Accept, cancellationToken).ConfigureAwait(false);
+        return reports;
+
+        bool Accept(ClusterReply reply)
+        {
+            if (reply is not ClusterReply.Member { Report: var report } || report.Node != peer.Id)
+                return false;
+            reports.Add(report);
+            return reports.Count <= MaxGroups;
+        }
+    }
+
+    /// <summary>Makes a survivor the only voter.</summary>
+    public Task<string?> RecoverAsync(MemberReport survivor, CancellationToken cancellationToken) =>
+        AskAsync(survivor.Node, ClusterOperation.Recover, survivor, [], static _ => false, cancellationToken);
+
+    /// <summary>Discards all other sides of a conflict. One member that accepts is enough, because members pass the decision on.</summary>
+    public async Task<string?> KeepAsync(ConflictPlan conflict, ConflictSide kept, CancellationToken cancellationToken)
+    {
+        var refusal = "no member of that history is running";
+        foreach (var member in kept.Members)
+        {
+            var answer = await AskAsync(member.Node, ClusterOperation.Keep, member, conflict.RivalsOf(kept), static _ => false, cancellationToken).ConfigureAwait(false);
+            refusal = refusal is null ? null : answer;
+        }
+
+        return refusal;
+    }
+
+    /// <summary>Reads a member's copy of a collection. The content is null if the member has refused.</summary>
+    public async Task<(ClusterReply.Content? Content, List<ExportedItem> Items, string? Refusal)> ExportAsync(MemberReport member, CancellationToken cancellationToken)
+    {
+        var (content, items) = (default(ClusterReply.Content), new List<ExportedItem>());
+        var refusal = await AskAsync(member.Node, ClusterOperation.Export, member, [], Accept, cancellationToken).ConfigureAwait(false);
+        return (refusal is null ? content : null, items, refusal);
+
+        bool Accept(ClusterReply reply)
+        {
+            if (content is null)
+                return (content = reply as ClusterReply.Content) is not null;
+            if (reply is not ClusterReply.Batch { Items.Count: > 0 } batch)
+                return false;
+            items.AddRange(batch.Items);
+            return items.Count <= content.Count;
+        }
+    }
+
+    private async Task<string?> AskAsync(
+        EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] rivals, Func<ClusterReply, bool> accept, CancellationToken cancellationToken)
+    {
+        var link = await Deadline.RunAsync(
+            node.Links.TimeProvider, ConnectTimeout, "Connecting", peer.Id,
+            token => node.OpenLinkAsync(WireProtocol.Cluster, peer, node.Termination, token), cancellationToken).ConfigureAwait(false);
+        await using var closing = link.ConfigureAwait(false);
+        var proof = member is not null && keyOf(member) is { } key ? BondProof.Of(key, BondSecrets.Export(link, member.Group), node.Id) : default;
+        var request = new ClusterRequest(node.NetworkId, operation, member?.Group ?? default, member?.HistoryId ?? default, proof, rivals);
+        await link.SendRawAsync(request.Encode(), cancellationToken).ConfigureAwait(false);
+        while (true)
+        {
+            using var deadline = new Deadline(node.Links.TimeProvider, ClusterHandler.Patience, "The request", peer.Id, null, cancellationToken);
+            var reply = ClusterReply.Decode((await link.ReceiveAsync(deadline).ConfigureAwait(false)).Span);
+            if (reply is ClusterReply.End end)
+            {
+                link.Abort(CloseCode.Success);
+                return end.Refusal;
+            }
+
+            if (reply is null || !accept(reply))
+                throw link.Receiver.Undecodable(new DecodeError("invalid cluster reply", 0));
+        }
+    }
+}

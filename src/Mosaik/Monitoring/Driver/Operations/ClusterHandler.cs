@@ -1,0 +1,117 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Collections;
+using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Tables;
+using Mosaik.Groups;
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Monitoring.Protocol.Operations;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Driver.Operations;
+
+/// <summary>Serves one request of an operator per connection (docs/protocol/cluster.md). Only a caller that could join a group may operate it.</summary>
+internal sealed partial class ClusterHandler(NetworkGroups groups, NetworkCollections collections) : IProtocolHandler
+{
+    /// <summary>The longest time that one message of an answer may take.</summary>
+    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+
+    private const int BatchBytes = 256 * 1024;
+
+    /// <inheritdoc/>
+    public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
+    {
+        using var first = inbound.StartDeadline(termination);
+        var link = await inbound.AcceptLinkAsync(first, termination).ConfigureAwait(false);
+        await using var closing = link.ConfigureAwait(false);
+        link.Receiver.MaxPayload = ClusterRequest.MaxBytes;
+        var request = ClusterRequest.Decode((await link.ReceiveAsync(first).ConfigureAwait(false)).Span)
+            ?? throw link.Receiver.Undecodable(new DecodeError("invalid cluster request", 0));
+        if (request.Network != groups.Context.NetworkId)
+        {
+            await link.CloseAsync(CloseCode.DifferentNetwork).ConfigureAwait(false);
+            return;
+        }
+
+        var (replies, refusal) = await AnswerAsync(link, request).ConfigureAwait(false);
+        foreach (var reply in replies.Append(new ClusterReply.End(refusal)))
+        {
+            using var deadline = new Deadline(groups.Context.TimeProvider, Patience, "Answering an operator", link.RemoteId, null, termination);
+            await link.SendRawAsync(reply.Encode(), deadline).ConfigureAwait(false);
+        }
+
+        // The client closes the link, because closing it here could discard replies that the client has not read yet.
+        await Deadline.RunAsync(groups.Context.TimeProvider, Patience, "Answering an operator", link.RemoteId, WaitAsync, termination).ConfigureAwait(false);
+
+        async ValueTask<bool> WaitAsync(CancellationToken token)
+        {
+            await link.WaitClosedAsync(token).ConfigureAwait(false);
+            return true;
+        }
+    }
+
+    private static string? WhyNot(Link link, ClusterRequest request, GroupDriver group)
+    {
+        if (group.Options.Tickets.Count > 0)
+            return "the group admits only nodes with a ticket";
+        if (group.Context.Key is { IsSecret: true } key && !BondProof.Verify(request.Proof, key, BondSecrets.Export(link, request.Group), link.RemoteId))
+            return "the collection secret or group key is missing or wrong";
+        return (group.Status.Current.Core.History?.Id ?? GroupHistory.Unnamed) == request.History ? null : "its history has changed in the meantime";
+    }
+
+    // The state is immutable, so a slow reader delays nothing. Rows that belong to a process are left out, as in every export.
+    private static IEnumerable<ClusterReply> Export(GroupContext group, CollectionState state, int parts)
+    {
+        yield return new ClusterReply.Content(GroupFile.DescriptionOf(group.Label), group.Layouts?.Record.Text ?? "", state.Items.Count);
+        var (batch, bytes) = (new List<ExportedItem>(), 0);
+        foreach (var item in state.Items)
+        {
+            if (item is TableItem { Owner: not 0 })
+                continue;
+            if (batch.Count == ClusterReply.MaxItems || (batch.Count > 0 && bytes + item.Bytes.Length > BatchBytes))
+            {
+                yield return new ClusterReply.Batch(batch);
+                (batch, bytes) = ([], 0);
+            }
+
+            batch.Add(new ExportedItem([.. Enumerable.Range(0, parts).Select(i => item.Part(i).ToArray())], (item as TableItem)?.ExpiresAt ?? 0));
+            bytes += item.Bytes.Length;
+        }
+
+        if (batch.Count > 0)
+            yield return new ClusterReply.Batch(batch);
+    }
+
+    [LoggerMessage(4370, LogLevel.Information, "Group {Group:N}: {Peer:N} has requested the operation {Operation}.")]
+    private static partial void Requested(ILogger logger, GroupId group, PeerId peer, ClusterOperation operation);
+
+    private async Task<(IEnumerable<ClusterReply> Replies, string? Refusal)> AnswerAsync(Link link, ClusterRequest request)
+    {
+        if (request.Operation == ClusterOperation.Survey)
+        {
+            return (groups.Drivers.Where(static one => one.Context.CountsVoters).OrderBy(static one => one.GroupId)
+                .Select(one => new ClusterReply.Member(MemberReports.Of(one, collections))), null);
+        }
+
+        if (groups.Find(request.Group) is not { Context.CountsVoters: true } group)
+            return ([], "the group is not open on this node");
+        if (WhyNot(link, request, group) is { } refusal)
+            return ([], refusal);
+        Requested(groups.Context.Logger, group.GroupId, link.RemoteId, request.Operation);
+        return request.Operation switch
+        {
+            ClusterOperation.Recover => ([], await group.RecoverAsync().ConfigureAwait(false)),
+            ClusterOperation.Keep => ([], await group.KeepHistoryAsync(request.Rivals).ConfigureAwait(false)),
+            ClusterOperation.Export when !group.Status.Current.Committed.IsZero && collections.CopyOf(request.Group) is var (state, parts) =>
+                (Export(group.Context, state, parts), null),
+            ClusterOperation.Export => ([], "this node has no copy of such a collection"),
+            _ => ([], "this node's version does not support the operation"),
+        };
+    }
+}

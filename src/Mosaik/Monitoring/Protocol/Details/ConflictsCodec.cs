@@ -1,0 +1,27 @@
+using Mosaik.Monitoring.Protocol.Operations;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Details;
+
+/// <summary>The groups of a node that have conflicting histories (docs/protocol/cluster.md#conflicts-in-the-status-report).</summary>
+internal static class ConflictsCodec
+{
+    private const byte Mark = 0xb8;
+
+    public static void Write(ref PostcardWriter writer, IReadOnlyList<MemberReport> conflicts)
+    {
+        if (conflicts.Count == 0)
+            return;
+        writer.WriteByte(Mark);
+        foreach (var report in DetailFields.Counted(ref writer, conflicts, DetailsCodec.MaxListed))
+            writer.WriteBytes(new ClusterReply.Member(report).Encode());
+    }
+
+    public static IReadOnlyList<MemberReport> Read(ref PostcardReader reader)
+    {
+        var replies = reader.TryReadMark(Mark) ? reader.ReadList(DetailsCodec.MaxListed, static (ref r) => ClusterReply.Decode(r.ReadBytes())) : [];
+        var reports = replies.OfType<ClusterReply.Member>().Select(static reply => reply.Report).ToArray();
+        return reader.Require(reports.Length == replies.Length) ? reports : [];
+    }
+}

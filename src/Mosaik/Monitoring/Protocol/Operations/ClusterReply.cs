@@ -1,0 +1,132 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Layouts;
+using Mosaik.Monitoring.Protocol.Details;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+using static Mosaik.Monitoring.Protocol.Details.DetailFields;
+
+namespace Mosaik.Monitoring.Protocol.Operations;
+
+/// <summary>One message of a node's answer to a <see cref="ClusterRequest"/> (docs/protocol/cluster.md#replies).</summary>
+internal abstract record ClusterReply
+{
+    public const int MaxItems = 4096;
+
+    private const int MaxText = 4096, MaxName = 256, MaxVoters = 64, MaxParts = 3;
+    private const long MaxTime = 253_402_300_799_999;
+
+    /// <summary>Reads a reply; null if it is malformed. Bytes after the last field are left to later releases.</summary>
+    public static ClusterReply? Decode(ReadOnlySpan<byte> bytes)
+    {
+        var reader = new PostcardReader(bytes);
+        ClusterReply? reply = reader.ReadByte() switch
+        {
+            0 => new End(reader.ReadText(MaxText) is [_, ..] refusal ? refusal : null),
+            1 => new Member(ReadReport(ref reader)),
+            2 => new Content(reader.ReadText(MaxText), reader.ReadString(2 * GroupLayouts.MaxBytes), (int)reader.ReadUInt32(int.MaxValue)),
+            3 => new Batch(reader.ReadList(MaxItems, static (ref r) =>
+                new ExportedItem(r.ReadList(MaxParts, static (ref part) => part.ReadBytes().ToArray()), r.ReadNumber(MaxTime)))),
+            _ => null,
+        };
+        return reader.IsValid() ? reply : null;
+    }
+
+    public byte[] Encode()
+    {
+        var writer = new PostcardWriter([]);
+        Write(ref writer);
+        return writer.Finish();
+    }
+
+    protected abstract void Write(ref PostcardWriter writer);
+
+    private static MemberReport ReadReport(ref PostcardReader reader) =>
+        new(reader.Require(GroupMember.TryRead(ref reader, out var self)) ? self.PeerId : default, (GroupId)reader.ReadId(), (MemberFacts)reader.ReadUInt32(int.MaxValue))
+        {
+            Incarnation = self.Incarnation,
+            Name = reader.ReadText(MaxName),
+            Store = (StoreId)reader.ReadId(),
+            KeyCheck = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
+            Rival = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
+            History = ReadHistory(ref reader),
+            Log = new LogCursor(new Term((ulong)reader.ReadNumber()), new LogIndex((ulong)reader.ReadNumber())),
+            Committed = new LogIndex((ulong)reader.ReadNumber()),
+            Shortfall = reader.ReadSmallNumber(),
+            Unreached = reader.ReadList(MaxVoters, static (ref r) => r.Require(GroupMember.TryRead(ref r, out var voter)) ? voter : default, GroupMember.Length),
+        };
+
+    private static GroupHistory? ReadHistory(ref PostcardReader reader)
+    {
+        var bytes = reader.ReadBytes();
+        var history = GroupHistory.Decode(bytes);
+        return reader.Require(bytes.IsEmpty || history is not null) ? history : null;
+    }
+
+    /// <summary>The last message of every answer, with the reason as a clause if the node has refused.</summary>
+    internal sealed record End(string? Refusal) : ClusterReply
+    {
+        protected override void Write(ref PostcardWriter writer)
+        {
+            writer.WriteByte(0);
+            WriteText(ref writer, Refusal ?? "", MaxText);
+        }
+    }
+
+    /// <summary>One group of a survey.</summary>
+    internal sealed record Member(MemberReport Report) : ClusterReply
+    {
+        protected override void Write(ref PostcardWriter writer)
+        {
+            writer.WriteByte(1);
+            new GroupMember(Report.Node, Report.Incarnation).Write(ref writer);
+            writer.WriteRaw(Report.Group.ToByteArray());
+            writer.WriteUInt32((uint)Report.Facts);
+            WriteText(ref writer, Report.Name, MaxName);
+            writer.WriteRaw(Report.Store.ToByteArray());
+            foreach (var id in (UniqueId?[])[Report.KeyCheck, Report.Rival])
+            {
+                writer.WriteBool(id is not null);
+                writer.WriteRaw(id?.ToByteArray());
+            }
+
+            writer.WriteBytes(Report.History?.Encode());
+            foreach (var number in (ReadOnlySpan<ulong>)[Report.Log.Term.Value, Report.Log.Index.Value, Report.Committed.Value, (ulong)Report.Shortfall])
+                writer.WriteUInt64(number);
+            foreach (var voter in Counted(ref writer, Report.Unreached, MaxVoters))
+                voter.Write(ref writer);
+        }
+    }
+
+    /// <summary>The first message of an export: the collection's kind and types, its layout in Base64 if it has one, and the most items that follow.</summary>
+    internal sealed record Content(string Description, string Layout, int Count) : ClusterReply
+    {
+        protected override void Write(ref PostcardWriter writer)
+        {
+            writer.WriteByte(2);
+            WriteText(ref writer, Description, MaxText);
+            writer.WriteString(Layout);
+            writer.WriteUInt32((uint)Count);
+        }
+    }
+
+    /// <summary>The next items of an export.</summary>
+    internal sealed record Batch(IReadOnlyList<ExportedItem> Items) : ClusterReply
+    {
+        protected override void Write(ref PostcardWriter writer)
+        {
+            writer.WriteByte(3);
+            foreach (var item in Counted(ref writer, Items, MaxItems))
+            {
+                foreach (var part in Counted(ref writer, item.Parts, MaxParts))
+                    writer.WriteBytes(part);
+                writer.WriteUInt64((ulong)item.ExpiresAt);
+            }
+        }
+    }
+}
+
+/// <summary>An item of a collection.</summary>
+/// <param name="Parts">Its encoded priority, key and value, as far as its kind has them.</param>
+/// <param name="ExpiresAt">The Unix time in milliseconds at which a row of a table expires, or 0.</param>
+internal sealed record ExportedItem(byte[][] Parts, long ExpiresAt);

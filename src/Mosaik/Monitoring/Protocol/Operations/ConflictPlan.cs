@@ -1,0 +1,42 @@
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Operations;
+
+/// <summary>The conflicting histories of one group (docs/protocol/cluster.md#ordering-histories).</summary>
+/// <param name="Sides">At least two histories, the oldest first.</param>
+internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
+{
+    /// <summary>Returns null unless a member reports a conflict that has not been decided.</summary>
+    public static ConflictPlan? Of(IReadOnlyList<MemberReport> members)
+    {
+        var holders = MemberReport.Holders(members);
+        if (!holders.Exists(static member => member.Rival is not null))
+            return null;
+
+        // Two histories of an earlier release have no ids, and only the fence tells them apart.
+        var sides = holders.GroupBy(static member => (member.HistoryId, IsFenced: member.History is null && member.Has(MemberFacts.IsFenced)))
+            .OrderBy(static side => (side.Key.IsFenced, side.First().History?.CreatedAt, side.First().History?.StartedAt, side.Key.HistoryId))
+            .Select(static side => new ConflictSide(side.Key.HistoryId, [.. side])).ToList();
+        foreach (var member in holders)
+        {
+            // A fence outlasts the members that have caused it.
+            if (member.Rival is { } rival && !sides.Exists(side => side.Id == rival && !side.Members.Contains(member)) && !holders.Exists(other => other.Supersedes(rival)))
+                sides.Insert(member.Has(MemberFacts.IsFenced) ? 0 : sides.Count, new ConflictSide(rival, []));
+        }
+
+        return sides.Count > 1 ? new ConflictPlan(sides) : null;
+    }
+
+    /// <summary>The histories that a side has to supersede in order to be the only one.</summary>
+    public UniqueId[] RivalsOf(ConflictSide kept) =>
+    [
+        .. Sides.Where(side => side != kept).Select(static side => side.Id)
+            .Union(kept.Members.Select(static member => member.Rival).OfType<UniqueId>()).Order().Take(GroupHistory.MaxSuperseded),
+    ];
+}
+
+/// <summary>One history in a conflict.</summary>
+/// <param name="Id">The id of the history.</param>
+/// <param name="Members">Its members that have answered, the most complete log first. There may be none.</param>
+internal sealed record ConflictSide(UniqueId Id, IReadOnlyList<MemberReport> Members);

@@ -1,0 +1,132 @@
+using System.Net;
+using Mosaik.Collections;
+using Mosaik.Groups;
+using Mosaik.Primitives;
+
+namespace Mosaik.EndToEnd.Tests;
+
+/// <summary>An operator repairs running nodes with <c>mosaik cluster</c>, and saves their data first.</summary>
+[Slow]
+public sealed class ClusterCommandTests : IAsyncDisposable
+{
+    private static readonly CollectionOptions Patient = new() { WriteTimeout = BusyMachine.Patience };
+
+    private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("mosaik-cluster-");
+    private readonly List<Network> _nodes = [];
+
+    private string[] Through => ["--network", "e2e-cluster", "--listen", "127.0.0.1:0", "--peer", _nodes[0].Local.Address.ToString()];
+
+    public async ValueTask DisposeAsync()
+    {
+        await Task.WhenAll(_nodes.Select(static node => node.DisposeAsync().AsTask()));
+        _root.Delete(recursive: true);
+    }
+
+    [Fact]
+    public async Task The_last_of_three_nodes_without_disks_is_exported_and_recovered()
+    {
+        var (orders, cards) = await StartReplicaAsync("a");
+        await StartReplicaAsync("b");
+        await StartReplicaAsync("c");
+        await orders.SetAsync("x", 1, RowLifetime.Until(new DateTimeOffset(2100, 1, 1, 0, 0, 0, TimeSpan.Zero)));
+        await orders.SetAsync("y", 2, RowLifetime.ThisProcess);
+        await cards.SetAsync(7, "k", new Card("Ann"));
+        await UntilAsync(() => _nodes[0].Groups.Drivers.All(static group => group.Status.Current.IsOnline));
+        await RunAsync(1, "every group has a reachable quorum", "cluster", "recover", "--yes");
+
+        _nodes[1].Abort();
+        _nodes[2].Abort();
+        await UntilAsync(() => _nodes[0].Groups.Drivers.All(static group => group.Bonds.IsEmpty && group.Status.Current.Leader is null));
+        await RunAsync(4, "mosaik cluster recover", "status");
+        var rows = await ToolCall.RunAsync(["table", "export", "orders", "-", .. Through]);
+        Assert.Contains("the data may be stale. It is the copy on a", rows.Errors, StringComparison.Ordinal);
+        Assert.Equal("""{"key":"x","value":1,"expiresAt":"2100-01-01T00:00:00.000Z"}""" + "\n", rows.Output);
+        await RunAsync(0, """{"priority":7,"key":"k","value":{"Owner":"Ann"}}""", "queue", "export", "cards", "-", "--from", "a", "--collection-secret", "s");
+
+        await AnswerAsync("no", 1, "nothing was changed");
+        Assert.False(orders.When.Online().IsMet);
+        await AnswerAsync("recover", 1, "2 of the 4 groups without a quorum were recovered");
+        await RunAsync(0, "recovered 2 groups", "cluster", "recover", "--yes", "--collection-secret", "s", "--group-key", "g");
+        await cards.SetAsync(8, "l", new Card("Bob"));
+        Assert.Equal(1, (await (await StartReplicaAsync("d")).Orders.GetAsync("x"))?.Value);
+    }
+
+    [Theory, InlineData("older", "blue", false), InlineData("younger", "green", true), InlineData("green", "green", false)]
+    public async Task A_second_bootstrap_is_reported_exported_and_resolved(string choice, string kept, bool hasDisks)
+    {
+        List<Map<string, int>> maps = [];
+        foreach (var name in (string[])["blue", "green"])
+        {
+            maps.Add((await StartAsync(name, 1, hasDisks, [])).Collections.Map<string, int>("stock", Patient));
+            await maps[^1].SetAsync(name, 1);
+        }
+
+        await _nodes[1].SyncWithAsync(_nodes[0].Local.Address);
+        await UntilAsync(() => _nodes.SelectMany(static node => node.Groups.Drivers).All(static group => group.Status.Current.Core.Conflict is not null));
+        await RunAsync(4, "The older history is on blue, and the younger on green.", "status");
+        await RunAsync(4, "\"state\":\"fenced\",\"nodes\":\"green\"", "cluster", "resolve", "--json");
+        await RunAsync(0, """{"key":"green","value":1}""", "map", "export", "stock", "-", "--from", "green");
+        await RunAsync(1, "no running member matches --keep red", "cluster", "resolve", "--keep", "red", "--yes");
+        await RunAsync(0, "resolved 1 conflict", "cluster", "resolve", "stock", "--keep", choice, "--yes");
+        foreach (var map in maps)
+        {
+            await map.CatchUpAsync();
+            Assert.Equal(kept, Assert.Single(map).Key);
+        }
+
+        if (!hasDisks)
+            return;
+
+        // This is the manual's procedure for reading the files of a discarded history.
+        await _nodes[0].DisposeAsync();
+        var data = Path.Combine(_root.FullName, "blue");
+        var files = Directory.GetFiles(Directory.GetDirectories(Path.Combine(data, "groups")).Single()).ToLookup(static file => file.Contains(".replaced-", StringComparison.Ordinal));
+        files[false].ToList().ForEach(File.Delete);
+        files[true].ToList().ForEach(static file => File.Move(file, Path.ChangeExtension(file, null)));
+        Assert.Equal(new ToolCall(0, """{"key":"blue","value":1}""" + "\n", "exported 1 item"), await ToolCall.RunAsync("group", "export", "stock", "-", "--data", data));
+    }
+
+    private static async Task UntilAsync(Func<bool> condition)
+    {
+        using var limit = new CancellationTokenSource(BusyMachine.Patience);
+        while (!condition())
+            await Task.Delay(20, limit.Token);
+    }
+
+    private async Task<Network> StartAsync(string name, int replicas, bool hasDisk, string[] peers)
+    {
+        _nodes.Add(await Network.StartAsync("e2e-cluster", new NetworkOptions
+        {
+            Name = name,
+            Replicas = replicas,
+            Peers = peers,
+            DataDirectory = hasDisk ? Path.Combine(_root.FullName, name) : null,
+            BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)],
+        }));
+        return _nodes[^1];
+    }
+
+    private async Task<(Table<string, int> Orders, PriorityQueue<int, string, Card> Cards)> StartReplicaAsync(string name)
+    {
+        var node = await StartAsync(name, 3, hasDisk: false, [.. _nodes.Take(1).Select(static first => first.Local.Address.ToString())]);
+        node.Jobs.WorkQueue<int>("mail");
+        node.Groups.Join(GroupKey.FromSecret("g"));
+        return (node.Collections.Table<string, int>("orders", Patient), node.Collections.PriorityQueue<int, string, Card>("cards", 10, Patient with { Secret = UniqueId.From("s") }));
+    }
+
+    private async Task RunAsync(int exitCode, string text, params string[] words)
+    {
+        var call = await ToolCall.RunAsync([.. words, .. Through, "--wait", "300s"]);
+        Assert.True(call.ExitCode == exitCode && (call.Output + call.Errors).Contains(text, StringComparison.Ordinal), call.ToString());
+    }
+
+    private async Task AnswerAsync(string answer, int exitCode, string text)
+    {
+        await using var tool = ToolProcess.Mosaik(["cluster", "recover", .. Through, "--wait", "300s"]);
+        await tool.WriteLineAsync(answer);
+        Assert.True(await tool.ExitAsync() == exitCode && tool.Errors.Contains(text, StringComparison.Ordinal), tool.Output + tool.Errors);
+    }
+
+    [WireName("shop::Card")]
+    private sealed record Card(string Owner);
+}

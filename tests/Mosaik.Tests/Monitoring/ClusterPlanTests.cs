@@ -1,0 +1,98 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Monitoring.Protocol.Operations;
+using Mosaik.Primitives;
+
+namespace Mosaik.Tests.Monitoring;
+
+/// <summary>The decisions of <c>mosaik cluster</c>, and the messages that they are based on.</summary>
+public sealed class ClusterPlanTests
+{
+    private const MemberFacts Voter = MemberFacts.HasData | MemberFacts.CanVote;
+
+    private static readonly GroupHistory Blue = new("blue", "blue", 1, 1), Green = new("green", "green", 2, 2);
+    private static readonly GroupHistory Recovered = new("recovered", "blue", 1, 3) { Superseded = ["blue"] };
+    private static readonly MemberReport A = Member("a", 2, 9), B = Member("b", 3, 5), C = Member("c", 3, 6);
+    private static readonly MemberReport Fenced = B with { History = Green, Rival = Blue.Id, Facts = Voter | MemberFacts.IsFenced };
+
+    [Fact]
+    public void The_survivor_has_the_highest_term_then_the_longest_log_then_a_disk()
+    {
+        var stored = C with { Facts = Voter | MemberFacts.IsStored };
+        Assert.Same(B, RecoveryPlan.Of([A, B]).Survivor);
+        Assert.Same(C, RecoveryPlan.Of([A, B with { Facts = stored.Facts }, C]).Survivor);
+        Assert.Same(stored, RecoveryPlan.Of([C, stored]).Survivor);
+    }
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void A_learner_or_suspended_member_is_not_promoted_but_its_longer_log_is_reported(bool isLearner)
+    {
+        var ahead = C with { Facts = isLearner ? MemberFacts.HasData : Voter | MemberFacts.IsSuspended };
+        Assert.Equal(new RecoveryPlan(RecoveryVerdict.Recover, A, ahead), RecoveryPlan.Of([A, ahead]));
+        Assert.Equal(RecoveryVerdict.NoSurvivor, RecoveryPlan.Of([A with { Facts = MemberFacts.CanVote }, ahead]).Verdict);
+    }
+
+    [Fact]
+    public void A_quorum_that_a_member_or_the_operator_reaches_prevents_a_recovery()
+    {
+        Assert.Equal(RecoveryVerdict.HasQuorum, RecoveryPlan.Of([A with { Facts = Voter | MemberFacts.HasLeader }, C]).Verdict);
+        Assert.Equal(RecoveryVerdict.HasQuorum, RecoveryPlan.Of([A, C with { Shortfall = 0 }]).Verdict);
+        var isolated = C with { Unreached = [new GroupMember(A.Node, A.Incarnation)] };
+        Assert.Equal(RecoveryVerdict.Disconnected, RecoveryPlan.Of([A, isolated]).Verdict);
+        Assert.Same(isolated, RecoveryPlan.Of([A with { Incarnation = Incarnation.FromRaw("a restarted node"u8) }, isolated]).Survivor);
+    }
+
+    [Fact]
+    public void Logs_of_different_histories_are_not_compared()
+    {
+        Assert.Equal(RecoveryVerdict.Conflict, RecoveryPlan.Of([A, C with { History = Green }]).Verdict);
+        Assert.Equal(RecoveryVerdict.Conflict, RecoveryPlan.Of([Fenced]).Verdict);
+        Assert.Equal(A.Node, RecoveryPlan.Of([A with { History = Recovered }, C]).Survivor?.Node);
+    }
+
+    [Fact]
+    public void A_conflict_lists_the_older_history_first_even_if_it_is_gone_or_has_been_recovered()
+    {
+        Assert.Null(ConflictPlan.Of([A, C]));
+        Assert.Equal([(Blue.Id, 2), (Green.Id, 1)], SidesOf(Fenced, A, C));
+        Assert.Equal([(Blue.Id, 0), (Green.Id, 1)], SidesOf(Fenced));
+        Assert.Equal([(Blue.Id, 1), (Green.Id, 0)], SidesOf(A with { Rival = Green.Id }));
+        var plan = ConflictPlan.Of([Fenced, A with { History = Recovered }]);
+        Assert.NotNull(plan);
+        Assert.Equal([Green.Id], plan.RivalsOf(plan.Sides[0]));
+        Assert.Equal(new[] { Blue.Id, Recovered.Id }.Order(), plan.RivalsOf(plan.Sides[1]));
+
+        static (UniqueId, int)[] SidesOf(params MemberReport[] members) => [.. ConflictPlan.Of(members)?.Sides.Select(static side => (side.Id, side.Members.Count)) ?? []];
+    }
+
+    [Fact]
+    public void Messages_round_trip_and_corrupted_ones_cause_no_exception()
+    {
+        var request = new ClusterRequest("shop", ClusterOperation.Keep, "carts", Blue.Id, "proof", [Green.Id]).Encode();
+        Assert.Equal(request, ClusterRequest.Decode([.. request, 1])?.Encode());
+        Assert.Null(ClusterRequest.Decode(request.AsSpan(..^1)));
+        foreach (var bytes in Mutator.Mutate(request, 5000, seed: 1))
+            Assert.InRange(ClusterRequest.Decode(bytes)?.Encode().Length ?? 0, 0, ClusterRequest.MaxBytes);
+        ClusterReply[] replies =
+        [
+            new ClusterReply.End("no"), new ClusterReply.Content("map of u8, u8", "AA==", 2), new ClusterReply.Batch([new([[1], [2, 3]], 4)]),
+            new ClusterReply.Member(Fenced with { Name = "carts", KeyCheck = Green.Id, Unreached = [new GroupMember(A.Node, default)] }),
+        ];
+        foreach (var reply in replies.Select(static reply => reply.Encode()))
+        {
+            Assert.Equal(reply, ClusterReply.Decode([.. reply, 1])?.Encode());
+            Assert.Null(ClusterReply.Decode(reply.AsSpan(..^1)));
+            foreach (var bytes in Mutator.Mutate(reply, 5000, seed: 2))
+            {
+                if (ClusterReply.Decode(bytes) is not ClusterReply.Member { Report: var report })
+                    continue;
+                Assert.DoesNotContain(report.Title, char.IsControl);
+                Assert.NotEqual(1, ConflictPlan.Of([A, report])?.Sides.Count);
+                Assert.Null(RecoveryPlan.Of([A, report]).Survivor?.Rival);
+            }
+        }
+    }
+
+    private static MemberReport Member(string name, ulong term, ulong index) =>
+        new(SecretKey.FromText(name).PeerId, "carts", Voter) { History = Blue, Log = new(new Term(term), new LogIndex(index)), Shortfall = 1 };
+}
