@@ -66,6 +66,13 @@ internal enum FaultKind
     FullDisk,
     IncompatibleRelease,
     UnreadableValue,
+    LostVolume,
+    UnmountedVolume,
+    SecondBootstrap,
+    Recovery,
+    Resolution,
+    ClusterId,
+    TotalLoss,
 
     /// <summary>A merge needed log entries that a restart or a short log had discarded.</summary>
     MergeWithoutLog,

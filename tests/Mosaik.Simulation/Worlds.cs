@@ -4,6 +4,7 @@ using Mosaik.Simulation.Collections;
 using Mosaik.Simulation.Collections.Releases;
 using Mosaik.Simulation.Collections.Splits;
 using Mosaik.Simulation.Deployments;
+using Mosaik.Simulation.Deployments.Disasters;
 using Mosaik.Simulation.Discovery;
 using Mosaik.Simulation.Groups;
 using Mosaik.Simulation.Groups.Calm;
@@ -25,7 +26,8 @@ internal static class Worlds
         [new QuicWorldKind(), new TableWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
         new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
             new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true),
-        new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind()];
+        new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
+        new DisastersWorldKind()];
 
     private static readonly IWorld[] Variants =
     [

@@ -10,8 +10,8 @@ public sealed class ClusterPlanTests
 {
     private const MemberFacts Voter = MemberFacts.HasData | MemberFacts.CanVote;
 
-    private static readonly GroupHistory Blue = new("blue", "blue", 1, 1), Green = new("green", "green", 2, 2);
-    private static readonly GroupHistory Recovered = new("recovered", "blue", 1, 3) { Superseded = ["blue"] };
+    private static readonly GroupHistory Blue = new(UniqueId.From("blue"), UniqueId.From("blue"), 1, 1), Green = new(UniqueId.From("green"), UniqueId.From("green"), 2, 2);
+    private static readonly GroupHistory Recovered = new(UniqueId.From("recovered"), UniqueId.From("blue"), 1, 3) { Superseded = [UniqueId.From("blue")] };
     private static readonly MemberReport A = Member("a", 2, 9), B = Member("b", 3, 5), C = Member("c", 3, 6);
     private static readonly MemberReport Fenced = B with { History = Green, Rival = Blue.Id, Facts = Voter | MemberFacts.IsFenced };
 
@@ -68,7 +68,7 @@ public sealed class ClusterPlanTests
     [Fact]
     public void Messages_round_trip_and_corrupted_ones_cause_no_exception()
     {
-        var request = new ClusterRequest("shop", ClusterOperation.Keep, "carts", Blue.Id, "proof", [Green.Id]).Encode();
+        var request = new ClusterRequest("shop", ClusterOperation.Keep, "carts", Blue.Id, UniqueId.From("proof"), [Green.Id]).Encode();
         Assert.Equal(request, ClusterRequest.Decode([.. request, 1])?.Encode());
         Assert.Null(ClusterRequest.Decode(request.AsSpan(..^1)));
         foreach (var bytes in Mutator.Mutate(request, 5000, seed: 1))
