@@ -36,6 +36,41 @@ public sealed class WorkQueueTests
         Assert.All(both, one => Assert.NotEqual(request.SpanId, one.Span?.ParentSpanId));
     }
 
+    [Theory, InlineData("complete", null), InlineData("stop", null), InlineData("fail", "dead_letter"), InlineData("throw", "System.IO.IOException")]
+    public async Task A_process_span_has_a_link_and_the_baggage_and_is_an_error_only_if_the_job_failed(string action, string? errorType)
+    {
+        await using var app = await StartAsync(static _ => { });
+        using var request = new Activity("request") { TraceStateString = "a=b" }.AddBaggage("te:nant", "ä,=; b").AddBaggage("large", new string('ä', 900)).Start();
+        var ended = new TaskCompletionSource<Activity>(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var listener = new ActivityListener
+        {
+            ShouldListenTo = static source => source.Name == "Mosaik",
+            Sample = (ref options) => options.TraceId == request.TraceId ? ActivitySamplingResult.AllData : ActivitySamplingResult.None,
+            ActivityStopped = span => _ = span.TraceId == request.TraceId && span.DisplayName == "process jobs" && ended.TrySetResult(span),
+        };
+        ActivitySource.AddActivityListener(listener);
+        var queue = app.Services.GetRequiredService<WorkQueue<string>>();
+        await queue.EnqueueAsync(action);
+        using var stop = new CancellationTokenSource();
+        var working = queue.ProcessAsync(
+            (job, token) => action switch
+            {
+                "fail" => job.FailAsync("bad address").AsTask(),
+                "throw" => throw new IOException(),
+                "stop" => Task.WhenAll(stop.CancelAsync(), Task.Delay(Timeout.Infinite, token)),
+                _ => Task.CompletedTask,
+            },
+            null,
+            stop.Token);
+
+        var process = await ended.Task.WaitAsync(BusyMachine.Patience);
+        Assert.Equal((errorType, errorType is not null), (process.GetTagItem("error.type") as string, process.Status == ActivityStatusCode.Error));
+        Assert.Equal((process.ParentSpanId, "a=b"), (Assert.Single(process.Links).Context.SpanId, process.TraceStateString));
+        Assert.Equal(new("te:nant", "ä,=; b"), Assert.Single(process.Baggage));
+        await stop.CancelAsync();
+        await Task.WhenAny(working);
+    }
+
     [Fact]
     public async Task A_shutdown_returns_the_running_job()
     {

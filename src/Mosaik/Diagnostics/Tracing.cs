@@ -19,12 +19,13 @@ internal static class Tracing
     public static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
 
     /// <summary>Begins a span below the caller's, which stays the current one; null = nobody wants it.</summary>
-    public static Activity? Begin(string name, ActivityKind kind, ActivityContext parent = default, IEnumerable<KeyValuePair<string, object?>>? tags = null)
+    public static Activity? Begin(
+        string name, ActivityKind kind, ActivityContext parent = default, IEnumerable<KeyValuePair<string, object?>>? tags = null, ActivityLink[]? links = null)
     {
         using var callers = CallersSpan.Keep();
         try
         {
-            return MosaikDiagnostics.ActivitySource.StartActivity(name, kind, parent, tags);
+            return MosaikDiagnostics.ActivitySource.StartActivity(name, kind, parent, tags, links);
         }
         catch (Exception)
         {

@@ -47,7 +47,7 @@ public sealed class WorkQueue<T> : IAsyncDisposable
         try
         {
             var trace = (span ?? Activity.Current) is { IdFormat: ActivityIdFormat.W3C } current ? current : null;
-            var state = trace?.TraceStateString is { } text && JobText.Fits(text, JobLimits.TextLength) ? text : null;
+            var state = trace is null ? null : JobBaggage.HeaderOf(trace);
             var job = new NewJob(JobBody.Encode(Encode(value), options?.Id, options?.Key, trace?.Id, state), (long)Math.Ceiling(options?.Delay.TotalMilliseconds ?? 0), null);
             return await Driver.EnqueueAsync(job, cancellationToken).ConfigureAwait(false) == JobReply.Accepted;
         }

@@ -12,6 +12,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     private const int MaxDeclines = 72;
 
     private readonly CancellationTokenSource _stop = new();
+    private (string? Type, string Message)? _failure;
 
     public LocalAttempt Attempt => attempt;
 
@@ -33,7 +34,11 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     {
         var settled = driver.SettleAsync(this, outcome, delay, JobText.Shorten(error, JobLimits.ErrorLength));
         if (outcome == Outcome.Dead)
+        {
+            _failure = ("dead_letter", JobText.Shorten(error, JobLimits.ErrorLength));
             JobsLog.DeadLetter(driver.Logger, null, driver.Name, Job.Number, Group, Job.CountAttempts() + 1);
+        }
+
         return settled;
     }
 
@@ -65,7 +70,6 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         var (result, startedAt) = ((Outcome: Outcome.Returned, Delay: TimeSpan.Zero, Error: ""), driver.Context.Now);
         var span = driver.Telemetry.StartProcess(attempt.Assignment);
         Func<CancellationToken, Task>? handler = null;
-        Exception? failure = null;
         try
         {
             _stop.Token.ThrowIfCancellationRequested();
@@ -76,7 +80,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         catch (Exception error)
         {
             // Many libraries report a cancellation with an exception of their own, so no exception counts after one.
-            failure = error;
+            if (!attempt.IsCanceled || attempt.IsLost)
+                _failure ??= (error.GetType().FullName, error.Message);
             if (Settled is null && !attempt.IsCanceled)
                 result = handler is null ? Decline(error) : Fail(error);
             else if (error is not OperationCanceledException)
@@ -84,7 +89,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         }
         finally
         {
-            driver.Telemetry.EndProcess(span, Group, startedAt, failure);
+            driver.Telemetry.EndProcess(span, Group, startedAt, _failure);
             driver.Finish(attempt, result.Outcome, result.Delay, result.Error);
         }
     }

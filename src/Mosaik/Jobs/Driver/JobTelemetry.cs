@@ -38,7 +38,7 @@ internal sealed class JobTelemetry
 
     public void EndSend(Activity? span, TimeSpan startedAt, Exception? error)
     {
-        var tags = TagsOf("send", error: error);
+        var tags = TagsOf("send", errorType: error?.GetType().FullName);
         _sent.Add(1, tags);
         _sendDuration.Record((_context.Now - startedAt).TotalSeconds, tags);
         Tracing.End(span, error);
@@ -52,15 +52,20 @@ internal sealed class JobTelemetry
         if (!Tracing.IsOn)
             return null;
         var body = new JobBody(attempt.Job.Body);
-        var hasParent = ActivityContext.TryParse(JobBody.TextOf(body.TraceParent), JobBody.TextOf(body.TraceState), isRemote: true, out var parent);
+        var header = JobBody.TextOf(body.TraceState);
+        var hasParent = ActivityContext.TryParse(JobBody.TextOf(body.TraceParent), JobBaggage.StateOf(header), isRemote: true, out var parent);
         tags.Add("messaging.message.id", attempt.Job.Number.ToString(CultureInfo.InvariantCulture));
-        return Activity.Current = Tracing.Begin($"process {_queue}", ActivityKind.Consumer, hasParent ? parent : default, tags);
+        var span = Tracing.Begin($"process {_queue}", ActivityKind.Consumer, hasParent ? parent : default, tags, hasParent ? [new(parent)] : null);
+        JobBaggage.Restore(header, span);
+        return Activity.Current = span;
     }
 
-    public void EndProcess(Activity? span, string group, TimeSpan startedAt, Exception? error)
+    public void EndProcess(Activity? span, string group, TimeSpan startedAt, (string? Type, string Message)? error)
     {
-        _processDuration.Record((_context.Now - startedAt).TotalSeconds, TagsOf("process", group, error));
-        Tracing.End(span, error);
+        _processDuration.Record((_context.Now - startedAt).TotalSeconds, TagsOf("process", group, error?.Type));
+        if (error is var (type, message))
+            span?.SetStatus(ActivityStatusCode.Error, message).SetTag("error.type", type);
+        Tracing.End(span);
     }
 
     /// <summary>Records the gauges. Those of a consumer group that no longer exists are set to zero.</summary>
@@ -80,7 +85,7 @@ internal sealed class JobTelemetry
         _recorded = statistics.ConsumerGroups;
     }
 
-    private TagList TagsOf(string? operation, string? group = null, Exception? error = null)
+    private TagList TagsOf(string? operation, string? group = null, string? errorType = null)
     {
         var tags = new TagList { { "network", _network }, { "messaging.system", "mosaik" }, { "messaging.destination.name", _queue } };
         if (operation is not null)
@@ -91,8 +96,8 @@ internal sealed class JobTelemetry
 
         if (group is not null)
             tags.Add(GroupTag, group);
-        if (error is not null)
-            tags.Add("error.type", error.GetType().FullName);
+        if (errorType is not null)
+            tags.Add("error.type", errorType);
         return tags;
     }
 }
