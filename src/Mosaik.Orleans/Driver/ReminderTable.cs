@@ -1,6 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Mosaik.Collections;
+using Mosaik.Networking;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
 using Orleans;
 using Orleans.Runtime;
 using Key = (long Hash, string Type, string Grain, string Name);
@@ -11,6 +15,8 @@ namespace Mosaik.Orleans.Driver;
 /// <summary>Stores reminders in the order of their grains' hashes, so that a silo's part of the ring is a range of keys.</summary>
 internal sealed class ReminderTable(IServiceProvider services) : IReminderTable, IAsyncDisposable
 {
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+
     private readonly Table<Key, Schedule> _table = SiloTables.Open<Key, Schedule>(
         services, "reminders", services.GetRequiredService<IOptions<MosaikTableOptions>>().Value, "UseMosaikReminders");
 
@@ -20,10 +26,17 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
         return new((await CurrentAsync().ConfigureAwait(false)).StartingWith((hash, type, grain)).Select(EntryOf));
     }
 
+    public Task<ReminderTableData> ReadRows(uint begin, uint end) => ReadRows(begin, end, CancellationToken.None);
+
     /// <summary>Reads the hashes after <paramref name="begin"/> up to and including <paramref name="end"/>, on a ring.</summary>
-    public async Task<ReminderTableData> ReadRows(uint begin, uint end)
+    /// <remarks>
+    /// It waits for a quorum until the silo stops. Orleans repeats a failed read of a range only after minutes, and after three failures of
+    /// the first one it rejects all registrations until a read succeeds.
+    /// </remarks>
+    public async Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
-        var all = await CurrentAsync().ConfigureAwait(false);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default);
+        var all = await WaitForCurrentAsync(stop.Token).ForOrleansAsync().ConfigureAwait(false);
         return new((begin < end ? Between(begin, end) : Between(begin, uint.MaxValue).Concat(Between(-1, end))).Select(EntryOf));
 
         IEnumerable<TableRow<Key, Schedule>> Between(long after, long last) => all.Range((after + 1, "", "", ""), (last + 1, "", "", ""));
@@ -57,6 +70,23 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
         Period = new TimeSpan(row.Value.PeriodTicks),
         ETag = row.Revision.ToString(),
     };
+
+    private async ValueTask<TableSnapshot<Key, Schedule>> WaitForCurrentAsync(CancellationToken stop)
+    {
+        while (true)
+        {
+            try
+            {
+                await _table.CatchUpAsync(CancellationToken.None).ConfigureAwait(false);
+                return _table.Snapshot();
+            }
+            catch (MosaikException error) when (error is not NetworkClosedException)
+            {
+                // The table logs why it is unavailable, and reports it to the health checks.
+                await new Signal().WaitAsync(RetryDelay, stop).ConfigureAwait(false);
+            }
+        }
+    }
 
     private async Task<TableSnapshot<Key, Schedule>> CurrentAsync()
     {

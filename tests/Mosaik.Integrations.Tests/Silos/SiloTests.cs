@@ -48,6 +48,29 @@ public sealed class SiloTests : IDisposable
     }
 
     [Fact]
+    public async Task Reminders_start_when_their_table_gets_a_quorum_and_a_silo_stops_without_one()
+    {
+        var (rolledBack, silo) = (WithReminders(""), WithReminders(""));
+        await Task.WhenAll(rolledBack.StartAsync(), silo.StartAsync()).WaitAsync(BusyMachine.Patience);
+        var (table, grain) = (silo.Services.GetRequiredService<IReminderTable>(), GrainId.Create("cart", "ann"));
+        var range = table.ReadRows(0, 0, CancellationToken.None);
+        for (var timeouts = 0; timeouts < 2; timeouts++)
+            await Assert.ThrowsAsync<OrleansException>(() => table.ReadRows(grain, CancellationToken.None));
+        await Hosts.EndAsync(rolledBack).WaitAsync(BusyMachine.Patience);
+
+        IHost[] others = [WithReminders(Hosts.AddressOf(silo)), WithReminders(Hosts.AddressOf(silo))];
+        Array.ForEach(others, static other => other.Services.GetRequiredService<IReminderTable>());
+        Assert.Empty((await range.WaitAsync(BusyMachine.Patience)).Reminders);
+        await Hosts.EndAsync(silo).WaitAsync(BusyMachine.Patience);
+        await Task.WhenAll(others.Select(static other => ((IAsyncDisposable)other).DisposeAsync().AsTask()));
+
+        IHost WithReminders(string peer) => Build(
+            static services => services.AddOrleans(static silo => silo.UseLocalhostClustering(FreePort(), FreePort())
+                .UseMosaikReminders(static options => (options.IsStored, options.Timeout) = (false, TimeSpan.FromSeconds(1)))),
+            peer);
+    }
+
+    [Fact]
     public async Task A_client_that_starts_before_the_silos_waits_for_them()
     {
         var client = Build(
