@@ -46,6 +46,7 @@ internal sealed partial class Judge
             judge.FindStuckMembers();
             judge.FindSlowConsumers();
             judge.FindUnreadable();
+            judge.FindRenamedStreams();
             judge.FindTakenBack();
             judge.FindRestlessLeaders();
             judge.FindRejectedNodes();
