@@ -12,11 +12,12 @@ namespace Mosaik.Tickets;
 /// thread-safe.
 /// </summary>
 /// <remarks>
-/// All properties except <see cref="AcceptIf"/> and <see cref="TimeProvider"/> are part of the id of a group that uses
+/// All properties except <see cref="AcceptIf"/>, <see cref="AllowSharedTokens"/> and <see cref="TimeProvider"/>
+/// are part of the id of a group that uses
 /// the validator, including the order of list items, as with <c>Jwt</c> in Rust mosaik. Each node validates times
 /// against its own clock, in whole seconds and with no allowance for clock skew.
 /// </remarks>
-public sealed record JwtValidator : ITicketValidator
+public sealed record JwtValidator : ITicketValidator, ITicketWarning
 {
     private const int MostQuoted = 80;
 
@@ -68,6 +69,12 @@ public sealed record JwtValidator : ITicketValidator
     public string? NodeClaim { get; init; }
 
     /// <summary>
+    /// Confirms that <see cref="Subject"/> is meant to admit every node that copies a token. The default is false, with
+    /// which a node logs a warning if <see cref="Subject"/> is set without <see cref="NodeClaim"/>.
+    /// </summary>
+    public bool AllowSharedTokens { get; init; }
+
+    /// <summary>
     /// The claims that a token must contain, with exactly these values. The object is copied, and its numbers must be
     /// integers.
     /// </summary>
@@ -100,6 +107,10 @@ public sealed record JwtValidator : ITicketValidator
 
     /// <summary>The source of the current time. The default is the system clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
+
+    string? ITicketWarning.Warning => Subject is null || NodeClaim is not null || AllowSharedTokens ? null
+        : "JwtValidator.Subject is set without NodeClaim, so any node can copy a token from a peer entry and be admitted. Set NodeClaim to the "
+            + "claim that contains the node's id, or set AllowSharedTokens to accept this.";
 
     /// <inheritdoc/>
     public TicketClass Class => Jwt.Class;

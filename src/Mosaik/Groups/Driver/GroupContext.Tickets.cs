@@ -20,7 +20,7 @@ internal sealed partial class GroupContext
         try
         {
             var now = TimeProvider.GetUtcNow();
-            if (entry.ValidateTickets(Options.Tickets, now, out expires))
+            if (entry.ValidateTickets(Options.Tickets.LogWarnings(Logger), now, out expires))
                 return true;
             var isOwn = entry.Id == LocalId;
             if (Logger.IsEnabled(LogLevel.Information) && LogLimiter.TryPass(isOwn ? "own tickets" : "tickets of a peer", out _)

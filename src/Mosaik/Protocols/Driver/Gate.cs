@@ -12,7 +12,7 @@ namespace Mosaik.Protocols.Driver;
 internal sealed class Gate(
     ProtocolsSubsystem room, string protocol, Func<PeerInfo, bool>? rule, IReadOnlyList<ITicketValidator> tickets)
 {
-    private readonly ITicketValidator[] _tickets = [.. tickets];
+    private readonly ITicketValidator[] _tickets = [.. tickets.LogWarnings(room.Logger)];
 
     /// <summary>
     /// Judges a peer by the catalog. Before it is refused it is asked for its entry: a ticket that it has just got may not have

@@ -29,7 +29,7 @@ internal sealed class PeerRules
         _context = context;
         _stream = stream;
         _predicate = predicate;
-        _tickets = [.. tickets];
+        _tickets = [.. tickets.LogWarnings(context.Logger)];
     }
 
     /// <summary>Whether everybody is allowed.</summary>
