@@ -53,8 +53,9 @@ public static class MosaikCachingExtensions
                 "AddMosaikCache was called twice. An application can have only one IDistributedCache, so remove one "
                 + "of the calls.");
         services.AddSingleton(provider => new MosaikDistributedCache(
-            provider.RequireNode(nameof(AddMosaikCache)).Collections.Cache<string, byte[]>(
-                name, (configure?.Invoke(new CacheOptions()) ?? new CacheOptions()) with { Format = DatumFormat.Postcard }),
+            provider.RequireNode(nameof(AddMosaikCache)).Collections,
+            name,
+            (configure?.Invoke(new CacheOptions()) ?? new CacheOptions()) with { Format = DatumFormat.Postcard },
             provider.GetService<TimeProvider>() ?? TimeProvider.System));
         services.RemoveAll<IDistributedCache>();
         services.AddSingleton<IDistributedCache>(static provider => provider.GetRequiredService<MosaikDistributedCache>());
@@ -78,24 +79,16 @@ public static class MosaikCachingExtensions
     /// builder.Services.AddHybridCache().AddMosaik();
     /// </code>
     /// </example>
-    /// <param name="cache">The builder that <c>AddHybridCache</c> returns.</param>
+    /// <param name="cache">The builder that the latest call to <c>AddHybridCache</c> or <c>AddKeyedHybridCache</c> has returned.</param>
     /// <param name="name">
     /// The channel name. Applications in one network exchange invalidations only if they use the same name.
     /// </param>
     /// <returns>The same builder, for chaining.</returns>
     public static IHybridCacheBuilder AddMosaik(this IHybridCacheBuilder cache, string name = "default")
     {
-        const string Method = "AddHybridCache().AddMosaik";
         ArgumentNullException.ThrowIfNull(cache);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        if (cache.Services.Any(static s => s.ServiceType == typeof(MosaikHybridCache)))
-            throw new InvalidOperationException($"{Method} was called twice.");
-        if (!cache.Services.Any(static s => s.ServiceType == typeof(HybridCache) && !s.IsKeyedService))
-            throw new InvalidOperationException($"{Method} requires a HybridCache that is registered without a key.");
-        cache.Services.AddSingleton(provider => new MosaikHybridCache(provider, provider.RequireNode(Method), name));
-        cache.Services.RemoveAll<HybridCache>();
-        cache.Services.AddSingleton<HybridCache>(static provider => provider.GetRequiredService<MosaikHybridCache>());
-        cache.Services.AddHostedService<Opening<MosaikHybridCache>>();
+        HybridRegistration.Replace(cache.Services, name);
         return cache;
     }
 

@@ -30,6 +30,9 @@ public sealed partial class MosaikRateLimits
     // Which code has made limiters without a name; null = two places have, and the log knows.
     private readonly ConcurrentDictionary<Limit, MethodInfo?> _makers = new();
 
+    // The limiters that unnamed policies have created recently.
+    private readonly ConcurrentDictionary<BucketKey, SharedLimiter> _unnamed = new();
+
     internal MosaikRateLimits(PermitBatcher arbiter, ILogger logger) => (_arbiter, _logger) = (arbiter, logger);
 
     /// <summary>
@@ -80,14 +83,15 @@ public sealed partial class MosaikRateLimits
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(name);
         var limit = rule.Limit;
-        if (name.Length == 0 && maker is not null)
-            WatchMaker(limit, maker.Method);
 
         // By its code units, so that text that is no Unicode is a key like any other.
         var text = FormattableString.Invariant($"{(int)limit.Kind} {limit.Permits} {limit.Period} {limit.Parts} {name.Length} {name}{key}");
         var hash = UniqueId.Hash(MemoryMarshal.AsBytes(text.AsSpan()));
         var bucket = new BucketKey(BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()), BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()[8..]));
-        return new SharedLimiter(_arbiter, bucket, limit, rule.Queue);
+        var limiter = new SharedLimiter(_arbiter, bucket, limit, rule.Queue);
+        if (name.Length == 0 && maker is not null)
+            WatchMaker(limit, maker.Method, bucket, limiter);
+        return limiter;
     }
 
     private static int Positive(int value, [CallerArgumentExpression(nameof(value))] string name = "") =>
@@ -110,11 +114,16 @@ public sealed partial class MosaikRateLimits
     private static partial void Alike(ILogger logger, int permits);
 
     /// <summary>ASP.NET Core keeps policies apart by their names, which it does not tell a partition.</summary>
-    private void WatchMaker(Limit limit, MethodInfo maker)
+    private void WatchMaker(Limit limit, MethodInfo maker, BucketKey bucket, SharedLimiter limiter)
     {
+        // Policies that a loop or a helper method adds have the same factory, but each has its own limiter for a key.
+        var hasTwin = _unnamed.TryGetValue(bucket, out var other) && !other.IsDisposed;
+        if (_unnamed.Count >= MaxWatchedLimits)
+            _unnamed.Clear();
+        _unnamed[bucket] = limiter;
         if (!_makers.TryGetValue(limit, out var first) && _makers.Count < MaxWatchedLimits)
             first = _makers.GetOrAdd(limit, maker);
-        if (first is not null && first != maker && _makers.TryUpdate(limit, null, first))
+        if (first is not null && (first != maker || hasTwin) && _makers.TryUpdate(limit, null, first))
             Alike(_logger, limit.Permits);
     }
 }

@@ -41,12 +41,12 @@ internal static class WebServices
 }
 
 /// <summary>Has a service made when the host starts, so that it takes part in its network before anybody asks for it.</summary>
-internal sealed class Opening<TService>(IServiceProvider provider) : IHostedService
+internal sealed class Opening<TService>(IServiceProvider provider, object? key = null) : IHostedService
     where TService : notnull
 {
     public Task StartAsync(CancellationToken cancellationToken)
     {
-        provider.GetRequiredService<TService>();
+        _ = key is null ? provider.GetRequiredService<TService>() : provider.GetRequiredKeyedService<TService>(key);
         return Task.CompletedTask;
     }
 

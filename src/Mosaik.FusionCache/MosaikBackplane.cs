@@ -10,7 +10,7 @@ using ZiggyCreatures.Caching.Fusion.Backplane;
 namespace Mosaik.FusionCache;
 
 /// <summary>The messages of one FusionCache, in its own format, on a broadcast.</summary>
-internal sealed partial class MosaikBackplane(Network network, TimeProvider time, ILogger logger) : IFusionCacheBackplane, IAsyncDisposable
+internal sealed partial class MosaikBackplane(Network network, TimeProvider time, ILogger logger) : IFusionCacheBackplane, IAsyncDisposable, IDisposable
 {
     private static readonly TimeSpan ForgetWithin = TimeSpan.FromSeconds(5);
 
@@ -72,6 +72,8 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
     [SuppressMessage("Usage", "VSTHRD002", Justification = "the interface has it, and the node needs no synchronization context")]
     public void Publish(BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
         NodeWork.Block(() => PublishAsync(message, options, token).AsTask());
+
+    public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     public ValueTask DisposeAsync() => UnsubscribeAsync();
 

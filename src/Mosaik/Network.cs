@@ -29,7 +29,7 @@ namespace Mosaik;
 /// shuts it down gracefully within <see cref="NetworkOptions.ShutdownTimeout"/>. <see cref="Abort"/> stops it without
 /// notifying its peers.</para> <para>This class is thread-safe. One process can run several nodes.</para>
 /// </remarks>
-public sealed partial class Network : IAsyncDisposable
+public sealed partial class Network : IAsyncDisposable, IDisposable
 {
     private readonly Lock _lock = new();
     private readonly NetworkOptions _options;
@@ -242,6 +242,9 @@ public sealed partial class Network : IAsyncDisposable
         BeginStop(isGraceful: true, cause: null);
         await WhenStoppedAsync().ConfigureAwait(false);
     }
+
+    /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
+    void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     /// <summary>Starts the subsystems in order, then accepting, and waits until the node is online.</summary>
     private async ValueTask StartAsync(Func<Network, IEnumerable<ISubsystem>> compose, CancellationToken cancellationToken)

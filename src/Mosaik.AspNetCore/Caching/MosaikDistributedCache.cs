@@ -7,14 +7,20 @@ namespace Mosaik.AspNetCore.Caching;
 
 /// <summary><see cref="IDistributedCache"/> on a cache of strings and bytes, and whether it is ready.</summary>
 /// <remarks>The synchronous methods promise what the asynchronous ones do, and so block where those wait.</remarks>
-internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimeProvider time) : IBufferDistributedCache, IAsyncDisposable
+internal sealed class MosaikDistributedCache(NetworkCollections collections, string name, CacheOptions settings, TimeProvider time)
+    : IBufferDistributedCache, IAsyncDisposable, IDisposable
 {
-    public byte[]? Get(string key) => NodeWork.Block(() => cache.GetAsync(KeyOf(key))).Value;
+    private readonly Cache<string, byte[]> _cache = collections.Cache<string, byte[]>(name, settings);
+
+    /// <summary>FusionCache takes a missing record of a tag for "never removed", so its records have a second copy that values cannot evict.</summary>
+    private readonly Lazy<Cache<string, byte[]>> _tags = new(() => collections.Cache<string, byte[]>($"{name}/tags", settings with { AffectsReadiness = false }));
+
+    public byte[]? Get(string key) => NodeWork.Block(() => ReadAsync(KeyOf(key), CancellationToken.None));
 
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {
         token.ThrowIfCancellationRequested();
-        return (await cache.GetAsync(KeyOf(key), token).ConfigureAwait(false)).Value;
+        return await ReadAsync(KeyOf(key), token).ConfigureAwait(false);
     }
 
     public bool TryGet(string key, IBufferWriter<byte> destination) => NodeWork.Block(() => TryGetAsync(key, destination));
@@ -23,9 +29,9 @@ internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimePr
     {
         ArgumentNullException.ThrowIfNull(destination);
         token.ThrowIfCancellationRequested();
-        var found = await cache.GetAsync(KeyOf(key), token).ConfigureAwait(false);
-        destination.Write(found.Value);
-        return found.HasValue;
+        var found = await ReadAsync(KeyOf(key), token).ConfigureAwait(false);
+        destination.Write(found);
+        return found is not null;
     }
 
     public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => NodeWork.Block(() => SetAsync(key, value, options));
@@ -43,7 +49,7 @@ internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimePr
             lifetime = untilEnd;
 
         // A value that has expired already still replaces the one before it.
-        return (lifetime <= TimeSpan.Zero ? cache.RemoveAsync(KeyOf(key), token) : cache.SetAsync(KeyOf(key), value, lifetime, options.SlidingExpiration, token)).AsTask();
+        return lifetime <= TimeSpan.Zero ? RemoveAsync(key, token) : WriteAsync(KeyOf(key), (cache, k) => cache.SetAsync(k, value, lifetime, options.SlidingExpiration, token));
     }
 
     public ValueTask SetAsync(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options, CancellationToken token = default) =>
@@ -56,9 +62,19 @@ internal sealed class MosaikDistributedCache(Cache<string, byte[]> cache, TimePr
     public void Remove(string key) => NodeWork.Block(() => RemoveAsync(key));
 
     public Task RemoveAsync(string key, CancellationToken token = default) =>
-        token.IsCancellationRequested ? Task.FromCanceled(token) : cache.RemoveAsync(KeyOf(key), token).AsTask();
+        token.IsCancellationRequested ? Task.FromCanceled(token) : WriteAsync(KeyOf(key), (cache, k) => cache.RemoveAsync(k, token));
 
-    public ValueTask DisposeAsync() => cache.DisposeAsync();
+    public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
+
+    public ValueTask DisposeAsync() => new(Task.WhenAll(_cache.DisposeAsync().AsTask(), _tags.IsValueCreated ? _tags.Value.DisposeAsync().AsTask() : Task.CompletedTask));
+
+    private static bool IsTagRecord(string key) => key.Contains("__fc:t:", StringComparison.Ordinal);
+
+    private async ValueTask<byte[]?> ReadAsync(string key, CancellationToken token) => (await _cache.GetAsync(key, token).ConfigureAwait(false)).Value
+        ?? (IsTagRecord(key) ? (await _tags.Value.GetAsync(key, token).ConfigureAwait(false)).Value : null);
+
+    private Task WriteAsync(string key, Func<Cache<string, byte[]>, string, ValueTask> write) =>
+        IsTagRecord(key) ? Task.WhenAll(write(_cache, key).AsTask(), write(_tags.Value, key).AsTask()) : write(_cache, key).AsTask();
 
     /// <summary>Keys that a cache would refuse are replaced by their digests, because the interface accepts any string.</summary>
     private static string KeyOf(string key)

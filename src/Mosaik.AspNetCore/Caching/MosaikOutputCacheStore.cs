@@ -1,12 +1,13 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.OutputCaching;
+using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.Caching;
 
 /// <summary>Stands in front of the store of this server, and has all servers evict what one of them evicts.</summary>
 /// <remarks>A store is not told when the request of a response began, so it notes that itself, first of all middleware.</remarks>
-internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter, IAsyncDisposable
+internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter, IAsyncDisposable, IDisposable
 {
     /// <summary>Longer tags are replaced by their digests.</summary>
     private const int MaxTagBytes = 16 * 1024;
@@ -47,6 +48,8 @@ internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter
         var bounded = CacheText.Bounded(tag, MaxTagBytes);
         return _removals.MakeAsync(bounded, () => _inner.EvictByTagAsync(bounded, cancellationToken));
     }
+
+    public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     public ValueTask DisposeAsync() => _removals.DisposeAsync();
 }

@@ -22,7 +22,7 @@ namespace Mosaik.AspNetCore.Keys;
 /// The winner also writes it under its hash: servers that began apart have one <c>first</c> after they have met, and both keys.
 /// </remarks>
 internal sealed partial class KeyRepository(IServiceProvider provider, string name, Func<CollectionOptions, CollectionOptions>? configure)
-    : IDeletableXmlRepository, IHostedLifecycleService, IAsyncDisposable
+    : IDeletableXmlRepository, IHostedLifecycleService, IAsyncDisposable, IDisposable
 {
     private const string First = "first";
 
@@ -37,6 +37,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     private Task _importing = Task.CompletedTask;
     private TimeSpan _patience;
     private volatile bool _wasEmpty;
+    private bool _hasAdopted;
 
     /// <summary>Cancelled by the next change of the keys.</summary>
     public CancellationToken Changed => Volatile.Read(ref _changed).Token;
@@ -81,8 +82,20 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     /// <summary>What the own disk has will do. But an empty map says nothing before it is online, and to believe it would begin a second ring.</summary>
     public IReadOnlyCollection<XElement> GetAllElements()
     {
-        NodeWork.Block(WaitForKeysAsync);
+        try
+        {
+            NodeWork.Block(WaitForKeysAsync);
+        }
+        catch (KeysUnavailableException)
+        {
+            if (AdoptReplacedKeys() is { } early)
+                return early;
+            throw;
+        }
+
         var entries = Entries;
+        if (entries.Count == 0 && AdoptReplacedKeys() is { } adopted)
+            return adopted;
         _wasEmpty = entries.Count == 0;
         return [.. Read(entries).Select(static e => e.Element)];
     }
@@ -158,6 +171,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
+    public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
+
     public async ValueTask DisposeAsync()
     {
         if (_map is not null)
@@ -187,6 +202,31 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         _patience = options.WriteTimeout;
         _following = TaskScheduler.Default.StartForApplication(() => FollowAsync(map));
         return map;
+    }
+
+    /// <summary>
+    /// Starts a new map with the keys of the repository that it overrides, so that nobody is signed out if ImportExistingKeys was forgotten.
+    /// That repository is never written, and a map that has keys does not depend on it.
+    /// </summary>
+    private IReadOnlyCollection<XElement>? AdoptReplacedKeys()
+    {
+        if (Replaced is not { } previous || Management.XmlRepository != this)
+            return null;
+        try
+        {
+            var elements = previous.GetAllElements();
+            if (!elements.Any(static element => element.Name == "key"))
+                return null;
+            if (!Interlocked.Exchange(ref _hasAdopted, true))
+                Adopted(_logger, Describe(previous), name);
+            Import(elements, areNew: false);
+            return elements;
+        }
+        catch (Exception error)
+        {
+            NotAdopted(_logger, error, Describe(previous), name);
+            return null;
+        }
     }
 
     private async Task WaitForKeysAsync()
@@ -334,6 +374,16 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         + "PersistKeysToMosaik. Removing it would make existing cookies and other protected data unreadable. Add ImportExistingKeys() to copy "
         + "its keys to the map.")]
     private static partial void Overridden(ILogger logger, string repository, string map);
+
+    [LoggerMessage(7307, LogLevel.Warning,
+        "PersistKeysToMosaik overrides {Repository}, whose keys are copied to the empty map \"{Map}\". Later keys and revocations are not "
+        + "exchanged with that repository, so a rollback may sign out users. Add ImportExistingKeys() to use both during the migration.")]
+    private static partial void Adopted(ILogger logger, string repository, string map);
+
+    [LoggerMessage(7308, LogLevel.Warning,
+        "PersistKeysToMosaik overrides {Repository}, which cannot be read, so the map \"{Map}\" starts without its keys and existing cookies are "
+        + "rejected. Restore that repository and add ImportExistingKeys(), or remove the call that configures it.")]
+    private static partial void NotAdopted(ILogger logger, Exception error, string repository, string map);
 
     [LoggerMessage(7203, LogLevel.Warning,
         "Entry {Key} of the map \"{Map}\" is not valid XML (error at position {Position}). "

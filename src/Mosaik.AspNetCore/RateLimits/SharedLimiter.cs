@@ -75,6 +75,8 @@ internal sealed class SharedLimiter : RateLimiter
         return AcquireOrRefuseAsync(permitCount, cancellationToken);
     }
 
+    public bool IsDisposed => _isDisposed;
+
     /// <summary>Those in the queue are refused, one after the other. <see cref="RateLimiter.DisposeAsync"/> ends here too.</summary>
     protected override void Dispose(bool disposing)
     {

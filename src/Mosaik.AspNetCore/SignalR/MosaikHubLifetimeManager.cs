@@ -1,9 +1,11 @@
+using System.Reflection;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.AspNetCore.SignalR.Protocol;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
@@ -11,7 +13,7 @@ namespace Mosaik.AspNetCore.SignalR;
 /// A hub on several servers. A message is written once for each hub protocol, handed to the clients here, and sent to the servers that
 /// subscribe to one of its connections, groups or users.
 /// </summary>
-internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManager<THub>, IAsyncDisposable
+internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManager<THub>, IAsyncDisposable, IDisposable
     where THub : Hub
 {
     private readonly Invocations _invocations = new();
@@ -39,7 +41,8 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         _protocols = [.. names.Select(name => protocols.GetProtocol(name, names)).OfType<IHubProtocol>().Distinct()];
         (_maxBytesPerClient, _logger) = (settings.MaxBytesPerClient, loggers.CreateLogger("Mosaik.SignalR"));
         _maxDatumBytes = network.Streams.Options.MaxDatumBytes;
-        Backplane = new Backplane(network, typeof(THub).ToString(), _invocations, settings, _logger);
+        var hub = typeof(THub).IsGenericType ? null : typeof(THub).GetCustomAttribute<WireNameAttribute>()?.Name.Replace("::", ".", StringComparison.Ordinal);
+        Backplane = new Backplane(network, hub ?? typeof(THub).ToString(), _invocations, settings, _logger);
     }
 
     public HubClients Clients => Backplane.Clients;
@@ -100,6 +103,8 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
 
     public override Task RemoveFromGroupAsync(string connectionId, string groupName, CancellationToken cancellationToken = default) =>
         SetMemberAsync(connectionId, groupName, isMember: false, cancellationToken);
+
+    public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => Backplane.DisposeAsync();

@@ -13,7 +13,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>Starts a node once, for whoever needs it first: the host, or a service that is made before.</summary>
-internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IAsyncDisposable
+internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IAsyncDisposable, IDisposable
 {
     private readonly ConcurrentQueue<string> _sources = [];
     private readonly Lock _lock = new();
@@ -75,6 +75,10 @@ internal sealed class NodeStarter(IServiceProvider provider, NodePlan plan) : IA
             await network.Groups.HandOverVotesAsync(handoverTime.Value).ConfigureAwait(false);
         await network.DisposeAsync().ConfigureAwait(false);
     }
+
+#pragma warning disable VSTHRD002 // leaving needs no synchronization context
+    public void Dispose() => LeaveAsync(CancellationToken.None).GetAwaiter().GetResult();
+#pragma warning restore VSTHRD002
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await LeaveAsync(CancellationToken.None).ConfigureAwait(false);

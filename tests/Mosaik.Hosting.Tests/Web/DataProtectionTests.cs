@@ -70,6 +70,32 @@ public sealed class DataProtectionTests : IDisposable
     }
 
     [Fact]
+    public async Task A_new_map_adopts_the_keys_of_the_repository_that_it_overrides()
+    {
+        var (cookie, log) = (WithPreviousRelease(static protector => protector.Protect("ann")), new Lines());
+        using var old = Hosts.Build(static services => services.AddMosaik("shop", Hosts.Curt), "Replicas=3", $"Key={Hosts.GroupKey}");
+        await old.StartAsync();
+        foreach (var (replicas, peer) in new[] { (3, Hosts.AddressOf(old)), (1, "") })
+        {
+            using var host = Hosts.Build(
+                services => services.AddSingleton<ILoggerProvider>(log).AddMosaik("shop", Hosts.Curt).Services.AddDataProtection().SetApplicationName("shop")
+                    .PersistKeysToFileSystem(Previous).PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Patience }),
+                $"Replicas={replicas}", $"Peers={peer}", $"Key={Hosts.GroupKey}", $"DataDirectory={Path.Combine(_folder.FullName, $"{replicas}")}");
+            await host.StartAsync();
+            Assert.Equal("ann", ProtectorOf(host.Services).Unprotect(cookie));
+            if (replicas == 1)
+                await log.UntilAsync("Copied 1");
+            await host.StopAsync();
+        }
+
+        Assert.Contains(log.Alarms, static line => line.Contains("Add ImportExistingKeys()"));
+        using var after = Server("1", static _ => { });
+        await after.StartAsync();
+        Assert.Equal("ann", ProtectorOf(after.Services).Unprotect(cookie));
+        await after.StopAsync();
+    }
+
+    [Fact]
     public async Task An_import_without_a_previous_repository_fails_the_start()
     {
         using var host = Server("a", static protection => protection.ImportExistingKeys());

@@ -7,7 +7,11 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>A generation that a value was loaded under. The value is valid only while that generation is current.</summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct Dependency(ulong Id, ulong Generation);
+internal readonly record struct Dependency(ulong Id, ulong Generation)
+{
+    /// <summary>Whether <see cref="SharedValues"/> may have a value for it. Other generations are not looked up there.</summary>
+    public bool MayHaveValue => ulong.IsOddInteger(Generation);
+}
 
 /// <summary>
 /// The current generation of every key and tag, in a Mosaik cache that all servers share. To invalidate a key or tag is to remove its
@@ -21,9 +25,12 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <summary>The tag that every entry has.</summary>
     public const string Wildcard = "*";
 
+    /// <summary>How long the servers remember what they need to repair concurrent writes to the L2 cache.</summary>
+    public static readonly TimeSpan RaceWindow = TimeSpan.FromMinutes(1);
+
     private static readonly TimeSpan MinIdleLifetime = TimeSpan.FromHours(1);
 
-    private ulong _last = seed;
+    private ulong _count;
 
     public static ulong OfAll { get; } = OfTag(Wildcard);
 
@@ -39,6 +46,15 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     /// <summary>Whether a peer runs a release that shares the generations.</summary>
     public bool AreSharedWith(PeerId peer) => cache.IsOpenOn(peer);
+
+    /// <summary>Returns the current generation, which is 0 if this server has none.</summary>
+    public Dependency Find(ulong id) => new(id, cache.TryGet(id, out var generation) ? generation : 0);
+
+    /// <summary>Whether there is no generation. A server that is still joining would have to ask the others.</summary>
+    public bool IsKnownToLack(ulong id) => cache.IsWarm && !cache.TryGet(id, out _);
+
+    /// <summary>Whether this instance has created a generation.</summary>
+    public bool IsOwn(Dependency dependency) => (dependency.Generation - (seed << 1)) >> 1 <= Volatile.Read(ref _count);
 
     public bool IsCurrent(Dependency dependency) => cache.TryGet(dependency.Id, out var generation) && generation == dependency.Generation;
 
@@ -56,34 +72,29 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <summary>Gets the current generations, and starts those that no server has. Call it before loading the value.</summary>
     /// <param name="ids">The keys and tags.</param>
     /// <param name="lifetime">How long the value will be cached.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
-    public async Task<Dependency[]> AcquireAsync(IEnumerable<ulong> ids, TimeSpan lifetime, CancellationToken cancellationToken)
-    {
-        return await Task.WhenAll(ids.Select(AcquireOneAsync)).ConfigureAwait(false);
+    public Task<Dependency[]> AcquireAsync(IEnumerable<ulong> ids, TimeSpan lifetime) =>
+        Task.WhenAll(ids.Select(async id => new Dependency(id, await GetOrAddAsync(id, Next(), null, IdleLifetime(lifetime)).ConfigureAwait(false))));
 
-        async Task<Dependency> AcquireOneAsync(ulong id)
-        {
-            try
-            {
-                return new(id, await cache.GetOrAddAsync(id, (_, _) => new(Next()), null, IdleLifetime(lifetime), cancellationToken).ConfigureAwait(false));
-            }
-            catch (NetworkClosedException)
-            {
-                // A request that outlives the node still gets its value. This generation is never current, so the value is not cached.
-                return new(id, Next());
-            }
-        }
-    }
+    /// <summary>Returns a new generation for <see cref="ReplaceAsync"/>.</summary>
+    public Dependency Create(ulong id, bool hasValue) => new(id, Next() | (hasValue ? 1UL : 0));
 
-    /// <summary>Replaces a generation. The task completes when all servers have the new one.</summary>
-    public Task ReplaceAsync(ulong id, TimeSpan lifetime, out Dependency dependency)
-    {
-        var generation = Next();
-        dependency = new(id, generation);
-        return SetAsync();
+    /// <summary>Replaces a generation on this server immediately. The task completes when all servers have the new one.</summary>
+    public async Task ReplaceAsync(Dependency next, TimeSpan lifetime) =>
+        await cache.SetAsync(next.Id, next.Generation, null, IdleLifetime(lifetime), CancellationToken.None).ConfigureAwait(false);
 
-        async Task SetAsync() => await cache.SetAsync(id, generation, null, IdleLifetime(lifetime), CancellationToken.None).ConfigureAwait(false);
-    }
+    /// <summary>
+    /// Returns a time at which a tag's generation existed, and which therefore follows all earlier removals. Servers that restore the tag's
+    /// mark together get the same time, so that they do not invalidate each other's entries.
+    /// </summary>
+    public async Task<long> AgreeOnTimeAsync(Dependency tag, long now) =>
+        (long)await GetOrAddAsync((tag.Generation << 2) | 3, (ulong)now, RaceWindow, null).ConfigureAwait(false);
+
+    /// <summary>Remembers when a tag was removed, for as long as its mark may be late or overwritten.</summary>
+    public async Task RecordRemovalAsync(ulong tag, long now) =>
+        await cache.SetAsync(tag | 3, (ulong)now, RaceWindow, null, CancellationToken.None).ConfigureAwait(false);
+
+    /// <summary>Returns the time of <see cref="RecordRemovalAsync"/>, or 0.</summary>
+    public long RecentRemovalOf(ulong tag) => (long)Find(tag | 3).Generation;
 
     /// <summary>Removes a generation on this server immediately. The task completes when all servers have removed it.</summary>
     public async Task InvalidateAsync(ulong id) => await cache.RemoveAsync(id, CancellationToken.None).ConfigureAwait(false);
@@ -93,7 +104,20 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     public ValueTask DisposeAsync() => cache.DisposeAsync();
 
+    private async Task<ulong> GetOrAddAsync(ulong id, ulong proposal, TimeSpan? lifetime, TimeSpan? idleLifetime)
+    {
+        try
+        {
+            return await cache.GetOrAddAsync(id, (_, _) => new(proposal), lifetime, idleLifetime, CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (NetworkClosedException)
+        {
+            // A request that outlives the node still gets its value. No generation is current then, so the value is not cached.
+            return proposal;
+        }
+    }
+
     private static TimeSpan IdleLifetime(TimeSpan lifetime) => lifetime > MinIdleLifetime ? lifetime : MinIdleLifetime;
 
-    private ulong Next() => Interlocked.Increment(ref _last);
+    private ulong Next() => (seed + Interlocked.Increment(ref _count)) << 1;
 }

@@ -13,7 +13,7 @@ internal static partial class HybridLog
 
     [LoggerMessage(7232, LogLevel.Warning,
         "HybridCache does not cache an entry, because {Reason} ({Suppressed} similar messages suppressed).")]
-    public static partial void NotCached(ILogger logger, string reason, int suppressed);
+    public static partial void NotCached(ILogger logger, Exception? error, string reason, int suppressed);
 
     [LoggerMessage(7233, LogLevel.Warning,
         "HybridCache could not send an invalidation, because the node has stopped. Other servers may serve the old value until it "
@@ -24,4 +24,9 @@ internal static partial class HybridLog
         "HybridCache may have missed invalidations from peer {Peer:N}, which runs an earlier release. To avoid stale values, it "
         + "invalidates all entries in the memory of the servers.")]
     public static partial void MissedInvalidations(ILogger logger, PeerId peer);
+
+    [LoggerMessage(7235, LogLevel.Warning,
+        "AddMosaik() has replaced both the HybridCache with the key {Key} and the unkeyed one, because it cannot determine which it was called "
+        + "for. Call AddMosaik() directly after AddHybridCache(), or register the unkeyed cache last to keep .NET's implementation for it.")]
+    public static partial void ReplacedBoth(ILogger logger, object? key);
 }

@@ -1,22 +1,24 @@
-using System.Buffers;
-using Mosaik.Waiting;
 using static Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
-/// <content>Loading a value after a local miss, and writing it to the L2 cache.</content>
+/// <content>Loading a value after a local miss.</content>
 internal sealed partial class MosaikHybridCache
 {
-    /// <summary>While the L2 cache is stalled, further values of factories are not written to it.</summary>
-    private const int MaxBackgroundWrites = 4096;
+    /// <summary>How often a load or a write follows a key that keeps being set, before it settles for a miss.</summary>
+    private const int MaxAttempts = 4;
 
-    /// <summary>A server of the first releases removes a key from the L2 cache before it sends the invalidation, at most this much earlier.</summary>
-    private static readonly TimeSpan MaxLegacyDelay = TimeSpan.FromSeconds(10);
-
-    private int _backgroundWrites;
+    private async ValueTask<T> GetAfterMissAsync<TState, T>(
+        Request request, TState state, Func<TState, CancellationToken, ValueTask<T>> factory, CancellationToken cancellationToken)
+    {
+        // With a token or an L2 cache, .NET's implementation leaves the synchronization context too.
+        var caller = new CallerScheduler(TaskScheduler.Current, cancellationToken.CanBeCanceled || request.ReadableL2 is not null ? null : SynchronizationContext.Current);
+        await WaitForPendingSetAsync(request.Key).ConfigureAwait(false);
+        return await Join(request, token => caller.RunAsync(() => factory(state, token))).WaitAsync(cancellationToken).ConfigureAwait(false);
+    }
 
     /// <summary>Joins the load that is in progress, unless its key or a tag was invalidated after it started.</summary>
-    private Flight<T> Join<TState, T>(Request request, TState state, Func<TState, CancellationToken, ValueTask<T>> factory)
+    private Flight<T> Join<T>(Request request, Func<CancellationToken, ValueTask<T>> factory)
     {
         var id = (request.Key, request.Settings.Flags, typeof(T));
         while (true)
@@ -35,7 +37,7 @@ internal sealed partial class MosaikHybridCache
         {
             try
             {
-                var payload = await LoadAsync(flight, request, state, factory).ConfigureAwait(false);
+                var payload = await LoadAsync(flight, request, factory).ConfigureAwait(false);
                 _flights.TryRemove(new(id, flight));
                 flight.Result.TrySetResult(payload);
             }
@@ -47,124 +49,83 @@ internal sealed partial class MosaikHybridCache
         }
     }
 
-    private async Task<Payload<T>> LoadAsync<TState, T>(Flight<T> flight, Request request, TState state, Func<TState, CancellationToken, ValueTask<T>> factory)
+    private async Task<Payload<T>> LoadAsync<T>(Flight<T> flight, Request request, Func<CancellationToken, ValueTask<T>> factory)
     {
-        var settings = request.Settings;
-        var readable = settings.Allows(DisableDistributedCacheRead) ? request.L2 : null;
-        if (readable is null && !settings.Allows(DisableUnderlyingData))
+        var (settings, attempts) = (request.Settings, 0);
+        if (request.ReadableL2 is null && !settings.Allows(DisableUnderlyingData) && _generations.IsKnownToLack(request.Id))
             return new Payload<T>(default!); // the contract of this flag
-        IEnumerable<ulong> ids = readable is null ? [request.Id, .. request.TagIds] : [request.Id, .. request.TagIds, Generations.OfL2Copy(request.Id)];
-        var dependencies = flight.Dependencies = await _generations.AcquireAsync(ids, settings.LocalExpiration, flight.Token).ConfigureAwait(false);
-
-        // Another flight may have finished between the caller's lookup and the start of this one.
-        if (FindLocal<T>(request.Key, settings) is { } local)
-            return local;
-        if (readable is not null)
+        ulong[] ids = [request.Id, .. request.TagIds];
+        do
         {
-            if (await ReadSecondLevelAsync(readable, flight, request).ConfigureAwait(false) is { } stored)
-                return stored;
-            dependencies = flight.Dependencies = dependencies[..^1];
+            flight.Dependencies = await _generations
+                .AcquireAsync(request.ReadableL2 is null ? ids : ids.Append(Generations.OfL2Copy(request.Id)), settings.LocalExpiration).ConfigureAwait(false);
+
+            // A set or another flight may have stored a value since the caller's lookup.
+            await WaitForPendingSetAsync(request.Key).ConfigureAwait(false);
+            if ((FindLocal<T>(request.Key, settings) ?? await FindRemoteAsync(flight, request).ConfigureAwait(false)) is { } found)
+                return found;
         }
+        while (++attempts < MaxAttempts && _generations.Find(request.Id) is { MayHaveValue: true } current && current != flight.Dependencies[0]);
 
         if (!settings.Allows(DisableUnderlyingData))
             return new Payload<T>(default!); // the contract of this flag
-        var createdAt = Now;
-        if (!TrySerialize(await factory(state, flight.Token).ConfigureAwait(false), out var payload, out var bytes))
-            return payload;
+        var dependencies = flight.Dependencies = flight.Dependencies[..ids.Length];
+        if (request.WritableL2 is not null)
+            _ = await StartRestoringMarksAsync(request.WritableL2, request, dependencies[1..]).ConfigureAwait(false);
+        var createdAt = NextTime();
+        var value = await factory(flight.Token).ConfigureAwait(false);
+        if (Payload<T>.IsImmutable && request.WritableL2 is null && !settings.Allows(DisableLocalCacheWrite))
+            return new Payload<T>(value);
+        var payload = Serialize(value, out var bytes);
         StoreLocal(request, new LocalEntry<T>(payload, dependencies), bytes, settings.LocalExpiration);
-        if (request.L2 is { } writable && settings.Allows(DisableDistributedCacheWrite) && _generations.AreCurrent(dependencies))
-            RunInBackground(() => WriteSecondLevelAsync(writable, request, createdAt, bytes, dependencies[0], isReplacement: false));
+        if (request.WritableL2 is { } level && FitsSecondLevel(bytes) && _generations.AreCurrent(dependencies))
+        {
+            var entry = new StoredEntry(createdAt, Now + settings.Expiration.Ticks, request.Tags, bytes);
+            _ = RunBoundedAsync(() => WriteSecondLevelAsync(level, request.Key, entry, dependencies[0], isReplacement: false));
+        }
+
+        // A forced refresh supersedes the value that was set, which must not return when the refreshed one expires.
+        if (!request.ReadsShared && settings.Allows(request.L2 is null ? DisableLocalCacheWrite : DisableDistributedCacheWrite))
+            await SendAsync(_values.RemoveAsync(dependencies[0])).ConfigureAwait(false);
         return payload;
     }
 
-    /// <summary>An L2 cache that fails, or holds a value that cannot be deserialized, causes a miss.</summary>
-    private async Task<Payload<T>?> ReadSecondLevelAsync<T>(SecondLevel level, Flight<T> flight, Request request)
+    /// <summary>Returns the later of the value that another server has set and the L2 entry. A value that cannot be deserialized causes a miss.</summary>
+    private async Task<Payload<T>?> FindRemoteAsync<T>(Flight<T> flight, Request request)
     {
+        var generation = flight.Dependencies[0];
+        var entry = request.ReadableL2 is { } level ? await ReadSecondLevelAsync(level, flight, request).ConfigureAwait(false) : null;
         try
         {
-            if (await level.ReadAsync(request.Key, flight.Token).ConfigureAwait(false) is not { } entry || entry.ExpiresAt <= Now
-                || entry.Value?.Length > _options.MaximumPayloadBytes)
+            // This server's own values are subject to the limits of its memory cache alone.
+            if (request.ReadsShared && !_generations.IsOwn(generation) && await _values.FindAsync(generation, request.Key).ConfigureAwait(false) is { } shared
+                && !(entry?.CreatedAt >= shared.Entry.CreatedAt) && shared.Type == SharedValue.TypeOf<T>())
             {
-                return null;
+                if (!_generations.AreCurrent(shared.Tags))
+                    return null;
+                (entry, flight.Dependencies) = (shared.Entry, [.. flight.Dependencies, .. shared.Tags]);
             }
 
-            // The generations come first, so that a tag removal whose mark is not yet written invalidates this copy afterwards.
-            var otherTags = entry.Tags.Except(request.Tags, StringComparer.Ordinal).Select(Generations.OfTag);
-            flight.Dependencies =
-                [.. flight.Dependencies, .. await _generations.AcquireAsync(otherTags, request.Settings.LocalExpiration, flight.Token).ConfigureAwait(false)];
-            if (await level.IsRemovedAsync(entry, flight.Token).ConfigureAwait(false))
+            if (entry is null || entry.ExpiresAt <= Now)
                 return null;
-            var serializer = _serializers.Get<T>();
-            var payload = entry.Value is { } bytes
-                ? new Payload<T>(serializer.Deserialize(new ReadOnlySequence<byte>(bytes)), bytes, serializer)
-                : new Payload<T>(default!); // a null value was stored
-            var lifetime = EntrySettings.Min(request.Settings.LocalExpiration, TimeSpan.FromTicks(entry.ExpiresAt - Now));
-            StoreLocal(request, new LocalEntry<T>(payload, flight.Dependencies), entry.Value, lifetime);
+            var payload = Deserialize<T>(entry.Value);
+
+            // An application without an L2 cache does not expect values of another release, which a lenient serializer would read incompletely.
+            if (request.L2 is null)
+            {
+                Serialize(payload.Read(), out var bytes);
+                if (!bytes.AsSpan().SequenceEqual(entry.Value))
+                    throw new InvalidDataException($"The value changes when it is deserialized as {typeof(T).Name}.");
+            }
+
+            var lifetime = TimeSpan.FromTicks(entry.ExpiresAt - Now);
+            StoreLocal(request, new LocalEntry<T>(payload, flight.Dependencies), entry.Value, EntrySettings.Min(request.Settings.LocalExpiration, lifetime));
             return payload;
         }
-        catch (Exception e) when (!flight.Token.IsCancellationRequested)
+        catch (Exception e)
         {
-            WarnSecondLevelFailed(e);
+            WarnNotCached("the value of another server or of the L2 cache cannot be deserialized", e);
             return null;
         }
-    }
-
-    /// <summary>Writes a value, and removes it again if its key was invalidated meanwhile. The marks of tags apply to a late write by themselves.</summary>
-    private async Task WriteSecondLevelAsync(SecondLevel level, Request request, long createdAt, byte[]? bytes, Dependency key, bool isReplacement)
-    {
-        var lifetime = request.Settings.Expiration;
-        try
-        {
-            await level.WriteAsync(request.Key, new StoredEntry(createdAt, Now + lifetime.Ticks, request.Tags, bytes), lifetime, CancellationToken.None)
-                .ConfigureAwait(false);
-            if (_memory.TryGetValue(request.Key, out var found) && found is LocalEntry entry)
-                entry.WrittenAt = _time.GetTimestamp();
-        }
-        catch (Exception e)
-        {
-            WarnSecondLevelFailed(e);
-        }
-
-        // Also after a failure, since the write may have been applied.
-        if (!_generations.IsCurrent(key))
-            await RemoveSecondLevelAsync(level, request.Key, Removal.Replaced).ConfigureAwait(false);
-        else if (isReplacement)
-            await PublishAsync(_generations.InvalidateAsync(Generations.OfL2Copy(request.Id)), Removal.Replaced, request.Key).ConfigureAwait(false);
-    }
-
-    private void OnLegacyInvalidation(Removal kind, string name)
-    {
-        _generations.Invalidate(kind == Removal.Tag ? Generations.OfTag(name) : Generations.OfKey(name));
-        if (kind == Removal.Key && _secondLevel is { } level && _memory.TryGetValue(name, out var found)
-            && found is LocalEntry { WrittenAt: not 0 and var writtenAt } && _time.GetElapsedTime(writtenAt) < MaxLegacyDelay)
-        {
-            _memory.Remove(name);
-            RunInBackground(() => RemoveSecondLevelAsync(level, name, Removal.Replaced));
-        }
-    }
-
-    private void RunInBackground(Func<Task> write) => _ = TaskScheduler.Default.StartForApplication(async () =>
-    {
-        try
-        {
-            if (Interlocked.Increment(ref _backgroundWrites) > MaxBackgroundWrites)
-                WarnNotCached("too many writes to the L2 cache are pending. The entry is only in this server's memory");
-            else
-                await write().ConfigureAwait(false);
-        }
-        catch (Exception e)
-        {
-            WarnSecondLevelFailed(e);
-        }
-        finally
-        {
-            Interlocked.Decrement(ref _backgroundWrites);
-        }
-    });
-
-    private void WarnSecondLevelFailed(Exception error)
-    {
-        if (_logLimiter.TryPass(nameof(HybridLog.SecondLevelFailed), out var suppressed))
-            HybridLog.SecondLevelFailed(_logger, error, suppressed);
     }
 }

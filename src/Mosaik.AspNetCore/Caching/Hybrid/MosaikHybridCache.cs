@@ -7,12 +7,12 @@ using Microsoft.Extensions.Caching.Memory;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Microsoft.Extensions.Options;
 using Mosaik.Collections;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Streams;
+using Mosaik.Waiting;
 using static Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
@@ -25,22 +25,25 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// Every change first invalidates a generation, so it takes effect without waiting for the L2 cache. After the L2 cache has been changed, it
 /// invalidates the values that were read from there in the meantime.
 /// </remarks>
-internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable
+internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable, IDisposable
 {
+    private readonly Lock _lock = new();
     private readonly HybridCacheOptions _options;
     private readonly IMemoryCache _memory;
     private readonly SecondLevel? _secondLevel;
     private readonly Serializers _serializers;
     private readonly Generations _generations;
+    private readonly SharedValues _values;
     private readonly LegacyPeers _legacyPeers;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly LogLimiter _logLimiter;
     private readonly ConcurrentDictionary<(string Key, HybridCacheEntryFlags Flags, Type Type), object> _flights = new();
+    private long _lastTime;
 
-    public MosaikHybridCache(IServiceProvider services, Network node, string name)
+    public MosaikHybridCache(IServiceProvider services, HybridCacheOptions options, Network node, string name)
     {
-        _options = services.GetRequiredService<IOptions<HybridCacheOptions>>().Value;
+        _options = options;
         (_memory, _serializers) = (services.GetRequiredService<IMemoryCache>(), new Serializers(services));
         _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         _logger = services.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.AspNetCore.Caching") ?? NullLogger.Instance;
@@ -50,10 +53,12 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable
             : services.GetService<IDistributedCache>();
 
         // The in-memory stand-in is not shared, so another server could not remove an entry from it.
-        _secondLevel = distributed is null or MemoryDistributedCache ? null : new SecondLevel(distributed);
+        _secondLevel = distributed is null || distributed.GetType() == typeof(MemoryDistributedCache) ? null : new SecondLevel(distributed);
         _generations = new Generations(
             node.Collections.Cache<ulong, ulong>($"hybrid-cache/{name}", new CacheOptions { Format = DatumFormat.Postcard }),
             CacheText.Digest(FormattableString.Invariant($"{node.Local.Id} {TimeProvider.System.GetUtcNow().UtcTicks}")));
+        _values = new SharedValues(node.Collections.Cache<ulong, byte[]>(
+            $"hybrid-cache-values/{name}", new CacheOptions { Format = DatumFormat.Postcard, MaxBytes = SharedValues.MaxBytes, AffectsReadiness = false }));
         var channel = node.Streams.Broadcast<string>($"hybrid-cache/1/{name}", new BroadcastOptions { Format = DatumFormat.Postcard });
         _legacyPeers = new LegacyPeers(channel, _generations, OnLegacyInvalidation, OnLegacyGap);
     }
@@ -73,36 +78,9 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable
         var settings = EntrySettings.Of(options, _options.DefaultEntryOptions);
         if (!IsCacheable(key))
             return settings.Allows(DisableUnderlyingData) ? factory(state, cancellationToken) : default;
-        if (FindLocal<T>(key, settings) is { } payload)
-            return new(payload.Read());
-        return Join(RequestOf(key, settings, tags), state, factory).WaitAsync(cancellationToken);
-    }
-
-    public override async ValueTask SetAsync<T>(
-        string key, T value, HybridCacheEntryOptions? options = null, IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(key);
-        cancellationToken.ThrowIfCancellationRequested();
-        if (!IsCacheable(key))
-            return;
-        var request = RequestOf(key, EntrySettings.Of(options, _options.DefaultEntryOptions), tags);
-        if (!TrySerialize(value, out var payload, out var bytes))
-        {
-            await RemoveAsync(key, cancellationToken).ConfigureAwait(false);
-            return;
-        }
-
-        var createdAt = Now;
-        var replacing = _generations.ReplaceAsync(request.Id, request.Settings.LocalExpiration, out var generation);
-        var acquiring = _generations.AcquireAsync(request.TagIds, request.Settings.LocalExpiration, CancellationToken.None);
-        await PublishAsync(replacing, Removal.Replaced, key).WaitAsync(cancellationToken).ConfigureAwait(false);
-        Dependency[] dependencies = [generation, .. await acquiring.WaitAsync(cancellationToken).ConfigureAwait(false)];
-        StoreLocal(request, new LocalEntry<T>(payload, dependencies), bytes, request.Settings.LocalExpiration);
-        if (request.L2 is not { } level || !request.Settings.Allows(DisableDistributedCacheWrite))
-            return;
-
-        // Unlike a value of a factory, this one replaces an entry that other servers may have read.
-        await WriteSecondLevelAsync(level, request, createdAt, bytes, generation, isReplacement: true).WaitAsync(cancellationToken).ConfigureAwait(false);
+        return !_pendingSets.ContainsKey(key) && FindLocal<T>(key, settings) is { } payload
+            ? new(payload.Read())
+            : GetAfterMissAsync(RequestOf(key, settings, tags), state, factory, cancellationToken);
     }
 
     public override async ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default)
@@ -110,39 +88,27 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(key);
         if (key.Length > _options.MaximumKeyLength)
             return;
-        var id = Generations.OfKey(key);
         var level = SecondLevel.AcceptsKey(key) ? _secondLevel : null;
+        await WaitForPendingSetAsync(key).ConfigureAwait(false);
         _memory.Remove(key);
-        var invalidating = PublishAsync(_generations.InvalidateAsync(id), level is null ? Removal.Key : Removal.Replaced, key);
-        await (level is null ? invalidating : RemoveEverywhereAsync(level)).WaitAsync(cancellationToken).ConfigureAwait(false);
 
         // In this order: a server that writes to the L2 cache after the removal there has already received the invalidation, and undoes its write.
-        async Task RemoveEverywhereAsync(SecondLevel from)
-        {
-            await invalidating.ConfigureAwait(false);
-            await RemoveSecondLevelAsync(from, key, Removal.Key).ConfigureAwait(false);
-        }
+        await ChangeKeyAsync(key, level is null ? Removal.Key : Removal.Replaced, () => _generations.InvalidateAsync(Generations.OfKey(key))).ConfigureAwait(false);
+        if (level is not null)
+            await RemoveSecondLevelAsync(level, key, Removal.Key).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     public override async ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
     {
         if (string.IsNullOrWhiteSpace(tag))
             return;
-        var id = Generations.OfTag(tag);
-        var invalidating = PublishAsync(_generations.InvalidateAsync(id), Removal.Tag, tag);
-        await (_secondLevel is { } level && SecondLevel.AcceptsTag(tag) ? MarkAsync(level) : invalidating).WaitAsync(cancellationToken).ConfigureAwait(false);
+        var (id, level) = (Generations.OfTag(tag), SecondLevel.AcceptsTag(tag) ? _secondLevel : null);
+        var recording = level is null ? Task.CompletedTask : _generations.RecordRemovalAsync(id, NextTime());
 
-        async Task MarkAsync(SecondLevel marked)
-        {
-            try
-            {
-                await marked.RemoveTagAsync(tag, Now, CancellationToken.None).ConfigureAwait(false);
-            }
-            finally
-            {
-                await Task.WhenAll(invalidating, SendAsync(_generations.InvalidateAsync(id))).ConfigureAwait(false);
-            }
-        }
+        // The same order as for a key, so that a server that overwrites the mark notices it.
+        await PublishAsync(Task.WhenAll(recording, _generations.InvalidateAsync(id)), Removal.Tag, tag).ConfigureAwait(false);
+        if (level is not null)
+            await MarkRemovedAsync(level, tag).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Invalidates all keys concurrently, where the base class would wait for one acknowledgement after the other.</summary>
@@ -156,8 +122,10 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _legacyPeers.DisposeAsync().ConfigureAwait(false);
-        await _generations.DisposeAsync().ConfigureAwait(false);
+        await Task.WhenAll(_values.DisposeAsync().AsTask(), _generations.DisposeAsync().AsTask()).ConfigureAwait(false);
     }
+
+    public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
     private static async ValueTask RemoveAllAsync(IEnumerable<string>? names, Func<string, ValueTask> remove)
     {
@@ -179,7 +147,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable
         string[] all = [.. (tags ?? []).Distinct(StringComparer.Ordinal)];
         if (all.Any(static tag => string.IsNullOrWhiteSpace(tag) || tag == Generations.Wildcard))
             throw new ArgumentOutOfRangeException(nameof(tags), "A tag must not be empty, and must not be \"*\", which stands for all entries.");
-        return new Request(key, Generations.OfKey(key), all, settings, SecondLevel.AcceptsKey(key) && all.All(SecondLevel.AcceptsTag) ? _secondLevel : null);
+        var isEncodable = SecondLevel.AcceptsKey(key) && all.All(SecondLevel.AcceptsTag);
+        return new Request(key, Generations.OfKey(key), all, settings, isEncodable, isEncodable ? _secondLevel : null);
     }
 
     private Payload<T>? FindLocal<T>(string key, EntrySettings settings) =>
@@ -189,37 +158,34 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable
 
     private void StoreLocal(Request request, LocalEntry entry, byte[]? bytes, TimeSpan lifetime)
     {
-        if (request.Settings.Allows(DisableLocalCacheWrite) && lifetime > TimeSpan.Zero && _generations.AreCurrent(entry.Dependencies))
-            _memory.Set(request.Key, entry, new MemoryCacheEntryOptions { AbsoluteExpirationRelativeToNow = lifetime, Size = bytes?.Length ?? 0 });
+        // The lock keeps an entry that is invalidated after the check from displacing its successor.
+        lock (_lock)
+        {
+            if (request.Settings.Allows(DisableLocalCacheWrite) && lifetime > TimeSpan.Zero && _generations.AreCurrent(entry.Dependencies))
+                _memory.Set(request.Key, entry, new MemoryCacheEntryOptions { AbsoluteExpirationRelativeToNow = lifetime, Size = bytes?.Length ?? 0 });
+        }
     }
 
-    /// <summary>Returns false if the value is too large to cache. The payload then serves only the callers that wait for it.</summary>
-    private bool TrySerialize<T>(T value, out Payload<T> payload, out byte[]? bytes)
+    private Payload<T> Serialize<T>(T value, out byte[]? bytes)
     {
-        (payload, bytes) = (new Payload<T>(value), null);
+        bytes = null;
         if (value is null)
-            return true;
+            return new Payload<T>(value);
         var (serializer, writer) = (_serializers.Get<T>(), new ArrayBufferWriter<byte>());
         serializer.Serialize(value, writer);
         bytes = writer.WrittenSpan.ToArray();
-        payload = new Payload<T>(value, bytes, serializer);
-        if (bytes.Length <= _options.MaximumPayloadBytes)
-            return true;
-        WarnNotCached("its value is larger than HybridCacheOptions.MaximumPayloadBytes");
-        return false;
+        return new Payload<T>(value, bytes, serializer);
     }
 
-    /// <summary>Removes a key from the L2 cache. The copies that were read from there are invalidated even if that fails, since it may have been done.</summary>
-    private async Task RemoveSecondLevelAsync(SecondLevel level, string key, Removal legacyKind)
+    private Payload<T> Deserialize<T>(byte[]? bytes) => bytes is null
+        ? new Payload<T>(default!) // a null value was stored
+        : new Payload<T>(_serializers.Get<T>().Deserialize(new ReadOnlySequence<byte>(bytes)), bytes, _serializers.Get<T>());
+
+    /// <summary>Orders this server's entries and marks even if its clock is coarse or stopped.</summary>
+    private long NextTime()
     {
-        try
-        {
-            await level.RemoveAsync(key, CancellationToken.None).ConfigureAwait(false);
-        }
-        finally
-        {
-            await PublishAsync(_generations.InvalidateAsync(Generations.OfL2Copy(Generations.OfKey(key))), legacyKind, key).ConfigureAwait(false);
-        }
+        lock (_lock)
+            return _lastTime = Math.Max(_lastTime + 1, Now);
     }
 
     private Task PublishAsync(Task change, Removal legacyKind, string name) => SendAsync(Task.WhenAll(change, _legacyPeers.SendAsync(legacyKind, name)));
@@ -244,10 +210,10 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable
         _generations.Invalidate(Generations.OfAll);
     }
 
-    private void WarnNotCached(string reason)
+    private void WarnNotCached(string reason, Exception? error = null)
     {
         if (_logLimiter.TryPass(reason, out var suppressed))
-            HybridLog.NotCached(_logger, reason, suppressed);
+            HybridLog.NotCached(_logger, error, reason, suppressed);
     }
 
     /// <summary>One call that has missed the local cache.</summary>
@@ -255,10 +221,20 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable
     /// <param name="Id">The id of the key's generation.</param>
     /// <param name="Tags">The tags.</param>
     /// <param name="Settings">The options.</param>
+    /// <param name="IsEncodable">Whether the key and the tags can be stored outside this process.</param>
     /// <param name="L2">The L2 cache, or null if there is none or it cannot store this key and these tags.</param>
-    private sealed record Request(string Key, ulong Id, string[] Tags, EntrySettings Settings, SecondLevel? L2)
+    private sealed record Request(string Key, ulong Id, string[] Tags, EntrySettings Settings, bool IsEncodable, SecondLevel? L2)
     {
         public IEnumerable<ulong> TagIds => Tags.Select(Generations.OfTag).Append(Generations.OfAll);
+
+        public SecondLevel? ReadableL2 => Settings.Allows(DisableDistributedCacheRead) ? L2 : null;
+
+        public SecondLevel? WritableL2 => Settings.Allows(DisableDistributedCacheWrite) ? L2 : null;
+
+        /// <summary>The <see cref="SharedValues"/> count as part of the L2 cache if there is one, and otherwise as part of the local cache.</summary>
+        public bool ReadsShared => Settings.Allows(L2 is null ? DisableLocalCacheRead : DisableDistributedCacheRead);
+
+        public bool IsShareable => IsEncodable && Settings.Allows(DisableDistributedCacheWrite) && (L2 is not null || Settings.Allows(DisableLocalCacheWrite));
     }
 
     /// <summary>What the memory cache holds for a key.</summary>

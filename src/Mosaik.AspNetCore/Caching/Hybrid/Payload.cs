@@ -10,7 +10,7 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// <summary>A value for many callers. Each caller gets its own copy, unless the type is immutable.</summary>
 internal sealed class Payload<T>
 {
-    private static readonly bool IsImmutable = typeof(T) == typeof(string) || !RuntimeHelpers.IsReferenceOrContainsReferences<T>()
+    public static readonly bool IsImmutable = typeof(T) == typeof(string) || !RuntimeHelpers.IsReferenceOrContainsReferences<T>()
         || ((Nullable.GetUnderlyingType(typeof(T)) ?? typeof(T)) is { IsSealed: true } type
             && Attribute.GetCustomAttribute(type, typeof(ImmutableObjectAttribute)) is ImmutableObjectAttribute { Immutable: true });
 

@@ -1,20 +1,13 @@
 using System.Buffers.Binary;
-using System.Text;
 using Microsoft.Extensions.Caching.Distributed;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
-
-/// <summary>An entry of the L2 cache.</summary>
-/// <param name="CreatedAt">The UTC ticks at which its value factory started.</param>
-/// <param name="ExpiresAt">The UTC ticks at which it expires.</param>
-/// <param name="Tags">Its tags.</param>
-/// <param name="Value">The serialized value, or null for a null value.</param>
-internal sealed record StoredEntry(long CreatedAt, long ExpiresAt, string[] Tags, byte[]? Value);
 
 /// <summary>The entries and tag removals in the L2 cache, which may outlive all servers (docs/protocol/cache.md#hybridcache).</summary>
 /// <remarks>
 /// Entries use the keys of .NET's own implementation, and tag removals also use its format. Removals therefore reach the entries of either
 /// implementation, although each treats the other's entries as misses.
+/// An entry is valid only if each of its tags has a mark that is older than the entry, so the eviction of a mark causes misses.
 /// </remarks>
 internal sealed class SecondLevel(IDistributedCache cache)
 {
@@ -22,8 +15,8 @@ internal sealed class SecondLevel(IDistributedCache cache)
     public const int MaxTagLength = 1024;
 
     private const string MarkPrefix = "__MSFT_HCT__";
-    private const uint Magic = 0x0143484D; // "MHC", version 1
 
+    private static readonly TimeSpan MinMarkIdleTime = TimeSpan.FromDays(1);
     private static readonly DistributedCacheEntryOptions MarkOptions = new() { AbsoluteExpirationRelativeToNow = TimeSpan.FromDays(1000) };
 
     /// <summary>A key that looks like a tag's mark could overwrite that mark, and a malformed key could collide with another key.</summary>
@@ -34,53 +27,37 @@ internal sealed class SecondLevel(IDistributedCache cache)
     /// <summary>Returns the entry of a key, or null if there is none in this format.</summary>
     public async Task<StoredEntry?> ReadAsync(string key, CancellationToken cancellationToken)
     {
-        var bytes = await cache.GetAsync(key, cancellationToken).ConfigureAwait(false);
-        if (!BinaryPrimitives.TryReadUInt32LittleEndian(bytes, out var magic) || magic != Magic)
-            return null;
-        using var reader = new BinaryReader(new MemoryStream(bytes!, sizeof(uint), bytes!.Length - sizeof(uint)), Encoding.UTF8); // it has the magic
-        var (createdAt, expiresAt, tags) = (reader.ReadInt64(), reader.ReadInt64(), new List<string>());
-        if (reader.ReadString() != key)
-            return null; // the store ignores case, or truncates keys
-        for (var left = reader.Read7BitEncodedInt(); left > 0; left--)
-            tags.Add(reader.ReadString());
-        var length = reader.ReadInt32();
-        return Math.Max(length, 0) == reader.BaseStream.Length - reader.BaseStream.Position
-            ? new StoredEntry(createdAt, expiresAt, [.. tags], length < 0 ? null : bytes[^length..])
-            : throw new InvalidDataException("The entry in the L2 cache is truncated or corrupted.");
+        using var reader = new BinaryReader(new MemoryStream(await cache.GetAsync(key, cancellationToken).ConfigureAwait(false) ?? []));
+        return StoredEntry.Read(reader, key);
     }
 
-    public async Task WriteAsync(string key, StoredEntry entry, TimeSpan lifetime, CancellationToken cancellationToken)
-    {
-        using var stream = new MemoryStream();
-        using var writer = new BinaryWriter(stream, Encoding.UTF8);
-        writer.Write(Magic);
-        writer.Write(entry.CreatedAt);
-        writer.Write(entry.ExpiresAt);
-        writer.Write(key);
-        writer.Write7BitEncodedInt(entry.Tags.Length);
-        foreach (var tag in entry.Tags)
-            writer.Write(tag);
-        writer.Write(entry.Value?.Length ?? -1);
-        writer.Write(entry.Value.AsSpan());
-        await cache.SetAsync(key, stream.ToArray(), new DistributedCacheEntryOptions { AbsoluteExpirationRelativeToNow = lifetime }, cancellationToken)
-            .ConfigureAwait(false);
-    }
+    /// <summary>Writes an entry, or removes the key if the entry is null or has expired.</summary>
+    public async Task WriteAsync(string key, StoredEntry? entry, long now) => await (entry?.ExpiresAt > now
+        ? cache.SetAsync(key, entry.Encode(key), new() { AbsoluteExpirationRelativeToNow = WholeSeconds(entry.ExpiresAt - now) }, CancellationToken.None)
+        : RemoveAsync(key, CancellationToken.None)).ConfigureAwait(false);
 
     public Task RemoveAsync(string key, CancellationToken cancellationToken) => cache.RemoveAsync(key, cancellationToken);
 
+    /// <summary>Returns the time up to which the entries of a tag are invalid, or null if that is unknown.</summary>
+    public async Task<long?> ReadMarkAsync(string tag, CancellationToken cancellationToken) =>
+        await cache.GetAsync(MarkPrefix + tag, cancellationToken).ConfigureAwait(false) is { Length: sizeof(long) } mark
+            ? BinaryPrimitives.ReadInt64LittleEndian(mark)
+            : null;
+
     /// <summary>Records the time at which a tag was removed.</summary>
-    public Task RemoveTagAsync(string tag, long now, CancellationToken cancellationToken)
+    public Task RemoveTagAsync(string tag, long now) => WriteMarkAsync(tag, now, MarkOptions);
+
+    /// <summary>Writes a missing mark. It expires when its tag is no longer used, because an application may have a tag for each entity.</summary>
+    public Task RestoreMarkAsync(string tag, long time, TimeSpan entryLifetime) => WriteMarkAsync(
+        tag, time, tag == Generations.Wildcard ? MarkOptions : new() { SlidingExpiration = entryLifetime > MinMarkIdleTime ? entryLifetime : MinMarkIdleTime });
+
+    /// <summary>Rounds up, because Redis would round down. Readers check the exact expiration.</summary>
+    private static TimeSpan WholeSeconds(long ticks) => TimeSpan.FromSeconds(Math.Ceiling(TimeSpan.FromTicks(ticks).TotalSeconds));
+
+    private async Task WriteMarkAsync(string tag, long time, DistributedCacheEntryOptions options)
     {
         var mark = new byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64LittleEndian(mark, now);
-        return cache.SetAsync(MarkPrefix + tag, mark, MarkOptions, cancellationToken);
-    }
-
-    /// <summary>Whether one of an entry's tags, or the wildcard, was removed after the entry's value factory started.</summary>
-    public async Task<bool> IsRemovedAsync(StoredEntry entry, CancellationToken cancellationToken)
-    {
-        var marks = await Task.WhenAll(entry.Tags.Append(Generations.Wildcard).Select(tag => cache.GetAsync(MarkPrefix + tag, cancellationToken)))
-            .ConfigureAwait(false);
-        return marks.Any(mark => mark is not null && (mark.Length != sizeof(long) || BinaryPrimitives.ReadInt64LittleEndian(mark) >= entry.CreatedAt));
+        BinaryPrimitives.WriteInt64LittleEndian(mark, time);
+        await cache.SetAsync(MarkPrefix + tag, mark, options, CancellationToken.None).ConfigureAwait(false);
     }
 }

@@ -12,7 +12,7 @@ using Mosaik.Streams;
 namespace Mosaik.Hosting.Tests.Web.Caching;
 
 /// <summary><see cref="HybridCache"/> on one server and on three.</summary>
-public sealed class HybridCacheTests
+public sealed partial class HybridCacheTests
 {
     [Theory, InlineData(false), InlineData(true)]
     public async Task What_one_server_changes_all_forget_and_nothing_else(bool hasSecondLevel)
@@ -37,7 +37,7 @@ public sealed class HybridCacheTests
         {
             Assert.Equal("new", await ReadAsync(cache, "removed", "new"));
             Assert.Equal("new", await ReadAsync(cache, "tagged", "new"));
-            Assert.Equal(hasSecondLevel || cache == caches[2] ? "given" : "new", await ReadAsync(cache, "set", "new"));
+            Assert.Equal("given", await ReadAsync(cache, "set", "new"));
             Assert.Equal("old", await ReadAsync(cache, "kept", "new"));
         }
 
@@ -71,7 +71,7 @@ public sealed class HybridCacheTests
     [Theory, InlineData(null), InlineData("a key")]
     public async Task A_write_to_the_second_level_that_a_removal_has_overtaken_is_taken_back(string? serviceKey)
     {
-        var level = new HeldCache();
+        var level = new HeldCache { Holds = static (key, _) => key == "k" };
         using var host = Hosts.Build(s => s.AddKeyedSingleton<IDistributedCache>(serviceKey, level).AddMosaik("shop", Hosts.Curt)
             .Services.AddHybridCache(options => options.DistributedCacheServiceKey = serviceKey).AddMosaik());
         await host.StartAsync();
@@ -89,7 +89,7 @@ public sealed class HybridCacheTests
     [Fact]
     public async Task A_late_write_that_servers_have_read_before_it_was_taken_back_is_forgotten()
     {
-        var level = new HeldCache();
+        var level = new HeldCache { Holds = static (key, _) => key == "k" };
         await using var farm = await StartAsync(level);
         var caches = farm.All<HybridCache>();
         await ReadAsync(caches[1], "k", "old");
@@ -288,7 +288,7 @@ public sealed class HybridCacheTests
 
         await caches[0].SetAsync("large", "old");
         await caches[0].SetAsync("large", new string('x', 2 << 20));
-        Assert.Equal("new", await ReadAsync(caches[0], "large", "new"));
+        Assert.Equal((2 << 20, "new"), ((await ReadAsync(caches[0], "large", "new")).Length, await ReadAsync(caches[1], "large", "new")));
         await using var generations = Generations(farm, 1);
         Assert.InRange(generations.Bytes, 1, 10_000);
     }
@@ -341,7 +341,8 @@ public sealed class HybridCacheTests
         for (var replica = 0; replica < 3; replica++)
         {
             await using var generations = Generations(farm, replica);
-            await BusyMachine.UntilAsync(() => generations.Members.Count == 2);
+            await using var values = Values(farm.Service<Network>(replica));
+            await BusyMachine.UntilAsync(() => generations.Members.Count == 2 && values.Members.Count == 2);
         }
 
         return farm;
@@ -361,6 +362,9 @@ public sealed class HybridCacheTests
     }
 
     private static Cache<ulong, ulong> Generations(Farm farm, int replica) => farm.Service<Network>(replica).Collections.Cache<ulong, ulong>("hybrid-cache/default");
+
+    private static Cache<ulong, byte[]> Values(Network node) =>
+        node.Collections.Cache<ulong, byte[]>("hybrid-cache-values/default", new() { ResponseTimeout = BusyMachine.Patience });
 
     private static Task<string> ReadAsync(HybridCache cache, string key, string source) =>
         cache.GetOrCreateAsync(key, _ => ValueTask.FromResult(source), tags: [$"of {key}"]).AsTask();
@@ -384,10 +388,11 @@ public sealed class HybridCacheTests
     private sealed class PatientGenerations(Network node) : IHostedService
     {
         private readonly Cache<ulong, ulong> _cache = node.Collections.Cache<ulong, ulong>("hybrid-cache/default", new() { ResponseTimeout = BusyMachine.Patience });
+        private readonly Cache<ulong, byte[]> _values = Values(node);
 
         public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-        public Task StopAsync(CancellationToken cancellationToken) => _cache.DisposeAsync().AsTask();
+        public Task StopAsync(CancellationToken cancellationToken) => Task.WhenAll(_cache.DisposeAsync().AsTask(), _values.DisposeAsync().AsTask());
     }
 
     /// <summary>A second level whose writes take until the test lets them end.</summary>
@@ -395,6 +400,9 @@ public sealed class HybridCacheTests
     {
         private readonly ConcurrentDictionary<string, byte[]> _values = new();
         private Func<Task>? _beforeRemoval;
+
+        /// <summary>Selects the writes that wait. The default is all.</summary>
+        public Func<string, byte[], bool> Holds { get; set; } = static (_, _) => true;
 
         public TaskCompletionSource GoesOn { get; } = new();
 
@@ -422,6 +430,12 @@ public sealed class HybridCacheTests
 
         public async Task SetAsync(string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token)
         {
+            if (!Holds(key, value))
+            {
+                Set(key, value, options);
+                return;
+            }
+
             HasBegun.TrySetResult();
             await GoesOn.Task;
             Set(key, value, options);

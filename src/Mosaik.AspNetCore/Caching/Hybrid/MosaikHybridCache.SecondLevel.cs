@@ -1,0 +1,175 @@
+using System.Collections.Concurrent;
+using Mosaik.Waiting;
+
+namespace Mosaik.AspNetCore.Caching.Hybrid;
+
+/// <content>Keeping the L2 cache consistent with the generations. It has no compare-and-swap, so a writer checks afterwards and repairs.</content>
+internal sealed partial class MosaikHybridCache
+{
+    /// <summary>While the L2 cache is stalled, further values of factories are not written to it.</summary>
+    private const int MaxBackgroundWrites = 4096;
+
+    /// <summary>A server of the first releases removes a key from the L2 cache before it sends the invalidation, at most this much earlier.</summary>
+    private static readonly TimeSpan MaxLegacyDelay = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan RepairDelay = TimeSpan.FromSeconds(1);
+
+    private readonly ConcurrentDictionary<string, bool> _delayedRepairs = new(StringComparer.Ordinal);
+    private int _backgroundWrites;
+
+    /// <summary>An L2 cache that fails causes a miss.</summary>
+    private async Task<StoredEntry?> ReadSecondLevelAsync<T>(SecondLevel level, Flight<T> flight, Request request)
+    {
+        try
+        {
+            if (await level.ReadAsync(request.Key, flight.Token).ConfigureAwait(false) is not { } entry || entry.ExpiresAt <= Now
+                || entry.Value?.Length > _options.MaximumPayloadBytes)
+            {
+                return null;
+            }
+
+            // The generations come first, so that a tag removal whose mark is not yet written invalidates this copy afterwards.
+            var otherTags = entry.Tags.Except(request.Tags, StringComparer.Ordinal).Select(Generations.OfTag);
+            flight.Dependencies = [.. flight.Dependencies, .. await _generations.AcquireAsync(otherTags, request.Settings.LocalExpiration).ConfigureAwait(false)];
+            var valid = await Task.WhenAll(entry.Tags.Append(Generations.Wildcard).Select(async tag =>
+                await level.ReadMarkAsync(tag, flight.Token).ConfigureAwait(false) is { } mark
+                && entry.CreatedAt > Math.Max(mark, _generations.RecentRemovalOf(Generations.OfTag(tag))))).ConfigureAwait(false);
+            return Array.TrueForAll(valid, static isValid => isValid) ? entry : null;
+        }
+        catch (Exception e) when (!flight.Token.IsCancellationRequested)
+        {
+            WarnSecondLevelFailed(e);
+            return null;
+        }
+    }
+
+    /// <summary>Starts to write the marks that the L2 cache lacks. An entry must get its creation time after the outer task has completed.</summary>
+    private async Task<Task> StartRestoringMarksAsync(SecondLevel level, Request request, Dependency[] generations)
+    {
+        var times = await Task.WhenAll(generations.Select(tag => _generations.AgreeOnTimeAsync(tag, NextTime()))).ConfigureAwait(false);
+        var now = NextTime(); // another server's clock may be ahead
+        return RunBoundedAsync(() => Task.WhenAll(request.Tags.Append(Generations.Wildcard).Select(async (tag, i) =>
+        {
+            if (await level.ReadMarkAsync(tag, CancellationToken.None).ConfigureAwait(false) is not null || !_generations.IsCurrent(generations[i]))
+                return;
+            await LogFailureAsync(level.RestoreMarkAsync(tag, Math.Min(times[i], now), request.Settings.Expiration)).ConfigureAwait(false);
+
+            // The write may have overwritten the mark of a concurrent removal.
+            if (!_generations.IsCurrent(generations[i]))
+                await MarkRemovedAsync(level, tag).ConfigureAwait(false);
+        })));
+    }
+
+    private async Task MarkRemovedAsync(SecondLevel level, string tag)
+    {
+        try
+        {
+            await level.RemoveTagAsync(tag, NextTime()).ConfigureAwait(false);
+        }
+        finally
+        {
+            await SendAsync(_generations.InvalidateAsync(Generations.OfTag(tag))).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Writes an entry, or removes the key if it is null. If the key has changed meanwhile, this may have overwritten a later write, so it then
+    /// writes the value of the current generation, or removes the key if there is none. The marks of tags apply to a late write by themselves.
+    /// </summary>
+    private async Task WriteSecondLevelAsync(SecondLevel level, string key, StoredEntry? entry, Dependency generation, bool isReplacement)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            // The check also follows a failure, since the write may have been applied.
+            await LogFailureAsync(level.WriteAsync(key, entry, Now)).ConfigureAwait(false);
+            if (entry is not null && _memory.TryGetValue(key, out var found) && found is LocalEntry local)
+                local.WrittenAt = _time.GetTimestamp();
+            var current = _generations.Find(generation.Id);
+            if (attempt == MaxAttempts)
+                _ = RunBoundedAsync(() => RepairLaterAsync(level, key));
+            if (current == generation || attempt == MaxAttempts || (entry is null && !current.MayHaveValue))
+                break;
+            (generation, entry, isReplacement) = (current, null, true);
+            if (attempt + 1 < MaxAttempts)
+                await LogFailureAsync(FindCurrentAsync()).ConfigureAwait(false);
+        }
+
+        // Unlike a value of a factory, this one replaces an entry that other servers may have read.
+        if (isReplacement)
+            await PublishAsync(_generations.InvalidateAsync(Generations.OfL2Copy(generation.Id)), Removal.Replaced, key).ConfigureAwait(false);
+
+        async Task FindCurrentAsync() => entry = (await _values.FindAsync(generation, key).ConfigureAwait(false))?.Entry;
+    }
+
+    /// <summary>A writer that cannot keep up with the sets of a key removes it. This restores the latest value, which the servers have meanwhile.</summary>
+    private async Task RepairLaterAsync(SecondLevel level, string key)
+    {
+        if (!_delayedRepairs.TryAdd(key, true))
+            return;
+        await new Signal().WaitAsync(RepairDelay).ConfigureAwait(false);
+        _delayedRepairs.TryRemove(key, out _);
+        var current = _generations.Find(Generations.OfKey(key));
+        if (await _values.FindAsync(current, key).ConfigureAwait(false) is { } value)
+            await WriteSecondLevelAsync(level, key, value.Entry, current, isReplacement: true).ConfigureAwait(false);
+    }
+
+    /// <summary>Removes a key from the L2 cache. The copies that were read from there are invalidated even if that fails, since it may have been done.</summary>
+    private async Task RemoveSecondLevelAsync(SecondLevel level, string key, Removal legacyKind)
+    {
+        try
+        {
+            await level.RemoveAsync(key, CancellationToken.None).ConfigureAwait(false);
+        }
+        finally
+        {
+            await PublishAsync(_generations.InvalidateAsync(Generations.OfL2Copy(Generations.OfKey(key))), legacyKind, key).ConfigureAwait(false);
+        }
+    }
+
+    private void OnLegacyInvalidation(Removal kind, string name)
+    {
+        _generations.Invalidate(kind == Removal.Tag ? Generations.OfTag(name) : Generations.OfKey(name));
+        if (kind == Removal.Key && _secondLevel is { } level && _memory.TryGetValue(name, out var found)
+            && found is LocalEntry { WrittenAt: not 0 and var writtenAt } && _time.GetElapsedTime(writtenAt) < MaxLegacyDelay)
+        {
+            _memory.Remove(name);
+            _ = RunBoundedAsync(() => RemoveSecondLevelAsync(level, name, Removal.Replaced));
+        }
+    }
+
+    private bool FitsSecondLevel(byte[]? bytes)
+    {
+        if (bytes is null || bytes.Length <= _options.MaximumPayloadBytes)
+            return true;
+        WarnNotCached("its value is larger than HybridCacheOptions.MaximumPayloadBytes. The entry is only in this server's memory");
+        return false;
+    }
+
+    /// <summary>Starts a write that nobody has to await. It logs its failure.</summary>
+    private async Task RunBoundedAsync(Func<Task> write)
+    {
+        if (Interlocked.Increment(ref _backgroundWrites) > MaxBackgroundWrites)
+            WarnNotCached("too many writes to the L2 cache are pending. The entry is only in this server's memory");
+        else
+            await LogFailureAsync(write()).ConfigureAwait(false);
+        Interlocked.Decrement(ref _backgroundWrites);
+    }
+
+    private async Task LogFailureAsync(Task access)
+    {
+        try
+        {
+            await access.ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            WarnSecondLevelFailed(e);
+        }
+    }
+
+    private void WarnSecondLevelFailed(Exception error)
+    {
+        if (_logLimiter.TryPass(nameof(HybridLog.SecondLevelFailed), out var suppressed))
+            HybridLog.SecondLevelFailed(_logger, error, suppressed);
+    }
+}

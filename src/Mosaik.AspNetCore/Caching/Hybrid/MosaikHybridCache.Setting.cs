@@ -1,0 +1,100 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Caching.Hybrid;
+using Mosaik.Waiting;
+
+namespace Mosaik.AspNetCore.Caching.Hybrid;
+
+/// <content>Setting a value on all servers.</content>
+internal sealed partial class MosaikHybridCache
+{
+    /// <summary>The last set of each key that has not taken effect on this server yet. Later calls for that key wait for it.</summary>
+    private readonly ConcurrentDictionary<string, Completion> _pendingSets = new(StringComparer.Ordinal);
+
+    /// <summary>As in .NET's implementation, a cancelled call still replaces the old value, and neither that nor a failing serializer throws.</summary>
+    public override async ValueTask SetAsync<T>(
+        string key, T value, HybridCacheEntryOptions? options = null, IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        if (!IsCacheable(key))
+            return;
+        var request = RequestOf(key, EntrySettings.Of(options, _options.DefaultEntryOptions), tags);
+        Payload<T>? payload = null;
+        byte[]? bytes = null;
+        try
+        {
+            payload = Serialize(value, out bytes);
+        }
+        catch (Exception e)
+        {
+            WarnNotCached("its value cannot be serialized", e);
+        }
+
+        var isShared = payload is not null && request.IsShareable && (request.L2 is null ? SurvivesSerialization(value, bytes) : FitsSecondLevel(bytes));
+        var (pending, generation) = (new Completion(), _generations.Create(request.Id, isShared));
+        Task publishing, restoring = Task.CompletedTask;
+        ValueTask earlier;
+        StoredEntry entry;
+        lock (_lock)
+        {
+            earlier = WaitForPendingSetAsync(key);
+            _pendingSets[key] = pending;
+        }
+
+        try
+        {
+            await earlier.ConfigureAwait(false);
+            var ofTags = await _generations.AcquireAsync(request.TagIds, request.Settings.LocalExpiration).ConfigureAwait(false);
+            if (request.WritableL2 is not null)
+                restoring = await StartRestoringMarksAsync(request.WritableL2, request, ofTags).ConfigureAwait(false);
+            var lifetime = request.L2 is null ? request.Settings.LocalExpiration : request.Settings.Expiration;
+            entry = new StoredEntry(NextTime(), Now + lifetime.Ticks, request.Tags, bytes);
+            var sharing = isShared
+                ? _values.AddAsync(generation, key, new(SharedValue.TypeOf<T>(), ofTags, entry), request.L2 is null ? lifetime : Generations.RaceWindow)
+                : Task.CompletedTask;
+            publishing = ChangeKeyAsync(key, Removal.Replaced, () => Task.WhenAll(sharing, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
+            if (payload is not null)
+                StoreLocal(request, new LocalEntry<T>(payload, [generation, .. ofTags]), bytes, request.Settings.LocalExpiration);
+        }
+        finally
+        {
+            _pendingSets.TryRemove(new(key, pending));
+            pending.TrySetResult();
+        }
+
+        await publishing.ConfigureAwait(false);
+        if (request.WritableL2 is not { } level)
+            return;
+        var writing = LogFailureAsync(WriteSecondLevelAsync(level, key, isShared ? entry : null, generation, isReplacement: true));
+
+        // Both tasks log their failures, so only the cancellation is suppressed.
+        await Task.WhenAll(restoring, writing).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private ValueTask WaitForPendingSetAsync(string key) => _pendingSets.TryGetValue(key, out var pending) ? pending.WaitAsync(CancellationToken.None) : default;
+
+    /// <summary>Changes the generation of a key on all servers, and then frees the value of the previous one.</summary>
+    private async Task ChangeKeyAsync(string key, Removal legacyKind, Func<Task> change)
+    {
+        var previous = _generations.Find(Generations.OfKey(key));
+        await PublishAsync(change(), legacyKind, key).ConfigureAwait(false);
+        _ = SendAsync(_values.RemoveAsync(previous));
+    }
+
+    /// <summary>Without an L2 cache, .NET's implementation never deserializes an immutable struct, so its fields may be invisible to the serializer.</summary>
+    private bool SurvivesSerialization<T>(T value, byte[]? bytes)
+    {
+        const string Reason = "its value changes when it is deserialized. The entry is only in this server's memory";
+        try
+        {
+            if (!typeof(T).IsValueType || !Payload<T>.IsImmutable || EqualityComparer<T>.Default.Equals(value, Deserialize<T>(bytes).Read()))
+                return true;
+            WarnNotCached(Reason);
+        }
+        catch (Exception e)
+        {
+            WarnNotCached(Reason, e);
+        }
+
+        return false;
+    }
+}

@@ -1,0 +1,68 @@
+using Mosaik.Collections;
+using Mosaik.Networking;
+
+namespace Mosaik.AspNetCore.Caching.Hybrid;
+
+/// <summary>A value that was passed to <c>SetAsync</c>.</summary>
+/// <param name="Type">The digest of its type's name.</param>
+/// <param name="Tags">The generations of its tags.</param>
+/// <param name="Entry">The value, as the L2 cache would store it.</param>
+internal sealed record SharedValue(ulong Type, Dependency[] Tags, StoredEntry Entry)
+{
+    public static ulong TypeOf<T>() => CacheText.Digest(typeof(T).ToString());
+}
+
+/// <summary>
+/// The values of <c>SetAsync</c> on all servers, each under the generation that it gave its key. A value is unreachable once that generation
+/// is replaced, so servers that do not open this cache still invalidate it, and its loss causes only a miss.
+/// </summary>
+internal sealed class SharedValues(Cache<ulong, byte[]> cache) : IAsyncDisposable
+{
+    public const int MaxBytes = 64 << 20;
+
+    private const int MaxValueBytes = 15 << 20;
+
+    /// <summary>Stores a value on this server immediately, unless it is too large. The task completes when all servers have it.</summary>
+    public async Task AddAsync(Dependency generation, string key, SharedValue value, TimeSpan lifetime)
+    {
+        var bytes = value.Entry.Encode(key, writer =>
+        {
+            writer.Write(value.Type);
+            writer.Write7BitEncodedInt(value.Tags.Length);
+            foreach (var tag in value.Tags)
+            {
+                writer.Write(tag.Id);
+                writer.Write(tag.Generation);
+            }
+        });
+        if (bytes.Length <= MaxValueBytes && lifetime > TimeSpan.Zero)
+            await cache.SetAsync(generation.Generation, bytes, lifetime, null, CancellationToken.None).ConfigureAwait(false);
+    }
+
+    /// <summary>Asks the other servers if necessary, because a generation can arrive before its value.</summary>
+    public async Task<SharedValue?> FindAsync(Dependency generation, string key)
+    {
+        try
+        {
+            if (!generation.MayHaveValue || (await cache.GetAsync(generation.Generation, CancellationToken.None).ConfigureAwait(false)).Value is not { } bytes)
+                return null;
+            using var reader = new BinaryReader(new MemoryStream(bytes));
+            var (type, tags) = (reader.ReadUInt64(), new List<Dependency>());
+            for (var left = reader.Read7BitEncodedInt(); left > 0; left--)
+                tags.Add(new(reader.ReadUInt64(), reader.ReadUInt64()));
+            return StoredEntry.Read(reader, key) is { } entry ? new SharedValue(type, [.. tags], entry) : null;
+        }
+        catch (NetworkClosedException)
+        {
+            return null; // no generation is current after the node has stopped
+        }
+    }
+
+    public async Task RemoveAsync(Dependency generation)
+    {
+        if (generation.MayHaveValue)
+            await cache.RemoveAsync(generation.Generation, CancellationToken.None).ConfigureAwait(false);
+    }
+
+    public ValueTask DisposeAsync() => cache.DisposeAsync();
+}

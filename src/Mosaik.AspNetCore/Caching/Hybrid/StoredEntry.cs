@@ -1,0 +1,47 @@
+using System.Buffers.Binary;
+using System.Text;
+
+namespace Mosaik.AspNetCore.Caching.Hybrid;
+
+/// <summary>An entry of the L2 cache (docs/protocol/cache.md#hybridcache).</summary>
+/// <param name="CreatedAt">The UTC ticks at which its value factory started.</param>
+/// <param name="ExpiresAt">The UTC ticks at which it expires.</param>
+/// <param name="Tags">Its tags.</param>
+/// <param name="Value">The serialized value, or null for a null value.</param>
+internal sealed record StoredEntry(long CreatedAt, long ExpiresAt, string[] Tags, byte[]? Value)
+{
+    private const uint Magic = 0x0143484D; // "MHC", version 1
+
+    /// <summary>Reads the rest of a stream. Returns null if it has another format or key, and throws if it is corrupted.</summary>
+    public static StoredEntry? Read(BinaryReader reader, string key)
+    {
+        if (!BinaryPrimitives.TryReadUInt32LittleEndian(reader.ReadBytes(sizeof(uint)), out var magic) || magic != Magic)
+            return null;
+        var (createdAt, expiresAt, tags) = (reader.ReadInt64(), reader.ReadInt64(), new List<string>());
+        if (reader.ReadString() != key)
+            return null; // the store ignores case, or truncates keys
+        for (var left = reader.Read7BitEncodedInt(); left > 0; left--)
+            tags.Add(reader.ReadString());
+        var length = reader.ReadInt32();
+        return Math.Max(length, 0) == reader.BaseStream.Length - reader.BaseStream.Position
+            ? new StoredEntry(createdAt, expiresAt, [.. tags], length < 0 ? null : reader.ReadBytes(length))
+            : throw new InvalidDataException("The cache entry is truncated or corrupted.");
+    }
+
+    public byte[] Encode(string key, Action<BinaryWriter>? writeHeader = null)
+    {
+        using var stream = new MemoryStream();
+        using var writer = new BinaryWriter(stream, Encoding.UTF8);
+        writeHeader?.Invoke(writer);
+        writer.Write(Magic);
+        writer.Write(CreatedAt);
+        writer.Write(ExpiresAt);
+        writer.Write(key);
+        writer.Write7BitEncodedInt(Tags.Length);
+        foreach (var tag in Tags)
+            writer.Write(tag);
+        writer.Write(Value?.Length ?? -1);
+        writer.Write(Value.AsSpan());
+        return stream.ToArray();
+    }
+}

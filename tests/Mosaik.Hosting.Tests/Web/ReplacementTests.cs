@@ -1,0 +1,74 @@
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.OutputCaching;
+using Microsoft.AspNetCore.SignalR;
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Mosaik.AspNetCore;
+using Mosaik.Primitives;
+
+namespace Mosaik.Hosting.Tests.Web;
+
+/// <summary>What works with the components that the integrations replace.</summary>
+public sealed class ReplacementTests
+{
+    [Fact]
+    public void A_service_provider_can_be_disposed_synchronously()
+    {
+        var provider = Build(static services => services.AddMosaikCache().AddMosaikOutputCache().AddHybridCache().AddMosaik().Services.AddSignalR().AddMosaik());
+        foreach (var service in new[] { typeof(HybridCache), typeof(IOutputCacheStore), typeof(IHubContext<RenamedHub>) })
+            provider.GetRequiredService(service);
+        var stopped = provider.GetRequiredService<Network>().Local.Termination;
+        provider.Dispose();
+        Assert.True(stopped.IsCancellationRequested);
+    }
+
+    [Fact]
+    public async Task A_renamed_hub_keeps_the_channel_of_its_wire_name()
+    {
+        await using var provider = Build(static services => services.AddSignalR().AddMosaik());
+        provider.GetRequiredService<IHubContext<RenamedHub>>();
+        Assert.Contains(provider.GetRequiredService<Network>().Streams.Tallies(), static end => end.Stream == StreamId.From("broadcast/signalr/1/Shop.ChatHub"));
+    }
+
+    [Fact]
+    public async Task Values_do_not_evict_the_tag_records_of_FusionCache()
+    {
+        await using var provider = Build(static services => services.AddMosaikCache(static options => options with { MaxBytes = 16 << 10 }));
+        var cache = provider.GetRequiredService<IDistributedCache>();
+        foreach (var key in Enumerable.Range(0, 100).Select(static i => $"{i}").Prepend("v2:__fc:t:prices"))
+            await cache.SetStringAsync(key, "value");
+        Assert.Equal((null, "value"), (await cache.GetStringAsync("0"), await cache.GetStringAsync("v2:__fc:t:prices")));
+        await cache.RemoveAsync("v2:__fc:t:prices");
+        Assert.Null(await cache.GetAsync("v2:__fc:t:prices"));
+    }
+
+    [Theory, InlineData("", true), InlineData("shared", false)]
+    public async Task Unnamed_policies_of_one_factory_that_share_a_counter_are_reported(string name, bool warns)
+    {
+        var log = new Lines();
+        using var host = Hosts.Build(services => services.AddSingleton<ILoggerProvider>(log).AddMosaik("shop", Hosts.Curt).AddRateLimits());
+        var partition = MosaikRateLimitPartition.GetFixedWindowLimiter(
+            new DefaultHttpContext { RequestServices = host.Services }, "ann", static _ => new() { PermitLimit = 1, Window = TimeSpan.FromHours(1) }, name);
+        await partition.Factory("ann").DisposeAsync();
+        await using var first = partition.Factory("ann");
+        Assert.False(HasWarned());
+        await using var second = partition.Factory("ann");
+        Assert.Equal(warns, HasWarned());
+
+        bool HasWarned() => log.Alarms.Any(static line => line.Contains("unnamed rate limits"));
+    }
+
+    private static ServiceProvider Build(Action<IServiceCollection> add)
+    {
+        var services = new ServiceCollection().AddLogging()
+            .AddSingleton<IConfiguration>(new ConfigurationBuilder().AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0")]).Build());
+        add(services.AddMosaik("shop", Hosts.Curt).Services);
+        return services.BuildServiceProvider();
+    }
+
+    [WireName("Shop::ChatHub")]
+    private sealed class RenamedHub : Hub;
+}
