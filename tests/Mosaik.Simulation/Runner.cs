@@ -17,16 +17,17 @@ internal static class Runner
     public static int RunAll(ulong from, int count, int threads)
     {
         WorldTally[] worlds = [.. Worlds.All.Select(world => new WorldTally(world, from, world.SeedsAmongAll(count)))];
+        WorldTally[] all = [.. worlds, .. RegressionSeeds.Tallies()];
         var replays = new int[worlds.Length];
         // The replays begin: each takes as long as many seeds.
         Workers.Run(threads, worlds
             .Select((world, i) => (Action)(() => replays[i] = CheckDeterminism(world.World, from, ReplayedSeeds)))
-            .Concat(worlds.SelectMany(static world => Seeds(world))));
+            .Concat(all.SelectMany(static world => Seeds(world))));
         foreach (var world in worlds)
             Console.WriteLine(world);
-        var violations = worlds.Sum(static world => world.Violations);
+        var violations = all.Sum(static world => world.Violations);
         var failed = violations + replays.Count(static code => code != 0);
-        Console.WriteLine($"{worlds.Sum(static world => world.Count + 1) - failed} passed, {failed} failed");
+        Console.WriteLine($"{all.Sum(static world => world.Count) + replays.Length - failed} passed, {failed} failed");
         return replays.Max() is > 0 and var code ? code : violations > 0 ? ViolationExitCode : 0;
     }
 

@@ -63,6 +63,9 @@ internal sealed class SimulatedNode
     /// <summary>What the process says of itself that has signed this version and said goodbye; null for any other.</summary>
     public LocalEntry? FindFarewell(PeerVersion version) => _farewells.Find(local => local.IsOwn(version));
 
+    /// <summary>A process that started after this version's and announced its departure, which also removes the earlier entry.</summary>
+    public LocalEntry? FindLaterDeparture(PeerVersion version) => _farewells.Find(local => local.FirstStart > version.Start);
+
     /// <summary>What the last process says of itself that said goodbye; null if none did.</summary>
     public LocalEntry? LastFarewell => _farewells.LastOrDefault();
 

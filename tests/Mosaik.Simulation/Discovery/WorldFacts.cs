@@ -98,10 +98,10 @@ internal sealed class WorldFacts(SimulationScheduler scheduler, NetworkId networ
 
         // Where plain nodes pass entries on, the goodbye may be the first that is heard of a run. So it may where the clock of a node was
         // wrong for a while, and there an entry can also go stale by the time of its receipt, whatever time it names.
-        if ((subject.FindFarewell(last) ?? (plan.IsMixed ? subject.LastFarewell : null)) is { } farewell)
+        if ((subject.FindFarewell(last) ?? (plan.IsMixed ? subject.LastFarewell : subject.FindLaterDeparture(last))) is { } farewell)
             _heardFarewells[(observer.Index, id)] = (farewell, scheduler.Now);
         else if (!plan.HasWrongClock(subject.Index))
-            Fail("DI-2", $"n{observer.Index} dropped n{subject.Index} after {age} ms although that run never said goodbye");
+            Fail("DI-2", $"n{observer.Index} dropped n{subject.Index} after {age} ms although neither that run nor a later one has departed");
     }
 
     /// <summary>An entry was refreshed so long after the version before.</summary>

@@ -1,0 +1,20 @@
+namespace Mosaik.Simulation;
+
+/// <summary>Seeds that have failed. <c>run all</c> includes them. Add a seed here when you fix its failure.</summary>
+internal static class RegressionSeeds
+{
+    private static readonly (string World, ulong[] Seeds)[] ByWorld =
+    [
+        ("discovery", [0x496ee68, 0xe3d7a23, 0xadd994f, 0x4c4b9e, 0x4c4cf1, 0x4c4d2d]),
+        ("quic", [0xf5e37, 0xf6589, 0xa6b3c71]),
+        ("streams", [0xedf67db]),
+        ("disks", [0x35307]),
+        ("collections", [0x85a9330]),
+        ("collections/splits", [0x4aa21, 0x2dc7e64, 0x7a636, 0x7b47f]),
+    ];
+
+    public static IEnumerable<WorldTally> Tallies() =>
+        from row in ByWorld
+        from seed in row.Seeds
+        select new WorldTally(Worlds.Find(row.World) ?? throw new InvalidOperationException($"There is no world '{row.World}'."), seed, 1);
+}
