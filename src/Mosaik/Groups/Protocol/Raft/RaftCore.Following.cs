@@ -57,15 +57,15 @@ internal sealed partial class RaftCore
 
         if (message.Term > _term)
             BecomeFollower(message.Term);
-        if (Leader is not null && _log.Configs.Committed is not null)
-        {
-            // One voter set cannot elect two leaders in a term, so no election can resolve this.
-            _step.Effects.OtherHistoryOf = bond.Peer;
-            return null;
-        }
-
         if (Leader is not null)
         {
+            if (_log.Configs.Committed is not null)
+            {
+                // One voter set cannot elect two leaders in a term, so no election can resolve this.
+                _step.Effects.OtherHistoryOf = bond.Peer;
+                return null;
+            }
+
             _step.Raise(new RaftEvent.RivalLeader(bond.Peer, message.Term));
             if (_leading is not null || (MayCampaign && _timer.IsOpen))
                 CampaignNow();
