@@ -78,10 +78,11 @@ internal sealed class CollectionInstance(StoreId store, CollectionOptions option
 
     /// <summary>
     /// The suspension that makes the state unfit for reading; null if there is none. A member that is rejoining keeps serving the items
-    /// that it has, as it does during a partition.
+    /// that it has, as it does during a partition, unless their history was replaced.
     /// </summary>
     public GroupSuspension? ReadObstacle =>
-        Group.When.Status.Current.Suspension is { } suspension && (suspension.Kind != SuspensionKind.Rejoining || State.Items.Count == 0) ? suspension : null;
+        Group.When.Status.Current.Suspension is { } suspension
+        && (suspension is not { Kind: SuspensionKind.Rejoining, LacksState: false } || State.Items.Count == 0) ? suspension : null;
 
     /// <summary>The state for a user, who is told when there is none yet.</summary>
     public CollectionState Read()

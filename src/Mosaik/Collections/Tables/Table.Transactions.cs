@@ -35,18 +35,19 @@ public sealed partial class Table<TKey, TValue>
             {
                 if (!Instance.Group.IsOnline || Instance.IsMigrating)
                     await ConfirmAsync().ConfigureAwait(false);
+                var discarded = _driver.Discarded;
                 var (state, proposal, error) = Attempt(transaction, conflicts);
                 if (proposal.Writes.Length == 0 && !isCurrent)
                 {
                     await ConfirmAsync().ConfigureAwait(false);
-                    if (Instance.State.Revision != state.Revision)
+                    if (Instance.State.Revision != state.Revision || discarded.IsCancellationRequested)
                         (state, proposal, error) = Attempt(transaction, conflicts);
                 }
 
                 var obstacle = _driver.Contention.FindObstacle(proposal, hasTurn: turn is not null);
                 if (obstacle is null)
                 {
-                    var outcome = NeedsLog(state, proposal) ? await CommitAsync(proposal, Remaining(), cancellationToken).ConfigureAwait(false) : 0;
+                    var outcome = NeedsLog(state, proposal) ? await CommitAsync(proposal, Remaining(), discarded, cancellationToken).ConfigureAwait(false) : 0;
                     if (outcome is { } revision)
                     {
                         error?.Throw();

@@ -185,14 +185,17 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
     /// <summary>Submits a transaction that is within the limits.</summary>
-    /// <inheritdoc cref="TableWriter.SubmitAsync"/>
-    internal ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken cancellationToken)
+    /// <inheritdoc cref="TableWriter.SubmitAsync" path="/summary"/>
+    internal ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken cancellationToken) =>
+        CommitAsync(proposal, timeout, _driver.Discarded, cancellationToken);
+
+    private ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
     {
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
         return Instance.Gate is { IsOpen: false } gate ? gate.PassAsync(default(Groups.Unit), Submit, timeout, cancellationToken) : Submit();
 
-        ValueTask<ulong?> Submit() => _driver.Writer.SubmitAsync(proposal, timeout, cancellationToken);
+        ValueTask<ulong?> Submit() => _driver.Writer.SubmitAsync(proposal, timeout, discarded, cancellationToken);
     }
 
     private ValueTask<ulong?> WriteAsync(RowWrite write, Revision? expected, CancellationToken cancellationToken)

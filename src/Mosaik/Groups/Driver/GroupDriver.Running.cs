@@ -70,7 +70,7 @@ internal sealed partial class GroupDriver
             if (Gate?.Yield is { } yield)
                 DiscardState(yield);
             _core = new RaftCore(settings, _parts.Log, _parts.Machine, _context.Random, _parts.Sync);
-            _calls.Attach(_core);
+            _calls.Attach(_core, _batches.Filling);
             opened?.Load(_parts.Sync?.State);
             if (opened is null)
                 _core.Start(_context.Now, _batches.Filling);

@@ -94,11 +94,11 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         if (data is null || _jobs is null || _definition.Conflict is not null || (_fault is not null && !_mustSetAside))
             return (settings, null);
         Journal = new JournalDriver(context, data, _jobs, parts.Log) { Replaces = _mustSetAside ? _yield : null };
-        _mustSetAside = false; // after a failure, the next start finishes the renaming, or finds the old history and yields again
         var seed = _definition.Resolution.Seed is { Seed: not null } found ? found.Id : (GroupId?)null;
         try
         {
             var journal = await Journal.OpenAsync(settings, parts.Sync?.State, seed, converts: seedOf == context.GroupId).ConfigureAwait(false);
+            _mustSetAside &= journal is null;
             if (journal is null)
                 await CloseAsync(null).ConfigureAwait(false);
             else if (journal.IsNew && seed is null && _definition.Survey?.Relatives.Where(id => id != context.GroupId).ToList() is [var other, ..])

@@ -68,6 +68,14 @@ public sealed class HistoryRuleTests
     }
 
     [Fact]
+    public void A_disk_that_lost_its_id_in_a_rollback_yields_to_a_recovery_of_one_of_its_voters()
+    {
+        Assert.Equal(HistoryRelation.Superseded, Compare(Of(null, 1), Of(Restored, 1)));
+        Assert.Equal(HistoryRelation.Superseded, Compare(Of(Upgraded, 1), Of(Restored, 1)));
+        Assert.Equal(HistoryRelation.Same, Compare(Of(Upgraded, 1) with { LastTerm = Recovery }, Of(Restored, 1)));
+    }
+
+    [Fact]
     public void Without_writes_the_history_with_a_quorum_remains() => Assert.Equal(
         HistoryRelation.Unused, Compare(Of(Blue, 0) with { HasWrites = false }, Of(Green, 1) with { HasWrites = false, HasQuorum = true }));
 

@@ -10,7 +10,7 @@ using LinesGroup = Mosaik.Groups.Group<string, Mosaik.Groups.Unit, string>;
 namespace Mosaik.Tests.Groups.Histories;
 
 /// <summary>Whole nodes whose group has two histories. Blue is the older one, and is stopped while green bootstraps.</summary>
-public sealed class HistoryTests : IDisposable
+public sealed partial class HistoryTests : IDisposable
 {
     private readonly StoredWorld _stored = new();
     private readonly Dictionary<Host, LinesGroup> _groups = [];

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
 using Mosaik.Collections.Protocol.Tables;
 using Mosaik.Groups;
@@ -8,6 +9,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections.Driver.Tables;
 
 /// <summary>Owns the replica of a table on this node: publishes its states, renews this process's lease, and expires rows as the leader.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and calls may keep its token beyond the end.")]
 internal sealed class TableDriver
 {
     private static readonly TimeSpan FailurePause = TimeSpan.FromMilliseconds(100), ReleaseTimeout = TimeSpan.FromSeconds(1);
@@ -19,6 +21,7 @@ internal sealed class TableDriver
     private readonly UpkeepCore _upkeep;
     private readonly Signal _signal;
     private TableCore _core;
+    private CancellationTokenSource _discarded = new();
     private bool _wasSuspended;
 
     public TableDriver(CollectionInstance instance, GroupsContext context, ILogger logger)
@@ -39,6 +42,9 @@ internal sealed class TableDriver
     public Contention Contention { get; }
 
     public TableLimits Limits => _instance.Options.TableLimits;
+
+    /// <summary>Is canceled when the present history yields to another one, in which the same revisions stand for other values.</summary>
+    public CancellationToken Discarded => Volatile.Read(ref _discarded).Token;
 
     /// <summary>Completes after the group has stopped.</summary>
     public Task Completion { get; private set; } = Task.CompletedTask;
@@ -80,6 +86,8 @@ internal sealed class TableDriver
         _instance.Publish(core.Freeze());
         lock (_lock)
             _core = core;
+        if (snapshot is null)
+            Interlocked.Exchange(ref _discarded, new()).Cancel();
         _signal.Set();
     }
 

@@ -33,8 +33,11 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public bool IsWellFormed(ReadOnlySpan<byte> command) => TableCommand.Decode(command) is not null;
 
-    public bool IsHousekeeping(ReadOnlySpan<byte> command) =>
-        TableCommand.Decode(command) is TableCommand.Batch { Proposals: [] } or TableCommand.Expire or TableCommand.Revoke or TableCommand.Release;
+    public bool IsHousekeeping(ReadOnlySpan<byte> command) => TableCommand.Decode(command) switch
+    {
+        TableCommand.Batch batch => Array.TrueForAll(batch.Proposals, static proposal => proposal.Writes.Length == 0),
+        var other => other is TableCommand.Expire or TableCommand.Revoke or TableCommand.Release,
+    };
 
     public IEnumerable<ReadOnlyMemory<byte>> Save() => driver.Read(static core => core.Save());
 

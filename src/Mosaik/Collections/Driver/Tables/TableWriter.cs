@@ -29,9 +29,11 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     public Group<byte[], Unit, Unit> Group => instance.Group;
 
     /// <summary>Returns null if the transaction was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
-    public ValueTask<ulong?> SubmitAsync(Proposal proposal, TimeSpan timeout, CancellationToken cancellationToken)
+    /// <remarks><paramref name="discarded"/> is the value of <see cref="TableDriver.Discarded"/> from before the transaction's reads.</remarks>
+    public ValueTask<ulong?> SubmitAsync(Proposal proposal, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
     {
-        var call = new Call(proposal, context.Now, timeout, new(context.Scheduler), cancellationToken);
+        var hasRevisions = Array.Exists(proposal.Conditions, static condition => condition.Revision > 0);
+        var call = new Call(proposal, context.Now, timeout, new(context.Scheduler), cancellationToken, hasRevisions ? discarded : default);
         Enqueue(call);
         return call.Outcome.WaitAsync(cancellationToken);
     }
@@ -40,7 +42,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     public void Renew()
     {
         if (!Volatile.Read(ref _isRunning))
-            Enqueue(new Call(new Proposal([], []), context.Now, DeadlineSpread, new(context.Scheduler), CancellationToken.None));
+            Enqueue(new Call(new Proposal([], []), context.Now, DeadlineSpread, new(context.Scheduler), CancellationToken.None, CancellationToken.None));
     }
 
     private void Enqueue(Call call)
@@ -83,8 +85,9 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
                 // A command that is harmless waits for the leader instead of the batch. The batch is then numbered from a current session
                 // table, and omits the calls that were canceled meanwhile.
                 if (!Group.IsOnline)
-                    await ExecuteAsync(new TableCommand.Expire(), deadline).ConfigureAwait(false);
-                batch.RemoveAll(static call => call.Token.IsCancellationRequested);
+                    await ExecuteAsync(new TableCommand.Expire(), deadline, CancellationToken.None).ConfigureAwait(false);
+                batch.RemoveAll(call => call.Token.IsCancellationRequested
+                    || (call.Discarded.IsCancellationRequested && call.Outcome.TrySetException(Explain(Overwritten(), isSent: false))));
                 isSent = true;
                 await CommitAsync(batch, deadline).ConfigureAwait(false);
             }
@@ -98,27 +101,31 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     private async ValueTask CommitAsync(List<Call> batch, TimeSpan deadline)
     {
         var (start, number) = (context.Now, driver.Read(core => core.Sessions.Stamp(driver.Session, ++_number)));
-        await ExecuteAsync(new TableCommand.Batch(number, [.. batch.Select(static call => call.Proposal)]), deadline).ConfigureAwait(false);
-        var reply = driver.Read(core => core.Sessions.ReplyTo(number))
-            ?? throw new GroupOfflineException<byte[]>(Group.Id, [], OfflineOutcome.Unknown, OfflineReason.Overwritten, null);
+        var discarded = batch.Find(static call => call.Discarded.CanBeCanceled)?.Discarded ?? CancellationToken.None;
+        await ExecuteAsync(new TableCommand.Batch(number, [.. batch.Select(static call => call.Proposal)]), deadline, discarded).ConfigureAwait(false);
+        var reply = driver.Read(core => core.Sessions.ReplyTo(number)) ?? throw Overwritten();
         _committedAt = context.Now;
         RoundTrip = _committedAt - start;
         for (var i = 0; i < batch.Count; i++)
             batch[i].Outcome.TrySetResult(TableCore.OutcomeOf(reply, i));
     }
 
-    private ValueTask<LogIndex> ExecuteAsync(TableCommand command, TimeSpan deadline) => Group.ExecuteAsync(
-        command.Encode(), new CallOptions { Retry = RetryPolicy.Idempotent, Timeout = new TimeSpan(Math.Max(0, (deadline - context.Now).Ticks)) });
+    private ValueTask<LogIndex> ExecuteAsync(TableCommand command, TimeSpan deadline, CancellationToken discarded) => Group.ExecuteAsync(
+        command.Encode(), new CallOptions { Retry = RetryPolicy.Idempotent, Timeout = new TimeSpan(Math.Max(0, (deadline - context.Now).Ticks)) }, discarded);
+
+    private GroupOfflineException<byte[]> Overwritten() => new(Group.Id, [], OfflineOutcome.Unknown, OfflineReason.Overwritten, null);
 
     private Exception Explain(Exception error, bool isSent) => error switch
     {
         GroupOfflineException offline => new CollectionOfflineException<Unit>(instance.StoreId, default, isSent
             ? offline
             : new GroupOfflineException<byte[]>(Group.Id, [], OfflineOutcome.NotSubmitted, offline.Reason, null, offline.MissingVoters)),
+        OperationCanceledException => Explain(Overwritten(), isSent),
         GroupTerminatedException ended => new CollectionClosedException(instance.StoreId, ended),
         ObjectDisposedException => new CollectionClosedException(instance.StoreId),
         _ => error,
     };
 
-    private sealed record Call(Proposal Proposal, TimeSpan StartedAt, TimeSpan Timeout, Completion<ulong?> Outcome, CancellationToken Token);
+    private sealed record Call(
+        Proposal Proposal, TimeSpan StartedAt, TimeSpan Timeout, Completion<ulong?> Outcome, CancellationToken Token, CancellationToken Discarded);
 }

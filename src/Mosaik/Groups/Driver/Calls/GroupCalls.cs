@@ -41,7 +41,7 @@ internal sealed class GroupCalls
     private bool CanResubmit => _redirected.Count > 0 && !_core.HoldsCalls;
 
     /// <inheritdoc cref="CallRetrier.Attach"/>
-    public void Attach(RaftCore core) => _retrier.Attach(_core = core);
+    public void Attach(RaftCore core, RaftEffects effects) => _retrier.Attach(_core = core, effects);
 
     /// <summary>The next time at which held calls are released, or a waiting call may time out.</summary>
     public TimeSpan NextDeadline(VoterPromotion promotion)

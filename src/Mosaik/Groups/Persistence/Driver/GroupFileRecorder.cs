@@ -33,6 +33,12 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobs jobs, Gro
     public bool IsWriting => _writing is not null;
 
     /// <summary>
+    /// Whether the file lacks the id of a recovery. The journal then waits even after a failure, because a member that restarted with the
+    /// previous id would discard the writes that it has acknowledged since.
+    /// </summary>
+    public bool LacksRecovery { get; private set; }
+
+    /// <summary>
     /// Starts with what the directory has. The layout is not written while the log ends at that position: the group may still refuse this
     /// release, and a directory that had recorded it would then conflict with the group even after a rollback.
     /// </summary>
@@ -50,6 +56,7 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobs jobs, Gro
             _openedAt = null;
         if (_writing is ({ IsDone: true } job, var written))
             Complete(job.Error, written);
+        LacksRecovery = history is { RecoveryTerm.IsZero: false } && history.Id != _stored.History?.Id;
         if (_writing is not null)
             return;
         if (ReferenceEquals(layout, _stored.Layout) && ReferenceEquals(history, _stored.History))

@@ -179,7 +179,7 @@ internal sealed class JournalDriver
         _recorder?.Plan(_context.Layouts?.Record, History, _log.Last);
         if (Journal.TakeSnapshotError() is { } failure)
             StorageLog.StateNotSaved(_context.Logger, failure, _id, Path);
-        while (_recorder is not { IsWriting: true } && Journal.Jobs.TryDequeue(out var job))
+        while (_recorder is not ({ IsWriting: true } or { LacksRecovery: true }) && Journal.Jobs.TryDequeue(out var job))
             Start(job);
     }
 
@@ -198,7 +198,7 @@ internal sealed class JournalDriver
         Journal.Close();
         Advance();
         Persist(null);
-        return IsFull || (Journal.IsIdle && _recorder is not { IsWriting: true });
+        return IsFull || ((Journal.IsIdle || _recorder is { LacksRecovery: true }) && _recorder is not { IsWriting: true });
     }
 
     /// <summary>Creates the exception for a stale restore. Passing it to <see cref="CloseAsync"/> marks the directory.</summary>

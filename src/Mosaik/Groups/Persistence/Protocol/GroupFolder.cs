@@ -78,13 +78,15 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
     /// <summary>Renames the files of a history that has yielded, and opens an empty journal in their place.</summary>
     public OpenedJournal Replace(HistoryYield yield, ILogStore log, RandomSource random, SegmentSizes sizes, out string suffix)
     {
-        // The same history can yield twice, and its earlier files must stay apart from these.
-        var names = disk.List();
+        // The same history can yield twice, and its earlier files must stay apart from these. An attempt that has failed keeps its suffix.
+        var (names, found) = (disk.List(), GroupFile.Read(disk));
+        var isResumed = found?.Condition == FolderCondition.Damaged;
         suffix = $".replaced-{yield.History.ToString()[..8]}";
-        while (names.Contains(GroupFile.FileName + suffix, StringComparer.Ordinal))
+        while (names.Contains(GroupFile.FileName + suffix + (isResumed ? "+" : ""), StringComparer.Ordinal))
             suffix += "+";
-        _about = _about with { ConvertedFrom = GroupFile.Read(disk)?.ConvertedFrom };
-        TextFile.WriteText(disk, GroupFile.FileName + suffix, TextFile.ReadText(disk, GroupFile.FileName) ?? "");
+        _about = _about with { ConvertedFrom = found?.ConvertedFrom };
+        if (!isResumed)
+            TextFile.WriteText(disk, GroupFile.FileName + suffix, TextFile.ReadText(disk, GroupFile.FileName) ?? "");
 
         // After a crash, every release finishes the renaming of a directory with this condition.
         (_about with { Condition = FolderCondition.Damaged }).Write(disk);

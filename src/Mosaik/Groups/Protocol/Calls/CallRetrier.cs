@@ -63,7 +63,14 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     private bool IsSameLeaderAlive => _core.Term == _submittedIn && _core.LeaderHeardAt > _doubtedAt;
 
     /// <summary>Continues with a new core, after the previous one has failed all its calls.</summary>
-    public void Attach(RaftCore next) => _core = next;
+    public void Attach(RaftCore next, RaftEffects effects)
+    {
+        // The terms and indices of another history cannot resolve a doubt.
+        foreach (var call in _commands.Where(static call => call.Phase == RetryPhase.InDoubt))
+            End(call, call.Failure, effects);
+        _commands.RemoveAll(static call => call.Phase == RetryPhase.Ended);
+        (_core, _inDoubt) = (next, 0);
+    }
 
     /// <summary>Submits the commands of a new call, or queues them after the calls that are waiting.</summary>
     public void Submit(RetriedCall call, TimeSpan now, RaftEffects effects)

@@ -170,11 +170,13 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         {
             var leader = core.Leader is { } id && _peers.TryGetValue(id, out var peer) && peer is { IsHidden: false, IsNew: false }
                 && peer.Claim is { } claim && IsConnectable(HistoryRule.Compare(Claim, self, claim, peer.Member)) ? claim.History : null;
-            _history ??= leader;
+
+            // A member with committed entries needs proof that they belong to that history, which is a common voter.
+            _history ??= Claim.IsEstablished ? null : leader;
             _hasWrites = _hasWrites || _writes.FindsWrite(core.Committed.Index, isInformed: leader is not null);
         }
 
-        var isBootstrapping = _history is null && core.Voters.Count == 0 && !_hasWrites;
+        var isBootstrapping = _history is null && core.Voters.Count == 0;
         if (_history is null && !Claim.IsEstablished)
             _candidate = isBootstrapping || core.Role == RaftRole.Leader ? IdOfBootstrapEntry() : null;
         var candidate = isBootstrapping ? _candidate : null;

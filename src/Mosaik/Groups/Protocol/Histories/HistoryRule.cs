@@ -35,8 +35,10 @@ internal static class HistoryRule
     private static bool PredatesIds(HistoryClaim claim) => claim.History is null or { IsAssigned: true };
 
     // A voter whose bootstrap entry has lost an ordinary race cannot be elected, and Raft replaces that entry.
+    // The origin of a group that predates ids is not a hash, so it proves nothing against a log with writes.
     private static bool CanJoin(HistoryClaim joining, GroupMember member, HistoryClaim group) =>
         joining.Candidate is not { } candidate || group.History is null || candidate == group.History.Origin
+        || (joining.HasWrites && group.History.CreatedAt == 0)
         || (group.Voters.Contains(member) && (joining.LastTerm < group.LastTerm || PredatesIds(group)));
 
     private static bool Supersedes(HistoryClaim one, HistoryClaim other, bool sharesVoter)
@@ -44,12 +46,12 @@ internal static class HistoryRule
         if (one.History is not { } history)
             return false;
 
-        // A predecessor that had no id is recognized by its term, which a recovery leaves far behind.
-        var isBeforeRecovery = history.CreatedAt == 0 && other.LastTerm < history.RecoveryTerm;
+        // A predecessor that had no id, or has lost it in a rollback, is recognized by its term, which a recovery leaves far behind.
+        var isBeforeRecovery = (history.CreatedAt == 0 || sharesVoter) && other.LastTerm < history.RecoveryTerm;
         var supersedesUnnamed = history.Superseded.Contains(GroupHistory.Unnamed);
         return other.History is null
             ? isBeforeRecovery || (supersedesUnnamed && !sharesVoter && history.RecoveryTerm.IsZero)
-            : history.Superseded.Contains(other.Id) || (supersedesUnnamed && isBeforeRecovery && other.History.IsAssigned);
+            : history.Superseded.Contains(other.Id) || ((supersedesUnnamed || sharesVoter) && isBeforeRecovery && other.History.IsAssigned);
     }
 }
 

@@ -15,8 +15,8 @@ internal sealed partial class RaftCore
     /// <summary>Whether this node would start an early election if it expected no further members.</summary>
     public bool MayStartEarly => _earlyElection.IsPossible && MayCampaign;
 
-    /// <summary>Majority: whether enough voters are connected to elect a leader and to commit.</summary>
-    public bool ReachesQuorum => !_quorum.QuorumStatus.LacksQuorum;
+    /// <summary>Majority: whether enough voters are connected to elect a leader and to commit, or this node hears a leader that has them.</summary>
+    public bool ReachesQuorum => !_quorum.QuorumStatus.LacksQuorum || (HearsLeader && !IsMinority);
 
     private bool MayLead => State == RaftState.Running && _authorized && _quorum.IsVoter && !_isFenced;
 

@@ -151,7 +151,10 @@ internal sealed partial class RaftLog
     {
         if (roster?.Entry.Level > _settings.MaxLevel)
             throw new InvalidDataException($"The snapshot from {leader:N} has feature level {roster.Value.Entry.Level}, which this release does not support.");
-        if (KeptBefore(anchor, lineage, shared) is { } kept)
+
+        // Within one history, a voter set from before the commit index is the one that this node has committed last.
+        var isForeign = roster is var (index, entry) && index <= Committed.Index && Configs.Committed?.IsSameAs(entry.VoterSet) == false;
+        if ((isForeign ? LogCursor.Zero : KeptBefore(anchor, lineage, shared)) is { } kept)
         {
             // The state machine has loaded the snapshot already, but the journal still has the committed entries.
             if (_settings is { IsMajority: true, IsVoter: true })

@@ -1,0 +1,62 @@
+using Mosaik.Groups;
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Primitives;
+using Mosaik.Simulation.Raft.Cluster;
+using Mosaik.Testing;
+using Mosaik.Tests.Groups.Raft;
+
+namespace Mosaik.Tests.Groups.Histories;
+
+/// <summary>One gate with its core. The member X has never been connected to the voters A, B and C.</summary>
+public sealed class HistoryGateTests
+{
+    private readonly RosterStage _stage = new("ABC");
+
+    public HistoryGateTests() => _stage.Cluster.Start("X", static settings => settings with { Voters = 3 });
+
+    [Theory]
+    [InlineData("A")]
+    [InlineData("B")]
+    public void A_second_leader_in_one_term_fences_a_voter_until_an_operator_keeps_its_history(string name)
+    {
+        var (voter, rival) = (_stage[name], _stage["X"]);
+        var gate = ReceiveWithoutClaim(voter, rival, voter.Core.Term, []);
+        Assert.Equal(new HistoryConflict(GroupHistory.Unnamed, rival.Peer, IsFenced: true), gate.Conflict);
+        Assert.Null(voter.Core.Leader);
+        Assert.Null(gate.Yield);
+
+        Assert.Null(gate.Keep([GroupHistory.Unnamed], new SimulationRandom(1), DateTimeOffset.UnixEpoch, voter.Now, voter.Effects));
+        Assert.Null(gate.Conflict);
+        Assert.False(gate.Admit(101, rival.Member, isVoter: true, claim: null, voter.Now, voter.Effects));
+    }
+
+    [Theory]
+    [InlineData("same", true)]
+    [InlineData("assigned", true)]
+    [InlineData("other", false)]
+    public void A_write_after_an_uncommitted_bootstrap_entry_is_not_spliced_into_another_bootstrap(string origin, bool connects)
+    {
+        var member = _stage["X"];
+        Assert.True(_stage.Leader.Log.TryGet(LogIndex.One, out var first));
+        var gate = ReceiveWithoutClaim(member, _stage.Leader, first.Term, [first, new(first.Term, new byte[] { (byte)EntryKind.Command, 1 })]);
+        Assert.True(gate.Claim is { HasWrites: true, IsEstablished: false });
+
+        var id = origin == "same" ? UniqueId.Hash(first.Bytes.Span) : UniqueId.From(origin);
+        var history = origin == "assigned" ? GroupHistory.Assigned(id, DateTimeOffset.UnixEpoch) : GroupHistory.Bootstrapped(id, DateTimeOffset.UnixEpoch);
+        var claim = new HistoryClaim(history, null, HasWrites: true, HasQuorum: false, first.Term, [_stage["B"].Member]);
+        Assert.Equal(connects, gate.Admit(101, _stage["B"].Member, isVoter: true, claim, member.Now, member.Effects));
+    }
+
+    private static HistoryGate ReceiveWithoutClaim(ClusterNode node, ClusterNode leader, Term term, LogEntry[] entries)
+    {
+        var gate = new HistoryGate(node.Core, node.Member, node.Log, node.Machine, stored: null);
+        Assert.True(gate.Admit(100, leader.Member, isVoter: true, claim: null, node.Now, node.Effects));
+        node.Core.BondUp(100, leader.Member, isExtended: true, isVoter: true, node.Now, node.Effects);
+        var frame = RaftFrames.AppendEntries(term, leader.Peer, default, entries, entries.Sum(static entry => entry.Bytes.Length), default, default);
+        gate.Receive(leader.Peer, 100, frame.Payload[1..].ToArray(), node.Now, node.Effects);
+        frame.Release();
+        return gate;
+    }
+}
