@@ -104,6 +104,30 @@ public sealed class VoterSelectionTests
     }
 
     [Fact]
+    public void Members_of_an_earlier_version_join_a_reduced_set_only_if_its_majority_becomes_enough()
+    {
+        var stage = new RosterStage("ABCDE");
+        stage.Stop("EDCB");
+        stage.Cluster.Traits = static _ => BondTraits.None;
+        stage.Join("FG");
+        Assert.Equal("A", stage.VoterSet);
+        stage.Join("H");
+        Assert.Equal("AFGH", stage.VoterSet);
+    }
+
+    [Fact]
+    public void After_a_recovery_members_without_disks_fill_the_places_that_no_disk_takes()
+    {
+        var stage = new RosterStage("ABC", disks: "AF");
+        stage.Cluster.Crash("B");
+        stage.Cluster.Crash("C");
+        stage.Cluster.Step(stage["A"], "recovers", static n => n.Core.Recover(n.Now, n.Effects));
+        stage.Join("DEF");
+        Assert.Equal("ADF", stage.VoterSet);
+        Assert.Empty(stage["A"].Events.OfType<RaftEvent.VoterRemoved>());
+    }
+
+    [Fact]
     public void A_rolling_update_writes_no_target_size()
     {
         var stage = new RosterStage("ABC");

@@ -68,6 +68,6 @@ internal sealed class VoteHandover(
 
     private bool IsStandby(BondView bond, VoterSet roster) => bond.IsStayingVoter && !roster.Contains(bond.Member)
         && (roster.Count < settings.TargetSizeOf(roster)
-            ? departure.Selection.MayFillVacancy(bond)
+            ? departure.Selection.MayFillVacancy(bond, roster)
             : departure.Waiting.Exists(member => roster.Contains(member) && departure.Selection.MayReplace(bond, member)));
 }

@@ -66,7 +66,7 @@ internal sealed class VoterReplacement(
         foreach (var member in roster.Members)
             available += departure.PhaseOf(member) == DeparturePhase.None ? 1 : 0;
         foreach (var bond in bonds)
-            available += IsCandidate(bond, roster, committed) && _selection.MayFillVacancy(bond) ? 1 : 0;
+            available += IsCandidate(bond, roster, committed) && _selection.MayEnlarge(bond, roster) ? 1 : 0;
         return wanted < size || available >= wanted ? Resize(roster, wanted) : null;
     }
 
@@ -87,7 +87,8 @@ internal sealed class VoterReplacement(
         BondView? chosen = null;
         foreach (var bond in bonds)
         {
-            if ((IsCandidate(bond, roster, committed) || handover.CanTakeOver(bond, roster)) && _selection.MayFillVacancy(bond) && CanCommit(Adding(bond)))
+            if ((IsCandidate(bond, roster, committed) || handover.CanTakeOver(bond, roster)) && _selection.MayFillVacancy(bond, roster)
+                && CanCommit(Adding(bond)))
                 chosen = Better(chosen, bond, roster);
         }
 
@@ -152,12 +153,16 @@ internal sealed class VoterReplacement(
         BondView? chosen = null;
         foreach (var bond in bonds)
         {
-            if (IsCandidate(bond, roster, committed) && IsAnswering(bond.Member) && _selection.Improves(bond, roster))
+            if (IsCandidate(bond, roster, committed) && IsAnswering(bond.Member) && _selection.Improves(bond, roster) && HaveAllAnswered(roster, bond.MadeAt))
                 chosen = Better(chosen, bond, roster);
         }
 
         return chosen;
     }
+
+    // A standby may have been started for a voter that has crashed and still looks bonded. It may be the only one that can replace that voter.
+    private bool HaveAllAnswered(VoterSet roster, TimeSpan since) =>
+        roster.Members.All(member => member == settings.Member || progress.HeardAt(member) >= since);
 
     private BondView Better(BondView? best, BondView next, VoterSet roster) =>
         best is null || _selection.Rank(next.Member, roster).CompareTo(_selection.Rank(best.Member, roster)) < 0 ? next : best;

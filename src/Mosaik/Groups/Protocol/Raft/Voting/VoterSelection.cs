@@ -31,8 +31,24 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// <summary>Whether a standby may take a voter's place.</summary>
     public bool MayReplace(BondView standby, GroupMember voter) => standby.IsDurable || !HasDisk(voter);
 
-    /// <summary>Whether a standby may take a vacant place. The vacancies of a reduced voter set never had disks.</summary>
-    public bool MayFillVacancy(BondView standby) => standby.IsDurable || configs.IsReduced || !UsesDisks;
+    /// <summary>Whether a standby counts toward a larger voter count. A group that is entirely on disks stays so.</summary>
+    public bool MayEnlarge(BondView standby, VoterSet roster) => roster.Members.Any(voter => MayReplace(standby, voter));
+
+    /// <summary>Whether a standby may take a vacant place. As at the bootstrap, a member without a disk gets it only if no disk is available.</summary>
+    public bool MayFillVacancy(BondView standby, VoterSet roster)
+    {
+        var (reachable, isDiskAvailable) = (roster.Count, false);
+        foreach (var bond in bonds)
+        {
+            if (bond.IsStayingVoter && !roster.Contains(bond.Member))
+                (reachable, isDiskAvailable) = (reachable + 1, isDiskAvailable || bond.IsDurable);
+        }
+
+        // An earlier version commits with a plain majority, so it joins a reduced set only if the set can grow until that is enough.
+        return configs.IsReduced
+            ? standby.SupportsReduction || reachable / 2 >= settings.TargetSizeOf(roster) / 2
+            : standby.IsDurable || !isDiskAvailable;
+    }
 
     /// <summary>Whether a standby that could take a voter's place has lost its bond recently, and may return.</summary>
     public bool ExpectsStandbyFor(GroupMember voter) => known.ExpectsStandby(HasDisk(voter));
