@@ -25,7 +25,8 @@ internal static class Recovery
     }
 
     /// <summary>Makes a member the only voter.</summary>
-    public static void GoOnAlone(NodeFolder node, StoredGroup group) => GoOnAlone(new SystemDisk(node.PathOf(group.Id)), group, group.About, node.Peer);
+    public static void GoOnAlone(NodeFolder node, StoredGroup group) =>
+        GoOnAlone(new SystemDisk(node.PathOf(group.Id)), group, group.About, node.Peer, isRestore: false);
 
     /// <summary>Puts a backup into a folder that is not there, or empty. It appears at once, with all that it has.</summary>
     public static void Restore(NodeFolder node, BackupFile backup, StoredGroup group, CancellationToken cancellation)
@@ -48,7 +49,7 @@ internal static class Recovery
             var about = group.About with { Condition = FolderCondition.Whole };
             about.Write(folder);
             if (group.HasRoster)
-                GoOnAlone(folder, group, about, node.Peer);
+                GoOnAlone(folder, group, about, node.Peer, isRestore: true);
             var groups = root.Open(DataFolder.GroupsName);
             Remove(target);
             Directory.Move(staging, target);
@@ -61,13 +62,13 @@ internal static class Recovery
         }
     }
 
-    private static void GoOnAlone(IDisk folder, StoredGroup group, GroupFile about, PeerId peer)
+    private static void GoOnAlone(IDisk folder, StoredGroup group, GroupFile about, PeerId peer, bool isRestore)
     {
         var directory = new GroupFolder(folder, group.Id, about, group.Safety.RosterSize);
         var journal = directory.Open(new InMemoryLogStore(), mayQuarantine: false, RandomSource.Cryptographic, new SegmentSizes());
         using (journal.Files)
         {
-            directory.StartHistory(journal, RandomSource.Cryptographic, DateTimeOffset.UtcNow);
+            directory.StartHistory(journal, isRestore, RandomSource.Cryptographic, DateTimeOffset.UtcNow);
             GroupFolder.Recover(journal, peer);
         }
     }

@@ -20,11 +20,14 @@ public sealed class HistoryRuleTests
 
     private static IEnumerable<HistoryClaim> All =>
         from history in (GroupHistory?[])
-            [null, Blue, Green, Upgraded, UpgradedAgain, Restored, RestoredUnnamed, Blue.Supersede([Green.Id]), Green.Supersede([Blue.Id]), Green.Fence(Blue.Id)]
+            [null, Blue, Green, Upgraded, UpgradedAgain, Restored with { IsUnconfirmedRestore = true }, RestoredUnnamed, Blue.Supersede([Green.Id]), Green.Supersede([Blue.Id]), Green.Fence(Blue.Id)]
         from flags in Enumerable.Range(0, 16)
         from voters in (GroupMember[][])[[], Members[..2], Members[1..3], Members[3..]]
         select new HistoryClaim(
-            history, history is null && (flags & 1) != 0 ? Blue.Id : default(UniqueId?), (flags & 2) != 0, (flags & 4) != 0, (flags & 8) != 0 ? Recovery : Term.One, voters);
+            history, history is null && (flags & 1) != 0 ? Blue.Id : default(UniqueId?), (flags & 2) != 0, (flags & 4) != 0, (flags & 8) != 0 ? Recovery : Term.One, voters)
+        {
+            ServingSince = flags & 4,
+        };
 
     [Fact]
     public void Both_members_reach_mirrored_results()

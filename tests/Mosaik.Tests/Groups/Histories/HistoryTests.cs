@@ -3,6 +3,8 @@ using Mosaik.Groups.Driver;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Primitives;
+using Mosaik.Simulation.Disks;
+using Mosaik.Testing;
 using Mosaik.Tests.Groups.Keeping;
 using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
 using LinesGroup = Mosaik.Groups.Group<string, Mosaik.Groups.Unit, string>;
@@ -82,6 +84,36 @@ public sealed partial class HistoryTests : IDisposable
     });
 
     [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_restore_beside_a_serving_cluster_is_fenced_until_an_operator_keeps_one(bool keepsRestore) => _stored.Run(async () =>
+    {
+        var hosts = await ClusterAsync(3, ["backed up"]);
+        var restored = await RestoreAsync(hosts[0]);
+        await _groups[hosts[0]].ExecuteAsync("later");
+        await RestartAsync([restored]);
+        await FencedAsync([restored]);
+        await HasAsync(["backed up", "later"], hosts);
+
+        var (kept, discarded) = keepsRestore ? (restored, hosts[0]) : (hosts[0], restored);
+        Assert.Null(await DriverOf(kept).KeepHistoryAsync([HistoryOf(discarded).Id]));
+        await UnitedAsync(keepsRestore ? ["backed up"] : ["backed up", "later"], [.. hosts, restored]);
+    });
+
+    [Fact]
+    public void Disks_that_return_after_a_restore_yield_although_they_have_a_quorum() => _stored.Run(async () =>
+    {
+        var hosts = await ClusterAsync(3, ["backed up"]);
+        var restored = await RestoreAsync(hosts[0]);
+        await _groups[hosts[0]].ExecuteAsync("later");
+        await _stored.CutAsync(hosts);
+        await RestartAsync(hosts);
+        await HasAsync(["backed up", "later"], hosts);
+        await RestartAsync([restored]);
+        await UnitedAsync(["backed up"], [.. hosts, restored]);
+    });
+
+    [Theory]
     [InlineData(2)]
     [InlineData(3)]
     public void Directories_without_an_id_gain_one_in_place(int unnamed) => _stored.Run(async () =>
@@ -104,6 +136,22 @@ public sealed partial class HistoryTests : IDisposable
     private static GroupHistory HistoryOf(Host host) => Assert.IsType<GroupHistory>(DriverOf(host).Status.Current.Core.History);
 
     private bool HasReplacedFiles(Host host) => host.FolderOf(_groups[host].Id).List().Any(static name => name.Contains(".log.replaced-", StringComparison.Ordinal));
+
+    /// <summary>A stopped host with a new identity and a restored copy of the source's directory.</summary>
+    private async Task<Host> RestoreAsync(Host source)
+    {
+        var (host, id, random) = ((await _stored.StartAsync(1))[0], _groups[source].Id, new SimulationRandom(3));
+        await _stored.StopAsync(host);
+        var (disk, key) = (_stored.Copy(Assert.IsType<FakeDisk>(source.Disk)), SecretKey.Random(random));
+        disk.Root.Delete("node");
+        (host.Disk, host.Key) = (disk, key);
+        var folder = new GroupFolder(host.FolderOf(id), id, Assert.IsType<GroupFile>(GroupFile.Read(host.FolderOf(id))), voters: 3);
+        var journal = folder.Open(new InMemoryLogStore(), mayQuarantine: false, random, new SegmentSizes());
+        using var files = journal.Files;
+        folder.StartHistory(journal, isRestore: true, random, World.Time.GetUtcNow());
+        GroupFolder.Recover(journal, key.PeerId);
+        return host;
+    }
 
     private async Task<(Host[] Blue, Host[] Green)> TwinsAsync(int count, string[] blueLines, string[] greenLines)
     {

@@ -72,8 +72,11 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile about, in
     }
 
     /// <summary>Before a recovery: gives the open directory a new history, to which the members of its present one yield.</summary>
-    public void StartHistory(OpenedJournal journal, RandomSource random, DateTimeOffset time) => Record(
-        layout: null, GroupHistory.Succeeding(journal.History, UniqueId.Random(random), RaftCore.RecoveryTermAfter(journal.HardState.Term), time));
+    public void StartHistory(OpenedJournal journal, bool isRestore, RandomSource random, DateTimeOffset time)
+    {
+        var history = GroupHistory.Succeeding(journal.History, UniqueId.Random(random), RaftCore.RecoveryTermAfter(journal.HardState.Term), time);
+        Record(layout: null, history with { IsUnconfirmedRestore = isRestore });
+    }
 
     /// <summary>Renames the files of a history that has yielded, and opens an empty journal in their place.</summary>
     public OpenedJournal Replace(HistoryYield yield, ILogStore log, RandomSource random, SegmentSizes sizes, out string suffix)

@@ -33,6 +33,9 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// <summary>The older history because of which this one must not serve, or null.</summary>
     public UniqueId? FencedBy { get; init; }
 
+    /// <summary>Whether it was restored from a backup, and no operator has decided that it also replaces a predecessor that is still serving.</summary>
+    public bool IsUnconfirmedRestore { get; init; }
+
     /// <summary>Whether a running group was given this id. Members that were absent may lack it, or have been given another one.</summary>
     public bool IsAssigned => CreatedAt == 0 && RecoveryTerm.IsZero;
 
@@ -57,6 +60,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             RecoveryTerm = new Term(reader.ReadUInt64(RaftWire.NumberLimit - 1)),
             Superseded = [.. reader.ReadList(MaxSuperseded, static (ref r) => r.ReadId(), UniqueId.Length)],
             FencedBy = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
+            IsUnconfirmedRestore = reader.ReadBool(),
         };
         return reader.Require(history.Id != Unnamed) ? history : null;
     }
@@ -74,28 +78,35 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             writer.WriteRaw(id.ToByteArray());
         writer.WriteBool(FencedBy is not null);
         writer.WriteRaw(FencedBy?.ToByteArray());
+        writer.WriteBool(IsUnconfirmedRestore);
         return writer.Finish();
     }
 
     /// <summary>A total order by age. A wrong clock can change which history counts as older, but both sides reach the same result.</summary>
     public bool IsOlderThan(GroupHistory other) => (CreatedAt, StartedAt, Id).CompareTo((other.CreatedAt, other.StartedAt, other.Id)) < 0;
 
-    public GroupHistory Fence(UniqueId older) => FencedBy is not null || Superseded.Contains(older) ? this : this with { FencedBy = older };
+    /// <summary>Whether the members of another history have to yield to this one.</summary>
+    public bool Supersedes(UniqueId other) => Superseded.Contains(other) && FencedBy != other;
 
-    /// <summary>Adds superseded histories as far as they fit, and lifts a fence that one of them has caused.</summary>
+    public GroupHistory Fence(UniqueId older) =>
+        FencedBy is not null || (Superseded.Contains(older) && !IsUnconfirmedRestore) ? this : this with { FencedBy = older };
+
+    /// <summary>Applies an operator's decision: adds superseded histories as far as they fit, and lifts a fence that one of them has caused.</summary>
     public GroupHistory Supersede(IEnumerable<UniqueId> rivals)
     {
         var all = Superseded.AddRange(rivals.Except([Id, .. Superseded]).Take(MaxSuperseded - Superseded.Length));
-        return all.Length == Superseded.Length ? this : this with { Superseded = all, FencedBy = FencedBy is { } by && all.Contains(by) ? null : FencedBy };
+        return all.Length == Superseded.Length && !IsUnconfirmedRestore
+            ? this
+            : this with { Superseded = all, IsUnconfirmedRestore = false, FencedBy = FencedBy is { } by && all.Contains(by) ? null : FencedBy };
     }
 
     /// <summary>Combines what two members know about the same history. Repeated merging makes all members agree.</summary>
     public GroupHistory Merge(GroupHistory other)
     {
         var (older, younger) = other.IsOlderThan(this) ? (other, this) : (this, other);
-        var merged = older.Supersede(younger.Superseded);
+        var merged = younger.IsUnconfirmedRestore ? older : older.Supersede(younger.Superseded);
         return younger.FencedBy is { } by ? merged.Fence(by) : merged;
     }
 
-    private static long StampOf(DateTimeOffset time) => Math.Max(1, time.ToUnixTimeMilliseconds());
+    public static long StampOf(DateTimeOffset time) => Math.Max(1, time.ToUnixTimeMilliseconds());
 }

@@ -19,6 +19,9 @@ internal sealed record HistoryClaim(
 
     public static HistoryClaim Empty { get; } = new(null, null, HasWrites: false, HasQuorum: false, Term.Zero, []);
 
+    /// <summary>Since when the history has had a quorum, as far as the member knows, in Unix milliseconds; 0 if it has none.</summary>
+    public long ServingSince { get; init; }
+
     /// <summary>Whether the member belongs to a history, which may still lack an id.</summary>
     public bool IsEstablished => History is not null || Voters.Count > 0;
 
@@ -35,7 +38,10 @@ internal sealed record HistoryClaim(
             reader.ReadBool(),
             reader.ReadBool(),
             new Term(reader.ReadUInt64(RaftWire.NumberLimit - 1)),
-            reader.ReadList(MaxVoters, static (ref r) => r.Require(GroupMember.TryRead(ref r, out var voter)) ? voter : default, GroupMember.Length));
+            reader.ReadList(MaxVoters, static (ref r) => r.Require(GroupMember.TryRead(ref r, out var voter)) ? voter : default, GroupMember.Length))
+        {
+            ServingSince = (long)reader.ReadUInt64(long.MaxValue),
+        };
         return reader.Require(history.IsEmpty || claim.History is not null) ? claim : null;
     }
 
@@ -51,6 +57,7 @@ internal sealed record HistoryClaim(
         writer.WriteCount(Math.Min(Voters.Count, MaxVoters));
         foreach (var voter in Voters.Take(MaxVoters))
             voter.Write(ref writer);
+        writer.WriteUInt64((ulong)ServingSince);
         return writer.Finish();
     }
 

@@ -22,6 +22,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private GroupHistory? _history = stored;
     private UniqueId? _candidate;
     private bool _hasWrites, _hasNews;
+    private long _servingSince;
 
     // A leader without a claim that has proven to be of another history. Without ids, neither side can tell which one is older.
     private GroupMember? _provenRival;
@@ -103,6 +104,17 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             Review(now, effects);
     }
 
+    /// <summary>Before <see cref="Refresh"/>: tracks since when the history has had a quorum. A restarted member learns that from its leader.</summary>
+    public void NoteQuorum(DateTimeOffset time)
+    {
+        if (core.Voters.Count == 0 || !core.ReachesQuorum)
+            _servingSince = 0;
+        else if (core.Leader is { } id && _peers.TryGetValue(id, out var leader) && leader.Claim is { ServingSince: > 0 and var since })
+            _servingSince = since;
+        else if (_servingSince == 0)
+            _servingSince = GroupHistory.StampOf(time);
+    }
+
     /// <summary>Gives the history its id.</summary>
     public void Name(RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
@@ -181,10 +193,10 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             _candidate = isBootstrapping || core.Role == RaftRole.Leader ? IdOfBootstrapEntry() : null;
         var candidate = isBootstrapping ? _candidate : null;
         var hasQuorum = !_hasWrites && core.Voters.Count > 0 && core.ReachesQuorum;
-        if (ReferenceEquals(_history, Claim.History) && ReferenceEquals(core.Voters, Claim.Voters)
+        if (ReferenceEquals(_history, Claim.History) && ReferenceEquals(core.Voters, Claim.Voters) && _servingSince == Claim.ServingSince
             && (candidate, _hasWrites, hasQuorum, log.Last.Term) == (Claim.Candidate, Claim.HasWrites, Claim.HasQuorum, Claim.LastTerm))
             return false;
-        Claim = new HistoryClaim(_history, candidate, _hasWrites, hasQuorum, log.Last.Term, core.Voters);
+        Claim = new HistoryClaim(_history, candidate, _hasWrites, hasQuorum, log.Last.Term, core.Voters) { ServingSince = _servingSince };
         return _hasNews = true;
     }
 

@@ -46,6 +46,10 @@ internal static class HistoryRule
         if (one.History is not { } history)
             return false;
 
+        // A restore that is started beside a healthy cluster, for example as a rehearsal, must not roll that cluster back.
+        if (history.IsUnconfirmedRestore && (history.FencedBy == other.Id || (other.ServingSince > 0 && other.ServingSince < history.StartedAt)))
+            return false;
+
         // A predecessor that had no id, or has lost it in a rollback, is recognized by its term, which a recovery leaves far behind.
         var isBeforeRecovery = (history.CreatedAt == 0 || sharesVoter) && other.LastTerm < history.RecoveryTerm;
         var supersedesUnnamed = history.Superseded.Contains(GroupHistory.Unnamed);

@@ -50,7 +50,7 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberFacts Fact
 
     public bool Has(MemberFacts fact) => (Facts & fact) != 0;
 
-    public bool Supersedes(UniqueId history) => History?.Superseded.Contains(history) == true;
+    public bool Supersedes(UniqueId history) => History?.Supersedes(history) == true;
 
     private bool Replaces(MemberReport other) => Supersedes(other.HistoryId);
 }
