@@ -30,6 +30,9 @@ internal sealed partial class DeploymentsWorld : NodeWorld
 
     public Outages Outages { get; }
 
+    /// <summary>The setting that some teams add after the first deployment.</summary>
+    public string? ClusterId { get; private set; }
+
     /// <summary>The smallest voter count that a group may have during the current operation.</summary>
     public int FewestVoters { get; private set; }
 
@@ -61,6 +64,8 @@ internal sealed partial class DeploymentsWorld : NodeWorld
         _ = Spawn("the clients", Clients.RunAsync);
         await Cluster.AddAsync(_release, Plan.Pods);
         await SettleAsync();
+        if (RandomOf("cluster id").OneIn(3) && Cluster.Pods[0].Network?.Groups.Context.Cluster.Id is { } id)
+            Note(FaultKind.ClusterId, $"set ClusterId to {ClusterId = id.ToString()}");
         for (var i = 0; i < Plan.Operations; i++)
         {
             await OperateAsync();

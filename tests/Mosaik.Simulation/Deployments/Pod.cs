@@ -50,6 +50,7 @@ internal sealed class Pod(DeploymentsWorld world, int index, Release release)
         var network = await world.StartNodeAsync(Name, new NetworkOptions
         {
             Replicas = IsMisconfigured ? null : Release.Replicas,
+            ClusterId = world.ClusterId,
             BindAddresses = [new IPEndPoint(Address, Port)],
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult(world.Cluster.Addresses()),

@@ -90,6 +90,24 @@ public sealed class ClusterIdTests : IDisposable
     });
 
     [Fact]
+    public void Two_configured_clusters_that_meet_keep_their_own_data() => _shop.World.Run(async () =>
+    {
+        _shop.HasVolumes = true;
+        var (older, younger) = await CreateTwoAsync("stock");
+        await _shop.StopAsync(1, 2, 3, 4, 5, 6);
+        _shop.World.Transports.Links.Heal();
+        _shop.ClusterId = older;
+        await _shop.DeployAsync([1, 2, 3], "stock");
+        _shop.ClusterId = younger;
+        await _shop.DeployAsync([4, 5, 6, 7], "stock");
+        await _shop.DelayAsync(40);
+        await _shop.UntilReadyAsync(1, 2, 3, 4, 5, 6, 7);
+        Assert.Equal(["apples"], _shop.Map(1).Keys);
+        Assert.Equal(["first"], _shop.Map(7).Keys);
+        Assert.Contains(_shop.Log.Lines, static line => line.Id == 4353);
+    });
+
+    [Fact]
     public void A_volume_of_another_cluster_is_refused_among_the_right_peers() => _shop.World.Run(async () =>
     {
         _shop.HasVolumes = true;
@@ -172,7 +190,7 @@ public sealed class ClusterIdTests : IDisposable
         Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Empty(DefinitionCodec.DecodeCluster(bytes.AsSpan(0, length))));
 
         var core = new ClusterCore(ids[^1]);
-        core.OnPeers([ids[10..], ids[..10]]);
+        core.OnPeers([ids]);
         Assert.Equal([.. ids[..(ClusterCore.MaxIds - 1)], ids[^1]], core.Ids);
     }
 
@@ -187,13 +205,13 @@ public sealed class ClusterIdTests : IDisposable
         return _shop.ClusterId = Assert.Single(Enumerable.Range(1, 3).Select(_shop.IdOf).Distinct());
     }
 
-    private async Task<(string? Older, string? Younger)> CreateTwoAsync()
+    private async Task<(string? Older, string? Younger)> CreateTwoAsync(string map = "mails")
     {
         var older = await CreateAsync();
         (_shop.ClusterId, _shop.Rejects) = (null, true);
         _shop.Separate([1, 2, 3], [4, 5, 6]);
-        await _shop.DeployAsync([4, 5, 6], "mails");
-        await _shop.Map(4, "mails").SetAsync("first", 1);
+        await _shop.DeployAsync([4, 5, 6], map);
+        await _shop.Map(4, map).SetAsync("first", 1);
         await _shop.DelayAsync(2);
         Assert.NotEqual(older, _shop.IdOf(4));
         return (older, _shop.IdOf(4));

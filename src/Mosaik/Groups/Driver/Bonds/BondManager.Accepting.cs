@@ -35,7 +35,7 @@ internal sealed partial class BondManager
     private CloseCode? Judge(Offer offer)
     {
         var (peer, extension) = (offer.Link.RemoteId, Understood(offer.Rest.Extension));
-        if (_stopped || _context.IsSuspended)
+        if (_stopped || _context.IsSuspended || !_context.Node.Cluster.Admits(offer.Caller))
             return CloseCode.GroupNotFound;
         var isSilent = _bonds.TryGet(peer, out var existing) && existing.HasMissedHeartbeat;
         var verdict = _table.CheckInbound(peer, extension?.Process, isSilent);

@@ -218,7 +218,8 @@ internal sealed partial class BondManager
 
     private void Decide(PeerId peer, PeerEvidence evidence, bool entryChanged)
     {
-        var isTarget = !_stopped && !_isKeptOut && !_context.IsSuspended && evidence.IsMember && evidence.IsValid == true && !_context.Node.IsTooFar(peer, null);
+        var isTarget = !_stopped && !_isKeptOut && !_context.IsSuspended && evidence.IsMember && evidence.IsValid == true && !_context.Node.IsTooFar(peer, null)
+            && _context.Node.Cluster.Admits(evidence.Entry);
         _table.SetTarget(peer, isTarget, entryChanged, _context.Now);
         if (_bonds.TryGet(peer, out var bond))
         {

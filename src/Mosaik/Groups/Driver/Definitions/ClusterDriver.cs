@@ -1,4 +1,6 @@
+using Mosaik.Discovery;
 using Mosaik.Discovery.Driver.Readiness;
+using Mosaik.Discovery.Protocol.Entries;
 using Mosaik.Discovery.Protocol.Readiness;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Primitives;
@@ -43,6 +45,23 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessPart
     {
         lock (_lock)
             return countsVoters ? _core.AllowsBootstrap : _core.IsConfirmed;
+    }
+
+    /// <summary>Whether groups may bond with a peer, which they do not if it belongs to another cluster than the configured one.</summary>
+    public bool Admits(SignedPeerEntry? peer)
+    {
+        if (context.ClusterId is null || peer?.Entry.TicketsOf(Descriptions.GroupDefinitions).FirstOrDefault() is not { } ticket)
+            return true;
+        var ids = DefinitionCodec.DecodeCluster(ticket.Data.Span);
+        lock (_lock)
+        {
+            if (!_core.IsForeign(ids))
+                return true;
+        }
+
+        if (context.LogLimiter.TryPass(nameof(DefinitionsLog.OtherCluster), out _))
+            DefinitionsLog.OtherCluster(context.Logger, peer.Id, ids[0]);
+        return false;
     }
 
     /// <summary>Reads the data directory before the node meets a peer. The call blocks.</summary>

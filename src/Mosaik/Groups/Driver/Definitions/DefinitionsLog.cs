@@ -43,4 +43,9 @@ internal static partial class DefinitionsLog
 
     [LoggerMessage(4352, LogLevel.Warning, "The cluster id cannot be stored in '{Folder}'. This node keeps retrying. Check the disk and its permissions.")]
     public static partial void ClusterIdNotStored(ILogger logger, Exception error, string folder);
+
+    [LoggerMessage(4353, LogLevel.Warning,
+        "Peer {Peer:N} belongs to cluster {ClusterId}, which is not the one in Mosaik:ClusterId, so this node shares no group with it. " +
+        "Correct Mosaik:Peers, and give each cluster its own network key.")]
+    public static partial void OtherCluster(ILogger logger, PeerId peer, Guid clusterId);
 }

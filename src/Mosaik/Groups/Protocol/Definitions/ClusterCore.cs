@@ -39,6 +39,9 @@ internal sealed class ClusterCore(Guid? configured)
         return new Guid(bytes, bigEndian: true);
     }
 
+    /// <summary>Whether a peer with these ids belongs to another cluster. Without the setting, clusters that meet become one.</summary>
+    public bool IsForeign(IReadOnlyList<Guid> ids) => configured is { } wanted && ids.Count > 0 && !ids.Intersect(Ids.DefaultIfEmpty(wanted)).Any();
+
     /// <summary>Takes what the data directory holds at startup.</summary>
     public void Restore(IEnumerable<Guid> ids, bool hasData)
     {
@@ -52,10 +55,10 @@ internal sealed class ClusterCore(Guid? configured)
         _oldestOnPeers = peers.SelectMany(static ids => ids).Min(static id => (Guid?)id);
 
         // A directory of another cluster must not become part of the configured one by meeting it.
-        if (configured is { } wanted && peers.Any(ids => ids.Contains(wanted) && (Ids.Count == 0 || ids.Intersect(Ids).Any())))
+        if (configured is { } wanted && peers.Any(ids => ids.Contains(wanted) && !IsForeign(ids)))
             Add([wanted]);
         if (IsConfirmed && (HasData || Ids.Count > 0))
-            Add(peers.SelectMany(static ids => ids));
+            Add(peers.Where(ids => !IsForeign(ids)).SelectMany(static ids => ids));
     }
 
     /// <summary>A group with a quorum is online on this node, and <see cref="OnPeers"/> has seen what its leader announces.</summary>
